@@ -20,7 +20,7 @@ from benchmarks.large_zone.workload import Leader, peak_mb
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table
 from lab.processes import BenchmarkError, cpu_seconds, wait_until
-from oned.agent.usage import DomainUsage
+from oned.agent.protocol.usage import DomainUsage
 from oned.controller.drivers.dummy import DummyConnection
 from oned.controller.drivers.ssh import replies
 from oned.resources.hosts.model import Host

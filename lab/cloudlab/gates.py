@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Self
 
 from lab.hostlab.lab import Lab
-from oned.agent.journal import Entry
+from oned.agent.execution.journal import Entry
 
 JOURNAL = "/var/lib/one/journal"
 

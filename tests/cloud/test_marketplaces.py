@@ -20,7 +20,7 @@ from lab.cloudlab.cloud import NAME, Cloud, id_of, settle
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
-from oned.agent import s3 as signing
+from oned.agent.formats import s3 as signing
 from oned.cli.client import Client
 from oned.resources.markets import attributes
 from oned.template import Template

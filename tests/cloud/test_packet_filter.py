@@ -10,8 +10,8 @@ import pytest
 
 from lab.hostlab import packages
 from lab.hostlab.stations import Station, arrives, connect
-from oned.agent import nftables
-from oned.agent.rulesets import Port, Ruleset
+from oned.agent.formats import nftables
+from oned.agent.protocol.rulesets import Port, Ruleset
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.secgroups import rules
 

@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from oned.agent import context, iso
 from oned.agent.errors import Failed
+from oned.agent.formats import iso
+from oned.agent.guests import context
 
 
 @pytest.mark.integration

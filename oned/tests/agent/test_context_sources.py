@@ -6,11 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from oned.agent import agent, context, context_paths
-from oned.agent.action import Action
+from oned.agent import agent
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
 from oned.agent.facets.context_sources import CONTEXT_SOURCES
 from oned.agent.facets.disk_files import DISK_FILES
+from oned.agent.guests import context, context_paths
 from oned.agent.linux import Linux
 from proof.orders import Subject
 

@@ -6,11 +6,11 @@ import struct
 
 import pytest
 
-from oned.agent import contents, iso
 from oned.agent.errors import Failed
+from oned.agent.formats import contents, iso
 from oned.agent.linux import libvirt, programs
 from oned.agent.protocol import LOOPBACK
-from oned.agent.urls import check_address
+from oned.agent.transfers.urls import check_address
 
 
 @pytest.mark.parametrize(

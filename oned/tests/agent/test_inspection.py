@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from oned.agent import context
 from oned.agent.agent import Agent
 from oned.agent.errors import Failed
+from oned.agent.guests import context
 from oned.agent.linux import Linux
 from proof.orders import Subject
 

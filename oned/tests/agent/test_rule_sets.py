@@ -6,9 +6,9 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from oned.agent import firewall
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
+from oned.agent.network import firewall
 from proof.orders import Vm
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.hypervisor import Hypervisor

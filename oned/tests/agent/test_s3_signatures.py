@@ -9,7 +9,7 @@ import obstore
 import pytest
 from obstore.store import S3Store
 
-from oned.agent import s3
+from oned.agent.formats import s3
 from oned.resources.markets import attributes
 from oned.template import Template
 

@@ -12,7 +12,7 @@ import pytest
 from lab.processes import wait_until
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError
-from oned.agent.journal import KEPT_ORDERS
+from oned.agent.execution.journal import KEPT_ORDERS
 from oned.agent.linux import Linux
 from proof.orders import Subject, disk
 

@@ -4,8 +4,8 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from oned.agent import snapshot_xml
 from oned.agent.errors import Failed
+from oned.agent.formats import snapshot_xml
 
 DOMAIN = """<domain type="kvm"><memory>1024</memory><vcpu current="2">4</vcpu>
 <os><type machine="pc-7.2">hvm</type></os><devices>

@@ -4,8 +4,8 @@ import json
 
 import msgspec
 
-from oned.agent.inventory import Inventory
 from oned.agent.linux.sysfs import read_inventory
+from oned.agent.protocol.inventory import Inventory
 
 NAMES = """\
 # comment

@@ -10,7 +10,7 @@ from contextlib import aclosing
 import asyncssh
 import pytest
 
-from oned.agent import wire
+from oned.agent.protocol import wire
 from oned.controller.drivers.dummy import DummyDriver
 from oned.controller.drivers.interface import LoginRefused, Unreachable
 from oned.controller.drivers.ssh import replies

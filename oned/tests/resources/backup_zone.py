@@ -7,7 +7,7 @@ from itertools import count
 from decisions import ALICE
 from test_hotplug import Zone
 
-from oned.agent import wire
+from oned.agent.protocol import wire
 from oned.controller.drivers.ssh import replies
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder

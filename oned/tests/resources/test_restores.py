@@ -7,7 +7,7 @@ from decisions import ALICE, ONEADMIN, Known, new_call
 from storage_zone import ready
 from test_fencing import LOCAL, A, B, Zone, parse
 
-from oned.agent import footprints
+from oned.agent.protocol import footprints
 from oned.model import activation
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure

@@ -7,7 +7,7 @@ from backup_zone import VAULT, Backups, text
 from decisions import ALICE, new_call
 from test_hotplug import NIC, RECREATE
 
-from oned.agent.backups.protocol import DUMMY_SOURCE
+from oned.agent.protocol.backups import DUMMY_SOURCE
 from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State

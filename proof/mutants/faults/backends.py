@@ -21,7 +21,7 @@ MUTANTS = (
         "A missing mount is an error.",
         (
             Edit(
-                "oned.agent.mounts",
+                "oned.agent.execution.mounts",
                 "if await self.read(self.system.exists, marker, SPACE_SECONDS):",
                 "if True:",
             ),

@@ -42,7 +42,13 @@ MUTANTS = (
     Mutant(
         "snapshots-not-saved",
         "The snapshots of a persistent disk are copied back to its image.",
-        (Edit("oned.agent.snapshot_files", "await copy(attempt, disk, image, kept)", "pass"),),
+        (
+            Edit(
+                "oned.agent.storage.snapshot_files",
+                "await copy(attempt, disk, image, kept)",
+                "pass",
+            ),
+        ),
         runs="disk-snapshots-saved",
     ),
     Mutant(

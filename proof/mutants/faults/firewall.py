@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from proof.mutants.mutant import Edit, Mutant
 
-_AGENT = "oned.agent.firewall"
+_AGENT = "oned.agent.network.firewall"
 _TEST = "oned/tests/agent/test_rule_sets.py::test"
 
 MUTANTS = (

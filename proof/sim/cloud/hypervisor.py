@@ -10,7 +10,7 @@ from typing import NoReturn, TypeVar
 
 from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.facets.bridges import Interface
-from oned.agent.rulesets import Ruleset
+from oned.agent.protocol.rulesets import Ruleset
 from oned.agent.system import Signal
 from proof.sim.cloud.ceph import RbdImage
 from proof.sim.cloud.domain import Domain, attribute, target_of

@@ -6,17 +6,20 @@ import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import TypeVar, cast
 
-from oned.agent import firewall, footprints, images, journal, machines
 from oned.agent.actions import declared, guest_commands
-from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.backups import transfer
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
+from oned.agent.execution import journal
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.execution.journal import Journal
+from oned.agent.execution.leader_token import Fence
+from oned.agent.execution.mounts import Mounts
 from oned.agent.facets.devices import DEVICES
-from oned.agent.fence import Fence
-from oned.agent.journal import Journal
-from oned.agent.mounts import Mounts
-from oned.agent.protocol import Machine, Order, Query, Report, Result, Token
+from oned.agent.guests import machines
+from oned.agent.network import firewall
+from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, footprints
 from oned.agent.reporting import Reporter, measure
+from oned.agent.storage import images
 from oned.agent.system import Lock, System
 
 _ACTIONS = declared()

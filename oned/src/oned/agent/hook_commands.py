@@ -14,7 +14,7 @@ from base64 import b64encode
 from collections.abc import Callable
 from contextlib import suppress
 
-from oned.agent.hook_protocol import NOT_RUN, Invocation, Outcome, not_run
+from oned.agent.protocol.hooks import NOT_RUN, Invocation, Outcome, not_run
 
 OUTPUT_BYTES = 16 * 1024
 """The end of each output stream that is kept."""

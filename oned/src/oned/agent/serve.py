@@ -13,11 +13,10 @@ import sys
 import traceback
 from typing import Any
 
-from oned.agent import wire
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
 from oned.agent.linux import Linux
-from oned.agent.protocol import Result
+from oned.agent.protocol import Result, wire
 
 SILENCE_SECONDS = 60
 """A leader pings every few seconds. sshd alone may take hours to notice that it was cut off."""

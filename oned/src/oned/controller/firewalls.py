@@ -9,7 +9,7 @@ from functools import partial
 from itertools import chain, count
 from weakref import WeakValueDictionary
 
-from oned.agent.rulesets import Enforce
+from oned.agent.protocol.rulesets import Enforce
 from oned.controller.drivers.interface import Connection, Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks

@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 import structlog
 
-from oned.agent.hook_protocol import Invocation, Outcome, not_run
+from oned.agent.protocol.hooks import Invocation, Outcome, not_run
 from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
 from oned.model.tables.orders import Target

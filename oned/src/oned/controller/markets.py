@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import TypeVar
 
-from oned.agent import s3
-from oned.agent.formats import megabytes
+from oned.agent.formats import s3
+from oned.agent.formats.image_headers import megabytes
 from oned.agent.protocol import Measure, Space
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks

@@ -7,8 +7,8 @@ from functools import partial
 import msgspec
 import structlog
 
-from oned.agent.footprints import Footprint, Footprints
 from oned.agent.protocol import Report
+from oned.agent.protocol.footprints import Footprint, Footprints
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model.access.callers import SERVER

@@ -45,7 +45,7 @@ class HostSample(_Sample, tag=HOST, frozen=True):
 
 
 class VmSample(_Sample, tag=VM, frozen=True):
-    """A guest's load, with the counters of ``oned.agent.usage.DomainUsage``.
+    """A guest's load, with the counters of ``oned.agent.protocol.usage.DomainUsage``.
 
     Attributes:
         clock_ms: the host's monotonic clock.

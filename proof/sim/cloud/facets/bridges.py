@@ -7,7 +7,7 @@ from typing import Any
 
 from oned.agent.errors import Failed
 from oned.agent.facets.bridges import Bridges, Interface
-from oned.agent.link_protocol import Tags, Uplink
+from oned.agent.protocol.links import Tags, Uplink
 from oned.agent.system import Lock
 from proof.sim.cloud.system import SimSystem
 

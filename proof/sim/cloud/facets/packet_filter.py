@@ -7,7 +7,7 @@ from copy import deepcopy
 from dataclasses import dataclass
 
 from oned.agent.facets.packet_filter import PacketFilter
-from oned.agent.rulesets import Ruleset
+from oned.agent.protocol.rulesets import Ruleset
 from oned.agent.system import Lock
 from proof.sim.cloud.domain import target_of
 from proof.sim.cloud.system import COMMAND_SECONDS, SimSystem, lock_path

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from oned.agent.facets.pci import ListDevices
-from oned.agent.inventory import Device
+from oned.agent.protocol.inventory import Device
 from oned.controller.drivers.dummy import INVENTORY
 from proof.sim.cloud.system import SimSystem
 

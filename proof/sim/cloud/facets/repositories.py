@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from oned.agent.backup_protocol import Repository
 from oned.agent.facets.repositories import Archives
 from oned.agent.protocol import Space
+from oned.agent.protocol.repositories import Repository
 from oned.agent.system import Lock
 from proof.sim.cloud.files import FileSystem
 from proof.sim.cloud.system import SimSystem

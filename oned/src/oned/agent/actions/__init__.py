@@ -1,4 +1,4 @@
-"""Host actions. Each module has ``ACTIONS``: its ``oned.agent.action.Action`` objects by name."""
+"""Host actions. Each module has ``ACTIONS``: its ``oned.agent.execution.action.Action`` objects by name."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from functools import cache
 from importlib import import_module
 from pkgutil import iter_modules
 
-from oned.agent.action import Action
+from oned.agent.execution.action import Action
 
 
 @cache

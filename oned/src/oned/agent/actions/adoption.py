@@ -8,20 +8,22 @@ from posixpath import dirname
 from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
-from oned.agent import directories, files, network, snapshot_xml, storage
-from oned.agent.action import Action
+from oned.agent import files, network, storage
 from oned.agent.actions.system_snapshots import description_file
 from oned.agent.adoption import fetching, links, pooled
 from oned.agent.adoption.layers import Chain
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.devices import DEVICES
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.facets.tpms import TPM_STATE
+from oned.agent.formats import snapshot_xml
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result, Work
+from oned.agent.storage import directories
 from oned.agent.storage.file_volume import data_path
 from oned.agent.storage.guest import Guest
 

@@ -1,13 +1,13 @@
-"""The actions of backups and restores. ``oned.agent.backups.protocol`` has their work types."""
+"""The actions of backups and restores. ``oned.agent.protocol.backups`` has their work types."""
 
 from __future__ import annotations
 
 from posixpath import dirname
 
 from oned.agent import storage
-from oned.agent.action import Action
 from oned.agent.backups import capture, restoring, transfer
-from oned.agent.backups.protocol import Capture, RestoreDisks, Store
+from oned.agent.execution.action import Action
+from oned.agent.protocol.backups import Capture, RestoreDisks, Store
 
 
 def _of_capture(work: Capture) -> list[str]:

@@ -6,10 +6,12 @@ from collections.abc import Awaitable, Callable
 from posixpath import dirname
 from typing import Any
 
-from oned.agent import disks, images, machines, rbd_images, storage
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
+from oned.agent import storage
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
+from oned.agent.guests import machines
 from oned.agent.protocol import Result
+from oned.agent.storage import disks, images, rbd_images
 
 _Handler = Callable[[Attempt, Any], Awaitable[Result]]
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 from ipaddress import ip_address
 from typing import Literal, TypedDict
 
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.ceph import CEPH, Cluster
 from oned.agent.protocol import Ceph, Result
 

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import disks, files, machines, network, storage, tpm, vm_files
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
+from oned.agent import files, network, storage
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.checkpoints import CHECKPOINTS
+from oned.agent.guests import machines, tpm
 from oned.agent.protocol import CHECKPOINT, Machine, Result
+from oned.agent.storage import disks, vm_files
 
 Verb = Literal["save", "restore", "inspect"]
 

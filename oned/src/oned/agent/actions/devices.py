@@ -7,12 +7,14 @@ from posixpath import basename
 from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
-from oned.agent import context, layer_names, machines, network, storage, vm_files
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt, clock
+from oned.agent import network, storage
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt, clock
 from oned.agent.facets.devices import DEVICES
-from oned.agent.protocol import Machine, Nic, Result
+from oned.agent.guests import context, machines
+from oned.agent.protocol import Machine, Nic, Result, layer_names
+from oned.agent.storage import vm_files
 
 _POLL_SECONDS = 1
 _REQUEST_SECONDS = 6

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict, get_args
 
-from oned.agent import allocation, disks, machines, storage
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
+from oned.agent import storage
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.migrations import MIGRATIONS
+from oned.agent.guests import machines
 from oned.agent.protocol import Disk, Location, Machine, Result
+from oned.agent.storage import allocation, disks
 from oned.agent.storage.content import Content
 from oned.agent.storage.guest import Guest
 from oned.agent.storage.rbd import RbdImage

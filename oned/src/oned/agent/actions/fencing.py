@@ -6,12 +6,13 @@ import re
 from posixpath import dirname
 from typing import Literal, TypedDict
 
-from oned.agent import directories, files, storage
-from oned.agent.action import Action
-from oned.agent.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent import files, storage
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.fence_agents import FENCE_AGENTS
 from oned.agent.protocol import Result, Work
+from oned.agent.storage import directories
 
 
 class PowerOff(TypedDict):

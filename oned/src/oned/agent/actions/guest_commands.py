@@ -8,14 +8,15 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Literal, TypedDict
 
-from oned.agent import journal, machines
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Unavailable, Uncertain
+from oned.agent.execution import journal
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
+from oned.agent.execution.mounts import Mounts
 from oned.agent.facets.guest_agent import GUEST_AGENT, REFUSED
-from oned.agent.mounts import Mounts
+from oned.agent.guests import machines
 from oned.agent.protocol import CommandStatus, Machine, Result
-from oned.agent.wire import TEXT_MAX, pieces
+from oned.agent.protocol.wire import TEXT_MAX, pieces
 
 OUTPUT_BYTES = 32 * 1024
 """Of standard output, and of standard error: both are stored in the VM."""

@@ -1,18 +1,20 @@
-"""The actions of a migration. ``oned.agent.migration.protocol`` describes them."""
+"""The actions of a migration. ``oned.agent.protocol.migration`` describes them."""
 
 from __future__ import annotations
 
-from oned.agent import disks, halts, layer_names, machines, storage
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
+from oned.agent import storage
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.migrations import MIGRATIONS
+from oned.agent.guests import halts, machines
 from oned.agent.migration import target
 from oned.agent.migration.handover import Handover
 from oned.agent.migration.mirrors import DiskMove
-from oned.agent.migration.protocol import Send, Vacate
 from oned.agent.migration.source import DomainMove
-from oned.agent.protocol import HALTED, Result, Work
+from oned.agent.protocol import HALTED, Result, Work, layer_names
+from oned.agent.protocol.migration import Send, Vacate
+from oned.agent.storage import disks
 
 
 async def send(attempt: Attempt, work: Send) -> Result:

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import directories, internal_snapshots, machines, storage
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
+from oned.agent import storage
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
+from oned.agent.guests import machines
 from oned.agent.migration import target
-from oned.agent.migration.protocol import Adopt
 from oned.agent.protocol import Disk, Machine, Result
-from oned.agent.storage import pooled
+from oned.agent.protocol.migration import Adopt
+from oned.agent.storage import directories, internal_snapshots, pooled
 
 
 class _HandoverOptions(TypedDict, total=False):

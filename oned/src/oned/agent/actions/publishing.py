@@ -6,13 +6,13 @@ from collections.abc import Iterable
 from contextlib import suppress
 from posixpath import dirname
 
-from oned.agent import disks
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Superseded, Unavailable
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.marketplaces import MARKETPLACES
-from oned.agent.market_protocol import Publish, Unpublish
 from oned.agent.protocol import Location, Result
+from oned.agent.protocol.marketplaces import Publish, Unpublish
+from oned.agent.storage import disks
 
 
 async def publish(attempt: Attempt, work: Publish) -> Result:

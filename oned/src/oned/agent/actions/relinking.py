@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import machines, network
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
-from oned.agent.link_protocol import Uplink
+from oned.agent import network
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
+from oned.agent.guests import machines
 from oned.agent.protocol import Machine, Nic, Result
+from oned.agent.protocol.links import Uplink
 
 
 class Relink(TypedDict):

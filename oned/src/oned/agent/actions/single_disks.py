@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import allocation, internal_snapshots, machines, storage
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
+from oned.agent import storage
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
+from oned.agent.guests import machines
 from oned.agent.protocol import Disk, Machine, Result
+from oned.agent.storage import allocation, internal_snapshots
 from oned.agent.storage.file_content import require_closed
 
 

@@ -8,13 +8,15 @@ from __future__ import annotations
 from posixpath import dirname
 from typing import Literal, TypedDict
 
-from oned.agent import directories, disks, machines, snapshot_files, storage, trees
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
+from oned.agent import storage
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
+from oned.agent.guests import machines
 from oned.agent.migration import target
-from oned.agent.migration.protocol import Receive
 from oned.agent.protocol import SNAPSHOTS_SUFFIX, Location, Machine, Result
+from oned.agent.protocol.migration import Receive
+from oned.agent.storage import directories, disks, snapshot_files, trees
 
 
 class Reserve(TypedDict):

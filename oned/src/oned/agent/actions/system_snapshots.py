@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import disks, files, machines, network, snapshot_xml, storage
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
+from oned.agent import files, network, storage
 from oned.agent.backups import tracking
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.snapshots import SNAPSHOTS
+from oned.agent.formats import snapshot_xml
+from oned.agent.guests import machines
 from oned.agent.protocol import Disk, Machine, Result
+from oned.agent.storage import disks
 from oned.agent.storage.file_volume import data_path
 
 Verb = Literal["create-snapshot", "revert-snapshot", "delete-snapshot", "settle-snapshot"]

@@ -7,12 +7,12 @@ from functools import partial
 from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
-from oned.agent import machines
-from oned.agent.action import Action
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.devices import DEVICES
 from oned.agent.facets.tuning import TUNING, Bandwidth
+from oned.agent.guests import machines
 from oned.agent.protocol import Machine, Result
 
 _POLL_SECONDS = 1

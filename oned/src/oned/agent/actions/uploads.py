@@ -9,14 +9,16 @@ from collections.abc import Iterable
 from dataclasses import replace
 from posixpath import dirname
 
-from oned.agent import actions, images, progress
-from oned.agent.action import Action
-from oned.agent.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent import actions
 from oned.agent.errors import Failed, Uncertain
+from oned.agent.execution import progress
+from oned.agent.execution.action import Action
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.uploads import AwaitUpload, EndUpload
+from oned.agent.storage import images
 from oned.agent.system import MB
-from oned.agent.upload_protocol import AwaitUpload, EndUpload
 
 _VERIFY_SECONDS = 3600
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from posixpath import dirname, split
 
-from oned.agent import directories, files, snapshot_files
-from oned.agent.adoption import turns
+from oned.agent import files
+from oned.agent.adoption import write_lock
 from oned.agent.adoption.layers import Chain
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.protocol import Location
+from oned.agent.storage import directories, snapshot_files
 
 
 async def image(
@@ -68,7 +69,7 @@ async def _copy(attempt: Attempt, source: Location, names: list[str], scratch: s
     size_mb = await leftovers.used_mb(source, names)
     purpose = f"copy {source['path']}/{names[-1]}".removesuffix("/.")
     try:
-        async with turns.taken(attempt, dirname(scratch), size_mb, purpose):
+        async with write_lock.taken(attempt, dirname(scratch), size_mb, purpose):
             await attempt.say(f"Copying {size_mb} MB from {source['host'] or source['path']}")
             await attempt.interruptible(leftovers.fetch(source, names, scratch, attempt.lock))
     except Failed:

@@ -13,15 +13,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from posixpath import basename, dirname
 
-from oned.agent import disks, files, layer_names, progress, snapshot_files
-from oned.agent.adoption import links, turns
-from oned.agent.attempt import POLL_SECONDS, Attempt
+from oned.agent import files
+from oned.agent.adoption import links, write_lock
 from oned.agent.errors import Failed
+from oned.agent.execution import progress
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.facets.volumes import VOLUMES
+from oned.agent.protocol import layer_names
+from oned.agent.storage import disks, snapshot_files
 from oned.agent.storage.guest import Guest
 from oned.agent.system import MB
 
@@ -166,7 +169,7 @@ class Chain:
             )
         size = sum([await self._system.facet(TRANSFERS).size(it) for it in lower])
         size_mb = min(size // MB + 1, info.size_mb)
-        async with turns.taken(
+        async with write_lock.taken(
             attempt, dirname(layer), size_mb, f"separate {layer} from its parent"
         ):
             await attempt.say(f"Merging the layers below {layer}")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from posixpath import basename, dirname
 
-from oned.agent import files, layer_names
-from oned.agent.attempt import Attempt
+from oned.agent import files
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.volumes import VOLUMES
-from oned.agent.protocol import Disk, Machine
+from oned.agent.protocol import Disk, Machine, layer_names
 from oned.agent.storage.file_volume import data_path
 from oned.agent.system import System
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from posixpath import split
 
-from oned.agent import disks
-from oned.agent.adoption import turns
-from oned.agent.attempt import Attempt
+from oned.agent.adoption import write_lock
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.checkpoints import CHECKPOINTS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.protocol import CHECKPOINT, Location
+from oned.agent.storage import disks
 from oned.agent.storage.rbd import OWNER, RbdImage
 
 
@@ -42,7 +42,7 @@ async def move_checkpoint(attempt: Attempt, location: Location, directory: str) 
 
     async def write(temporary: str) -> None:
         size_mb = await image.cluster.size_mb(image.name)
-        async with turns.taken(attempt, directory, size_mb, f"export {image.name}"):
+        async with write_lock.taken(attempt, directory, size_mb, f"export {image.name}"):
             await attempt.say(f"Copying the guest's memory from {image.name}")
             await system.facet(OPENNEBULA).export(location, temporary, attempt.lock)
         if not await checkpoints.is_complete(temporary):

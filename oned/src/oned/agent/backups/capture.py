@@ -7,16 +7,18 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from posixpath import basename, dirname
 
-from oned.agent import formats, machines, progress
-from oned.agent.attempt import POLL_SECONDS, Attempt, clock
-from oned.agent.backups import protocol, tracking
-from oned.agent.backups.protocol import DESCRIPTION, Await, Capture
+from oned.agent.backups import tracking
 from oned.agent.backups.tracking import Tracked, TrackedFile, TrackedRbd
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.execution import progress
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.backups import BACKUPS
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.protocol import Result
+from oned.agent.formats import image_headers
+from oned.agent.guests import machines
+from oned.agent.protocol import Result, backups
+from oned.agent.protocol.backups import DESCRIPTION, Await, Capture
 
 _PAUSED = "paused (user)"
 
@@ -65,7 +67,7 @@ class _Capture:
         self._system, self._qemu = attempt.system, attempt.system.facet(BACKUPS)
         self._uuid = work["machine"]["uuid"]
         self._name, self._since = map(tracking.checkpoint, (work["label"], work["parent"]))
-        self._directory = protocol.staged(work["staging"], work["vm"])
+        self._directory = backups.staged(work["staging"], work["vm"])
         self._tracks = work["tracks"]
         self._copies: dict[Tracked, str] = {}
 
@@ -150,13 +152,13 @@ class _Capture:
             await self._system.sync(path)
             size += await self._system.facet(TRANSFERS).size(path)
         await self._system.sync(self._directory)
-        return max(formats.megabytes(size), 1)
+        return max(image_headers.megabytes(size), 1)
 
     async def _disks(self) -> list[Tracked]:
         work = self._work
         for source in work["disks"][len(self._copies) :]:
             disk = await tracking.of(self._attempt, work["machine"], source, is_live=self.is_live)
-            name = protocol.file_name(source["disk"]["name"], work["increment"])
+            name = backups.file_name(source["disk"]["name"], work["increment"])
             self._copies[disk] = f"{self._directory}/{name}"
         return list(self._copies)
 

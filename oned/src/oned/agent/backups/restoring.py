@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from posixpath import dirname
 
-from oned.agent import disks, files, machines, storage
-from oned.agent.attempt import Attempt
+from oned.agent import files, storage
 from oned.agent.backups import transfer
-from oned.agent.backups.protocol import RestoreDisks, RestoreImage
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.backups import BACKUPS
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.volumes import VOLUMES
+from oned.agent.guests import machines
 from oned.agent.protocol import Disk, Result
+from oned.agent.protocol.backups import RestoreDisks, RestoreImage
+from oned.agent.storage import disks
 from oned.agent.storage.file_content import require_closed
 from oned.agent.storage.file_volume import data_path
 from oned.agent.storage.rbd import RbdImage

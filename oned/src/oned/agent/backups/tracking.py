@@ -10,12 +10,13 @@ import re
 from collections.abc import Iterable
 from typing import Protocol
 
-from oned.agent import disks, storage
-from oned.agent.attempt import Attempt
-from oned.agent.backups.protocol import SourceDisk
+from oned.agent import storage
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.backups import BACKUPS, DiskFile
 from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.protocol import Disk, Location, Machine
+from oned.agent.protocol.backups import SourceDisk
+from oned.agent.storage import disks
 from oned.agent.storage.file_content import require_closed
 from oned.agent.storage.file_volume import data_path
 from oned.agent.storage.rbd import RbdImage

@@ -10,16 +10,15 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 
-from oned.agent import formats, wire
-from oned.agent.attempt import Attempt
-from oned.agent.backup_protocol import Describe, Repository
-from oned.agent.backups import protocol
-from oned.agent.backups.protocol import DESCRIPTION, Delete, Link, Merge, Store
 from oned.agent.errors import Failed, Superseded, Unavailable
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.backups import BACKUPS
 from oned.agent.facets.repositories import REPOSITORIES, Archive
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.protocol import Result
+from oned.agent.formats import image_headers
+from oned.agent.protocol import Result, backups, wire
+from oned.agent.protocol.backups import DESCRIPTION, Delete, Link, Merge, Store
+from oned.agent.protocol.repositories import Describe, Repository
 from oned.agent.system import System
 
 _DISK = re.compile(r"(disk\.[0-9]+)\.([0-9]+|rbd2|[0-9]+\.rbdiff)")
@@ -37,7 +36,7 @@ async def store(attempt: Attempt, work: Store) -> Result:
     if any(each["source"] not in labels for each in work["parents"]):
         return {"outcome": "done", "details": {"is_broken": True}}
     if not (source := _find(labels, work["label"])):
-        directory = protocol.staged(work["staging"], work["vm"])
+        directory = backups.staged(work["staging"], work["vm"])
         if not await system.exists(f"{directory}/{DESCRIPTION}"):
             raise Failed(f"{directory} is missing")
         await attempt.say(f"Sending the backup to {work['repository']['host']}")
@@ -65,7 +64,7 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
         attempt.system,
         work["staging"],
     )
-    directory, last = protocol.staged(staging, work["vm"]), work["chain"][-1]
+    directory, last = backups.staged(staging, work["vm"]), work["chain"][-1]
 
     async def write() -> int:
         size = 0
@@ -74,7 +73,7 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
         for disk in _disks(await archive.names(last["source"])):
             await attempt.say(f"Merging the increments of {disk}")
             chain = await fetch(attempt, archive, work["chain"], disk, f"{staging}/{disk}")
-            path = f"{directory}/{protocol.file_name(disk, last['id'])}"
+            path = f"{directory}/{backups.file_name(disk, last['id'])}"
             await system.facet(BACKUPS).flatten(chain, path, "qcow2", attempt.lock)
             await system.sync(path)
             await system.remove(f"{staging}/{disk}")
@@ -85,7 +84,7 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
         await system.write(f"{directory}/{DESCRIPTION}", description.encode())
         await system.sync(f"{directory}/{DESCRIPTION}")
         await system.sync(directory)
-        return formats.megabytes(size)
+        return image_headers.megabytes(size)
 
     try:
         source = _find(await attempt.interruptible(archive.labels()), work["label"])
@@ -132,7 +131,7 @@ async def fetch(
     export, paths = f"{disk}.rbd2", list[str]()
     is_export = export in await archive.names(chain[0]["source"])
     for link in chain:
-        name = protocol.file_name(disk, link["id"])
+        name = backups.file_name(disk, link["id"])
         if is_export:
             name = f"{name}.rbdiff" if paths else export
         if name not in await archive.names(link["source"]):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol
 
-from oned.agent.link_protocol import Tags, Uplink
+from oned.agent.protocol.links import Tags, Uplink
 from oned.agent.system import Facet, Lock
 
 

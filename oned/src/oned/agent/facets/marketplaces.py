@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from oned.agent.bucket import Bucket
 from oned.agent.protocol import Location
+from oned.agent.protocol.bucket import Bucket
 from oned.agent.system import Facet, Lock
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Protocol
 
-from oned.agent.rulesets import Ruleset
+from oned.agent.protocol.rulesets import Ruleset
 from oned.agent.system import Facet, Lock
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from oned.agent.inventory import Device
+from oned.agent.protocol.inventory import Device
 from oned.agent.system import Facet
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Optional, Protocol
 
-from oned.agent.backup_protocol import Repository
 from oned.agent.protocol import Space
+from oned.agent.protocol.repositories import Repository
 from oned.agent.system import Facet, Lock
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from oned.agent.errors import AgentError, Failed
 from oned.agent.facets.bridges import Bridges, Interface
-from oned.agent.link_protocol import Tags, Uplink
 from oned.agent.linux import programs
+from oned.agent.protocol.links import Tags, Uplink
 from oned.agent.system import Lock
 
 _INTERFACES = Path("/sys/class/net")

@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from urllib.parse import urlsplit
 
-from oned.agent import s3
-from oned.agent.backup_protocol import ObjectStore
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.formats import s3
+from oned.agent.protocol.repositories import ObjectStore
 from oned.agent.system import MB
 
 _SILENCE_SECONDS = 30

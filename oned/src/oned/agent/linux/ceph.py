@@ -9,9 +9,9 @@ import time
 from datetime import datetime
 from typing import Any
 
-from oned.agent import formats
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.ceph import Clusters
+from oned.agent.formats import image_headers
 from oned.agent.linux import ceph_secrets, programs
 from oned.agent.linux.programs import ProgramFailed
 from oned.agent.protocol import Ceph, Space
@@ -82,7 +82,7 @@ class Cluster:
         return set(re.findall(r"watcher=(\S+)", output))
 
     async def size_mb(self, image: str) -> int:
-        return formats.megabytes((await self._query("rbd", "info", image))["size"])
+        return image_headers.megabytes((await self._query("rbd", "info", image))["size"])
 
     async def create(self, image: str, size_mb: int) -> None:
         await self._rbd("create", f"--size={size_mb}M", image)

@@ -10,8 +10,8 @@ import sys
 from collections.abc import Sequence
 from typing import Any, BinaryIO
 
-from oned.agent import formats
 from oned.agent.errors import Failed
+from oned.agent.formats import image_headers
 from oned.agent.linux import files, programs, remote
 from oned.agent.protocol import Location, Reading
 from oned.agent.system import ImageInfo, Lock
@@ -26,7 +26,9 @@ _MKFS = {
     "swap": ("mkswap", "-L", "swap"),
 }
 _FILE_ERROR = re.compile(r"(?<! -): (Cannot (open|stat|write)|Wrote only)|is not installed")
-_DOWNLOAD = "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.download import main; main()"
+_DOWNLOAD = (
+    "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.transfers.download import main; main()"
+)
 
 
 async def copy(source: Location, target: Location, lock: Lock) -> None:
@@ -133,17 +135,19 @@ async def _check_qcow2(path: str) -> None:
 
 def virtual_mb(path: str, disk_format: str) -> int:
     if disk_format == "raw":
-        return formats.megabytes(os.path.getsize(path))
+        return image_headers.megabytes(os.path.getsize(path))
     with open(path, "rb") as file:
-        info = formats.identify(file.read(formats.HEADER_BYTES))
+        info = image_headers.identify(file.read(image_headers.HEADER_BYTES))
     if info is None or info.format != disk_format or info.external:
         raise Failed(f"The image is registered as {disk_format}, but its file is something else")
     return info.size_mb
 
 
 def _check_format(disk_format: str) -> None:
-    if disk_format not in formats.SUPPORTED:
-        raise Failed(f"FORMAT is {disk_format!r}, but must be {' or '.join(formats.SUPPORTED)}")
+    if disk_format not in image_headers.SUPPORTED:
+        raise Failed(
+            f"FORMAT is {disk_format!r}, but must be {' or '.join(image_headers.SUPPORTED)}"
+        )
 
 
 async def _qemu_img(lock: Lock, *arguments: str) -> None:

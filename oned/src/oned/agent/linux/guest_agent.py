@@ -6,10 +6,9 @@ import os
 import sys
 from typing import Any
 
-from oned.agent import libvirt_api
 from oned.agent.errors import Unavailable
 from oned.agent.facets.guest_agent import GuestAgent
-from oned.agent.linux import files, programs
+from oned.agent.linux import files, libvirt_api, programs
 from oned.agent.system import Lock
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 import sys
 
-from oned.agent.bucket import Bucket
 from oned.agent.facets.marketplaces import Marketplaces
 from oned.agent.linux import ceph, programs, remote
 from oned.agent.protocol import Location
+from oned.agent.protocol.bucket import Bucket
 from oned.agent.system import Lock
 
-_S3 = "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.s3_objects import main; main()"
+_S3 = "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.transfers.s3_objects import main; main()"
 
 
 class _Marketplaces:

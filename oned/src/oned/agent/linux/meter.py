@@ -9,7 +9,7 @@ import time
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import libvirt
-from oned.agent.usage import DomainUsage, Usage
+from oned.agent.protocol.usage import DomainUsage, Usage
 
 _WAIT_SECONDS = 1
 _DOMAINS_MAX = 2000

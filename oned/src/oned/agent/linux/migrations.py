@@ -13,11 +13,10 @@ from typing import Any
 from urllib.parse import quote
 from xml.etree import ElementTree as ET
 
-from oned.agent import layer_names
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
 from oned.agent.linux import files, libvirt, programs, remote
-from oned.agent.protocol import Location
+from oned.agent.protocol import Location, layer_names
 from oned.agent.system import Lock
 
 _VIRSH = ("virsh", "--quiet", "--connect=qemu:///system")

@@ -9,11 +9,11 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 
-from oned.agent import nftables
 from oned.agent.errors import Failed
 from oned.agent.facets.packet_filter import PacketFilter
+from oned.agent.formats import nftables
 from oned.agent.linux import programs
-from oned.agent.rulesets import Ruleset
+from oned.agent.protocol.rulesets import Ruleset
 from oned.agent.system import Lock
 
 _SECONDS = 30

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 
 from oned.agent.facets.pci import ListDevices
-from oned.agent.inventory import Device
 from oned.agent.linux import sysfs
+from oned.agent.protocol.inventory import Device
 
 
 async def _devices() -> list[Device]:

@@ -9,10 +9,10 @@ from contextlib import suppress
 from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.inventory import DEVICES_MAX
 from oned.agent.linux import bridges, files, guest_support, libvirt, programs, sysfs, volumes
 from oned.agent.linux.meter import Meter
 from oned.agent.protocol import Report, Space
+from oned.agent.protocol.inventory import DEVICES_MAX
 from oned.agent.system import Storage
 
 _FULL_MB = 64

@@ -12,12 +12,12 @@ from contextlib import suppress
 from posixpath import basename
 from typing import Any
 
-from oned.agent.backup_protocol import Repository
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.repositories import Archive, Archives
 from oned.agent.linux import buckets, files, programs, remote
 from oned.agent.linux.programs import ProgramFailed
 from oned.agent.protocol import Space
+from oned.agent.protocol.repositories import Repository
 from oned.agent.system import Lock
 
 _TAG = "onezone-"

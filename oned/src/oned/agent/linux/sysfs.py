@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
-from oned.agent.inventory import Device, Inventory, Node
+from oned.agent.protocol.inventory import Device, Inventory, Node
 
 _DATABASES = ("usr/share/misc/pci.ids", "usr/share/hwdata/pci.ids")
 _BRIDGES = ("0600", "0601", "0604")

@@ -5,10 +5,10 @@ They outlive a lost journal. The handover itself is a rename, which works on a f
 
 from __future__ import annotations
 
-from oned.agent import disks
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Stale
-from oned.agent.migration.protocol import Send
+from oned.agent.execution.attempt import Attempt
+from oned.agent.protocol.migration import Send
+from oned.agent.storage import disks
 
 _PREFIX = ".outgoing-"
 

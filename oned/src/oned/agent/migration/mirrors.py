@@ -9,13 +9,14 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
-from oned.agent import disks, machines
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.migrations import MIGRATIONS, Drive, Progress
+from oned.agent.guests import machines
 from oned.agent.migration import convergence
 from oned.agent.migration.handover import Handover
-from oned.agent.migration.protocol import Send
+from oned.agent.protocol.migration import Send
+from oned.agent.storage import disks
 
 
 class DiskMove:

@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 
-from oned.agent import journal, machines
-from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import AgentError, Failed, Unavailable
+from oned.agent.execution import journal
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.migrations import IN_TRANSIT, MIGRATIONS, Peer, Transfer
+from oned.agent.guests import machines
 from oned.agent.migration import convergence
 from oned.agent.migration.handover import Handover
-from oned.agent.migration.protocol import Send
+from oned.agent.protocol.migration import Send
 from oned.agent.system import Lock
 
 

@@ -5,14 +5,15 @@ from __future__ import annotations
 from functools import partial
 from posixpath import dirname
 
-from oned.agent import directories, disks, machines, network, storage, tpm, vm_files
-from oned.agent.attempt import Attempt
+from oned.agent import network, storage
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.checkpoints import CHECKPOINTS
 from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
-from oned.agent.migration.protocol import Adopt, Arrival, Receive
+from oned.agent.guests import machines, tpm
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result
-from oned.agent.storage import pooled
+from oned.agent.protocol.migration import Adopt, Arrival, Receive
+from oned.agent.storage import directories, disks, pooled, vm_files
 
 _INCOMING = ".incoming-"
 """Followed by the ID of the migration that created the directory, until the VM is adopted."""

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from oned.agent import firewall
-from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError, Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.tuning import TUNING
-from oned.agent.link_protocol import Uplink
+from oned.agent.network import firewall
 from oned.agent.network.backend import Backend, Bridged
 from oned.agent.network.bridge import LinuxBridge, OpenVSwitch
 from oned.agent.protocol import Machine, Nic
+from oned.agent.protocol.links import Uplink
 
 BACKENDS = {
     "dummy": Backend(),

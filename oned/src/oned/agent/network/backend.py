@@ -6,13 +6,13 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from oned.agent import files
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
-from oned.agent.link_protocol import Uplink
+from oned.agent.execution.attempt import Attempt
 from oned.agent.network import uplinks
 from oned.agent.network.bridge import LinuxBridge
 from oned.agent.network.segment import Segment, directory
 from oned.agent.protocol import Nic
+from oned.agent.protocol.links import Uplink
 
 
 class Backend:

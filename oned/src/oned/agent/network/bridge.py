@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.bridges import BRIDGES
 from oned.agent.system import Lock
 

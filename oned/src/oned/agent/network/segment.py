@@ -12,12 +12,12 @@ from collections.abc import Iterable
 from typing import TypedDict
 
 from oned.agent import files
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
-from oned.agent.link_protocol import ETHERNET_MTU, Link, Uplink
+from oned.agent.execution.attempt import Attempt
 from oned.agent.network import uplinks
 from oned.agent.network.bridge import LinuxBridge
 from oned.agent.protocol import Nic
+from oned.agent.protocol.links import ETHERNET_MTU, Link, Uplink
 
 
 class _Record(TypedDict):

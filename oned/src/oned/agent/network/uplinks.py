@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from oned.agent.errors import Failed
-from oned.agent.link_protocol import ETHERNET_MTU, Link, Uplink
 from oned.agent.network.bridge import LinuxBridge
 from oned.agent.protocol import Nic
+from oned.agent.protocol.links import ETHERNET_MTU, Link, Uplink
 
 _VXLAN_HEADERS = 50
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from posixpath import dirname
 
-from oned.agent import disks
-from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError
+from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Location, Machine
+from oned.agent.storage import disks
 from oned.agent.storage.content import Content
 from oned.agent.storage.file_content import FileContent
 from oned.agent.storage.file_volume import FileVolume

@@ -3,7 +3,7 @@
 A snapshot is a copy of the file: of a thin clone, only of its changes. The guest keeps writing to
 the same path, so no failure can leave it unclear which file has the current data.
 
-After an adoption, one such name may be a link to the disk itself: see ``oned.agent.layer_names``.
+After an adoption, one such name may be a link to the disk itself: see ``oned.agent.protocol.layer_names``.
 """
 
 from __future__ import annotations
@@ -11,14 +11,14 @@ from __future__ import annotations
 from functools import partial
 from posixpath import dirname
 
-from oned.agent import disks, files, snapshot_files
-from oned.agent.attempt import Attempt
+from oned.agent import files
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.trees import TREES
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Location
-from oned.agent.storage import inspection
+from oned.agent.storage import disks, inspection, snapshot_files
 from oned.agent.storage.guest import Guest
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from oned.agent import files, snapshot_files
-from oned.agent.attempt import Attempt
+from oned.agent import files
+from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage import inspection
+from oned.agent.storage import inspection, snapshot_files
 from oned.agent.storage.content import Content
 from oned.agent.storage.file_content import FileContent, require_closed
 from oned.agent.storage.guest import Guest

@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 
-from oned.agent import progress
-from oned.agent.attempt import POLL_SECONDS, Attempt
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.execution import progress
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt
 from oned.agent.facets.migrations import MIGRATIONS, Drive
 from oned.agent.facets.snapshots import SNAPSHOTS
 

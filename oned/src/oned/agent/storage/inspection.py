@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from posixpath import split
 
-from oned.agent import disks, snapshot_files
 from oned.agent.errors import Failed
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Location, Machine
+from oned.agent.storage import disks, snapshot_files
 from oned.agent.system import System
 
 

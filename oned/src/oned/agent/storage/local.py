@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from oned.agent import directories, disks, snapshot_files
-from oned.agent.attempt import Attempt
+from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage import inspection
+from oned.agent.storage import directories, disks, inspection, snapshot_files
 
 
 class LocalStore:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.agent.attempt import Attempt
+from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.ceph import CEPH
 from oned.agent.protocol import Disk, Machine
 from oned.agent.storage.interface import Store

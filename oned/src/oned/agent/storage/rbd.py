@@ -10,11 +10,11 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from posixpath import dirname
 
-from oned.agent import disks
-from oned.agent.attempt import Attempt, clock
 from oned.agent.errors import Failed, Superseded, Unavailable
+from oned.agent.execution.attempt import Attempt, clock
 from oned.agent.facets.ceph import CEPH
 from oned.agent.protocol import Disk, Location
+from oned.agent.storage import disks
 
 OWNER = "onezone.owner"
 BASE = "snap"

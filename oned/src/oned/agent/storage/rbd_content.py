@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Location
 from oned.agent.storage.guest import Guest
 from oned.agent.storage.rbd import RbdImage

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from hashlib import sha256
 
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
 from oned.agent.storage.guest import Guest
 from oned.agent.storage.rbd import BASE, RbdImage

@@ -10,13 +10,12 @@ from __future__ import annotations
 from hashlib import sha256
 from posixpath import dirname
 
-from oned.agent import directories, disks
-from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
+from oned.agent.execution.mounts import SHARED_MARKER
 from oned.agent.facets.volumes import VOLUMES
-from oned.agent.mounts import SHARED_MARKER
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage import inspection
+from oned.agent.storage import directories, disks, inspection
 from oned.agent.storage.local import LocalStore
 
 

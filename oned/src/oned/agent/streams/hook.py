@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any, TypedDict
 
 from oned.agent import hook_commands
-from oned.agent.hook_protocol import Invocation
+from oned.agent.protocol.hooks import Invocation
 
 
 class Request(TypedDict):

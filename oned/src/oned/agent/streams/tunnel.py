@@ -14,8 +14,8 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
-from oned.agent.libvirt_api import Domain
 from oned.agent.linux import guest_ports
+from oned.agent.linux.libvirt_api import Domain
 
 _BLOCK_BYTES = 64 * 1024
 

@@ -10,11 +10,11 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 
 from oned.agent.actions.guest_commands import Ending
-from oned.agent.backups.protocol import DUMMY_SOURCE
-from oned.agent.inventory import Device, Inventory, Node
-from oned.agent.market_protocol import PRETENDED_MD5
 from oned.agent.protocol import Order, Query, Report, Result, Space, Token
-from oned.agent.usage import Usage
+from oned.agent.protocol.backups import DUMMY_SOURCE
+from oned.agent.protocol.inventory import Device, Inventory, Node
+from oned.agent.protocol.marketplaces import PRETENDED_MD5
+from oned.agent.protocol.usage import Usage
 
 IMAGE_MB = 1024
 _REMOVE_SECONDS = 0.3

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from oned.agent import hook_commands
-from oned.agent.hook_protocol import NOT_RUN, Invocation, Outcome, not_run
+from oned.agent.protocol.hooks import NOT_RUN, Invocation, Outcome, not_run
 from oned.model.tables.orders import Target
 from oned.transactions.streams import StreamError, Streams
 

@@ -6,7 +6,7 @@ import json
 from dataclasses import replace
 from functools import cache
 
-from oned.agent.hook_protocol import Outcome
+from oned.agent.protocol.hooks import Outcome
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Severity

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import msgspec
 
-from oned.agent.inventory import Device, Inventory, Node
+from oned.agent.protocol.inventory import Device, Inventory, Node
 from oned.config.restricted import IO_LIMITS
 from oned.importing import bodies
 from oned.importing.bodies import Element

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from posixpath import basename
 
-from oned.agent.market_protocol import PRETENDED_MD5, Place, Publish, Unpublish
 from oned.agent.protocol import Location, Result, Work
+from oned.agent.protocol.marketplaces import PRETENDED_MD5, Place, Publish, Unpublish
 from oned.model.access.permissions import Right
 from oned.model.calls import ordering
 from oned.model.calls.access import needs

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.agent.backups.protocol import RestoreImage
+from oned.agent.protocol.backups import RestoreImage
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

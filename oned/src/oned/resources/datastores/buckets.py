@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 from urllib.parse import urlsplit
 
-from oned.agent.backup_protocol import ObjectStore
-from oned.agent.bucket import Bucket
 from oned.agent.protocol import Space
+from oned.agent.protocol.bucket import Bucket
+from oned.agent.protocol.repositories import ObjectStore
 from oned.model.calls.call import Call
 from oned.model.common import checks
 from oned.model.pools.xml import Body

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from oned.agent.backup_protocol import Describe
 from oned.agent.protocol import Measure, Result, vm_of_volume
+from oned.agent.protocol.repositories import Describe
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.calls.failures import Failure

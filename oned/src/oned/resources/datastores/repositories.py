@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from oned.agent.backup_protocol import Repository
+from oned.agent.protocol.repositories import Repository
 from oned.config.kinds import is_host
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error

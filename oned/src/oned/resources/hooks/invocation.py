@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 
-from oned.agent.hook_protocol import Invocation
+from oned.agent.protocol.hooks import Invocation
 from oned.config import Config
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks

@@ -6,7 +6,7 @@ import json
 from contextlib import closing
 from typing import NamedTuple
 
-from oned.agent.hook_protocol import Outcome
+from oned.agent.protocol.hooks import Outcome
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common.lists import Parts

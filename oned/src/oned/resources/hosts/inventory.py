@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from oned.agent.inventory import DEVICES_MAX, Device, Inventory, Node
+from oned.agent.protocol.inventory import DEVICES_MAX, Device, Inventory, Node
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables.levels import Level

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from functools import lru_cache
 
-from oned.agent.inventory import Device, Node
+from oned.agent.protocol.inventory import Device, Node
 from oned.model.calls.call import Call
 from oned.model.pools import xml
 from oned.resources.clusters import Cluster

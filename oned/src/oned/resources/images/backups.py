@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.backup_protocol import Repository
-from oned.agent.backups.protocol import DUMMY_SOURCE, Delete, Link
+from oned.agent.protocol.backups import DUMMY_SOURCE, Delete, Link
+from oned.agent.protocol.repositories import Repository
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error

@@ -7,7 +7,7 @@ file's length. The second imports it if quotas allow the disk's size, and delete
 from __future__ import annotations
 
 from oned.agent.protocol import Import, Origin, Reading
-from oned.agent.upload_protocol import AwaitUpload
+from oned.agent.protocol.uploads import AwaitUpload
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

@@ -7,7 +7,7 @@ import binascii
 from typing import Any
 from urllib.parse import urlsplit
 
-from oned.agent.bucket import Bucket
+from oned.agent.protocol.bucket import Bucket
 from oned.model.calls.failures import internal_error, not_supported
 from oned.resources.datastores.attributes import STORAGE_HOSTS
 from oned.resources.markets.model import DRIVERS, HTTP, ONE, S3, Marketplace

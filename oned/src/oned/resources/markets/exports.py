@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from oned.agent.bucket import Bucket
 from oned.agent.protocol import Origin, Reading
+from oned.agent.protocol.bucket import Bucket
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

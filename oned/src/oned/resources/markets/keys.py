@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from oned.agent import s3
-from oned.agent.bucket import Bucket
+from oned.agent.formats import s3
 from oned.agent.protocol import Work
+from oned.agent.protocol.bucket import Bucket
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import sealing

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from oned.agent.link_protocol import ETHERNET_MTU
+from oned.agent.protocol.links import ETHERNET_MTU
 from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

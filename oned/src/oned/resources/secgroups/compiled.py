@@ -8,7 +8,7 @@ from collections.abc import Callable, MutableMapping
 from dataclasses import dataclass
 from typing import TypeVar, cast
 
-from oned.agent.rulesets import Rule
+from oned.agent.protocol.rulesets import Rule
 from oned.model.calls.call import Call
 from oned.model.calls.slices import QUERY, Steps
 from oned.model.pools import objects

@@ -10,7 +10,7 @@ import json
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from oned.agent.rulesets import Port, Ruleset
+from oned.agent.protocol.rulesets import Port, Ruleset
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.slices import QUERY, Steps, at_once

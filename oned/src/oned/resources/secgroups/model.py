@@ -59,7 +59,7 @@ class Ports(NamedTuple):
     """The filtered NICs of a VM, for each host where it has a placement.
 
     Attributes:
-        body: each ``oned.agent.rulesets.Port`` by its tap, as JSON.
+        body: each ``oned.agent.protocol.rulesets.Port`` by its tap, as JSON.
         is_confirmed: ``LOADED`` once the host has this body, ``WITHHELD`` once it has closed the
             NICs for lack of room, else 0.
     """

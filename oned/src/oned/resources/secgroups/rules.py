@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from ipaddress import IPv4Address
 
-from oned.agent.rulesets import Rule
+from oned.agent.protocol.rulesets import Rule
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources.networks.ranges import written

@@ -11,7 +11,7 @@ import heapq
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from oned.agent.rulesets import Port
+from oned.agent.protocol.rulesets import Port
 from oned.model.calls.slices import Steps
 from oned.resources.secgroups.compiled import Addresses, Compiler, Group
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple, Self
 
-from oned.agent.inventory import Device
+from oned.agent.protocol.inventory import Device
 from oned.model.calls.call import Call
 from oned.model.tables.levels import Level
 from oned.template import Template

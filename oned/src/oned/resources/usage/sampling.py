@@ -6,7 +6,7 @@ import json
 from itertools import islice
 
 from oned.agent.protocol import Report
-from oned.agent.usage import DomainUsage
+from oned.agent.protocol.usage import DomainUsage
 from oned.model.calls.call import Call
 from oned.model.samples import Sample, VmSample
 from oned.model.vm_states import ACTIVE

@@ -13,9 +13,10 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from oned.agent import contents, progress
-from oned.agent.unpacking import archives
-from oned.agent.unpacking.readers import Lookahead
+from oned.agent.execution import progress
+from oned.agent.formats import contents
+from oned.agent.transfers.unpacking import archives
+from oned.agent.transfers.unpacking.readers import Lookahead
 from oned.cli.client import ApiError, ClientError, UnreachableError
 from oned.cli.programs.oneimage.failover import Servers
 from oned.cli.programs.oneimage.status_line import StatusLine

@@ -10,9 +10,9 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from oned.agent import s3
 from oned.agent.errors import Failed
-from oned.agent.unpacking.readers import Meter
+from oned.agent.formats import s3
+from oned.agent.transfers.unpacking.readers import Meter
 from oned.cli.declare.values import number
 from oned.cli.programs.onemarketapp import STATE, TYPE
 from oned.cli.toolkit.resource import CommandError

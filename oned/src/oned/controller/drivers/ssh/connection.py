@@ -1,4 +1,4 @@
-"""The leader's end of ``oned.agent.wire``."""
+"""The leader's end of ``oned.agent.protocol.wire``."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ from dataclasses import dataclass, field
 import asyncssh
 import msgspec
 
-from oned.agent import wire
-from oned.agent.protocol import Order, Query, Report, Result, Token
+from oned.agent.protocol import Order, Query, Report, Result, Token, wire
 from oned.controller.drivers.interface import Fenced, NoAnswer, Unreachable
 from oned.controller.drivers.ssh import replies
 from oned.controller.drivers.ssh.uploads import Uploads

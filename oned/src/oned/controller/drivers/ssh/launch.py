@@ -21,7 +21,7 @@ import asyncssh
 
 import oned.agent
 from oned.agent.protocol import Token
-from oned.agent.wire import REPLY_BYTES_MAX
+from oned.agent.protocol.wire import REPLY_BYTES_MAX
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.drivers.ssh.connection import AgentConnection, AgentEnded, last_line
 from oned.controller.drivers.ssh.login import Login

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from oned.agent.wire import REPLY_BYTES_MAX, TEXT_MAX, Reply
+from oned.agent.protocol.wire import REPLY_BYTES_MAX, TEXT_MAX, Reply
 
 NUMBER_MAX = 2**53
 ITEMS_MAX = 10_000

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import asyncssh
 
-from oned.agent import wire
+from oned.agent.protocol import wire
 from oned.agent.streams import READY
 from oned.controller.drivers.ssh.connection import AgentEnded, last_line
 from oned.transactions.streams import StreamError

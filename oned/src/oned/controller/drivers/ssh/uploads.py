@@ -17,8 +17,8 @@ from typing import BinaryIO
 
 import asyncssh
 
-from oned.agent.path_rules import PRIVATE_DIRECTORIES
 from oned.agent.protocol import Origin
+from oned.agent.protocol.path_rules import PRIVATE_DIRECTORIES
 
 _LOOPBACK = "127.0.0.1"
 _BLOCK_BYTES = 256 * 1024

@@ -6,7 +6,7 @@ import binascii
 from base64 import b64decode
 from collections.abc import Iterable, Mapping
 
-from oned.agent.backup_protocol import Describe
+from oned.agent.protocol.repositories import Describe
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.common import checks

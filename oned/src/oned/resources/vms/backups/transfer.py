@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 
-from oned.agent.backups.protocol import Merge, Store
 from oned.agent.protocol import Result
+from oned.agent.protocol.backups import Merge, Store
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs, refusal
 from oned.model.calls.draft import Draft

@@ -1,7 +1,7 @@
 """CONTEXT/FILES: files and directories on the storage host of a file datastore.
 
 OpenNebula reads them on its front-end. Here the datastore's SAFE_DIRS and RESTRICTED_DIRS apply, as
-for the PATH of an image. ``oned.agent.context_paths`` checks them again, after resolving links.
+for the PATH of an image. ``oned.agent.guests.context_paths`` checks them again, after resolving links.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from posixpath import basename, normpath
 
-from oned.agent import iso, path_rules
-from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, ContextPath
+from oned.agent.formats import iso
+from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, ContextPath, path_rules
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.tables import rows

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from ipaddress import IPv4Address
 from zlib import crc32
 
-from oned.agent.link_protocol import ETHERNET_MTU, Link, Tags, Uplink
+from oned.agent.protocol.links import ETHERNET_MTU, Link, Tags, Uplink
 from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.calls.call import Call
 from oned.model.common import checks

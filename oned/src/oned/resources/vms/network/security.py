@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv6Address
 
-from oned.agent.rulesets import Port
+from oned.agent.protocol.rulesets import Port
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call

@@ -6,8 +6,8 @@ from base64 import b64encode
 from posixpath import dirname
 from typing import Literal
 
-from oned.agent.backups.protocol import Await, Capture, SourceDisk
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.backups import Await, Capture, SourceDisk
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.images import Image

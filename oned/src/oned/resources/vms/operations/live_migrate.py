@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.migration.protocol import Arrival
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.migration import Arrival
 from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore

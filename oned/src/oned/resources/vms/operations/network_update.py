@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from oned.agent.actions.relinking import Relink
-from oned.agent.link_protocol import Uplink
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.links import Uplink
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.vm_states import State

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Literal
 
-from oned.agent.backups.protocol import RestoreDisks
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.backups import RestoreDisks
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.registry import Registry, integer

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from posixpath import basename
 
-from oned.agent import layer_names
+from oned.agent.protocol import layer_names
 from oned.model.calls.call import Call
 from oned.model.calls.slices import Steps
 from oned.resources.images import Image

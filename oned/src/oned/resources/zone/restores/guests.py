@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 
-from oned.agent.footprints import Footprint
 from oned.agent.protocol import Report
+from oned.agent.protocol.footprints import Footprint
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import counters, rows

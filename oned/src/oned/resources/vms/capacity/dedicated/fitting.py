@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from oned.agent.inventory import Device, Node
+from oned.agent.protocol.inventory import Device, Node
 from oned.resources.hosts.inventory import Cell, Occupancy
 from oned.resources.vms.capacity.dedicated.numa import CellSize, Topology
 from oned.resources.vms.capacity.dedicated.pci import Selector

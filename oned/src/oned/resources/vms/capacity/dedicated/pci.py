@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from oned.agent.inventory import Device
+from oned.agent.protocol.inventory import Device
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.common import checks
 from oned.resources.hosts.inventory import device_items

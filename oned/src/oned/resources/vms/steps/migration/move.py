@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.migration.protocol import Adopt, Arrival, Vacate
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.migration import Adopt, Arrival, Vacate
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.migration.protocol import Receive, Send
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine
+from oned.agent.protocol.migration import Receive, Send
 from oned.resources.datastores import Datastore
 from oned.resources.vms.lifecycle import Role, Run, work
 from oned.resources.vms.machine import hardware

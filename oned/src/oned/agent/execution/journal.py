@@ -1,0 +1,208 @@
+"""The journal: a file for each VM and image, with its latest orders and their results.
+
+All agents on a host share it, those of other releases too: add optional keys, and keep the keys
+that you do not know. The arguments of orders are left out, because they may be secret.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from typing import Any, Literal, TypedDict
+from urllib.parse import quote
+
+from oned.agent import files
+from oned.agent.errors import AgentError, Failed
+from oned.agent.execution.leader_token import Fence
+from oned.agent.protocol import Order, Result
+from oned.agent.system import Lock, System
+
+KEPT_ORDERS = 16
+_KEPT_EVENTS = 12
+
+State = Literal["received", "working", "finished"]
+
+
+class Event(TypedDict):
+    state: State
+    term: int
+    time: float
+
+
+class Entry(TypedDict):
+    """An order in the journal.
+
+    Attributes:
+        first: the journal had nothing about the subject when the order came.
+        attempts: how many agents have begun to work on it.
+        notes: what one attempt leaves for the next.
+    """
+
+    id: str
+    action: str
+    history: str
+    sequence: int
+    state: State
+    first: bool
+    attempts: int
+    events: list[Event]
+    notes: dict[str, Any]
+    result: Result | None
+
+
+def directory(system: System) -> str:
+    return f"{system.home}/journal"
+
+
+def lock_path(system: System, name: str) -> str:
+    return f"{directory(system)}/locks/{quote(name, safe='')}"
+
+
+def name_of(order: Order) -> str:
+    """A stored copy has a journal of its own, because its VM may run on the same host."""
+    machine = order["work"].get("machine", {})
+    return order["subject"] + (f".stored-{machine['epoch']}" if machine.get("is_stored") else "")
+
+
+def cancelled() -> Result:
+    return {"outcome": "cancelled", "message": "The host has received a later order"}
+
+
+class Journal:
+    """One order's view of its subject's file. Only the last order in the file may act."""
+
+    def __init__(self, system: System, fence: Fence, order: Order) -> None:
+        self._system = system
+        self._fence = fence
+        self._order = order
+        self._path = f"{directory(system)}/orders/{quote(name_of(order), safe='')}.json"
+        self._locks = lock_path(system, name_of(order))
+
+    async def try_lock(self) -> Lock | None:
+        """The lock of whoever works on the subject."""
+        return await self._system.try_lock(f"{self._locks}.work")
+
+    async def receive(self) -> None:
+        """Record the order, unless it is a repetition or comes after a later one."""
+        async with self._edit() as entries:
+            await self._fence.check()
+            if self._is_sequence_used(entries):
+                return
+            if entry := self._find(entries):
+                # It was open in the backup from which the zone was restored.
+                entries.remove(entry)
+                entry["history"] = self._fence.token["history"]
+                if entry["result"] and entry["result"]["outcome"] == "cancelled":
+                    entry["result"] = None
+            else:
+                entry = self._new_entry(first=not entries)
+            if entry["result"] is None:
+                self._advance(entry, "received")
+            entries.append(entry)
+            del entries[:-KEPT_ORDERS]
+
+    async def result(self) -> Result | None:
+        """The result of an order that was received; None while it is open."""
+        entries = await self._load()
+        if not self._find(entries) and self._is_sequence_used(entries):
+            return cancelled()
+        result = self._own(entries)["result"]
+        if result:
+            # Its writer may have been killed between the rename and the sync.
+            await self._system.sync(f"{directory(self._system)}/orders")
+        return result
+
+    async def is_superseded(self) -> bool:
+        entries = await self._load()
+        return bool(entries) and entries[-1]["id"] != self._order["id"]
+
+    async def begin(self) -> Entry:
+        """Record an attempt, unless the order is over. The caller holds the subject's lock."""
+        async with self._edit() as entries:
+            # The lock proves that nobody works on the earlier orders any more.
+            for earlier in entries[:-1]:
+                if earlier["result"] is None:
+                    earlier["result"] = cancelled()
+                    self._advance(earlier, "finished")
+            entry = self._own(entries)
+            if entry["result"] is None:
+                entry["attempts"] += 1
+                self._advance(entry, "working")
+        return entry
+
+    async def note(self, notes: dict[str, Any]) -> None:
+        async with self._edit() as entries:
+            self._own(entries)["notes"].update(notes)
+
+    async def finish(self, result: Result) -> None:
+        async with self._edit() as entries:
+            entry = self._own(entries)
+            entry["result"] = result
+            self._advance(entry, "finished")
+
+    async def set_output(self, line: str) -> None:
+        """Show progress to the agents that wait for this order. It may be lost."""
+        with suppress(Failed):
+            content = f"{self._order['id']} {line}\n".encode()
+            await self._system.write(f"{self._locks}.output", content)
+
+    async def output(self) -> str:
+        content = await self._system.read(f"{self._locks}.output") or b""
+        order_id, _, line = content.decode(errors="replace").partition(" ")
+        return line.strip() if order_id == self._order["id"] else ""
+
+    def _new_entry(self, *, first: bool) -> Entry:
+        return Entry(
+            id=self._order["id"],
+            action=self._order["work"]["action"],
+            history=self._fence.token["history"],
+            sequence=self._order["sequence"],
+            state="received",
+            first=first,
+            attempts=0,
+            events=[],
+            notes={},
+            result=None,
+        )
+
+    def _advance(self, entry: Entry, state: State) -> None:
+        entry["state"] = state
+        now = round(self._system.now(), 3)
+        entry["events"].append(Event(state=state, term=self._fence.token["term"], time=now))
+        del entry["events"][1:-_KEPT_EVENTS]
+
+    def _is_sequence_used(self, entries: list[Entry]) -> bool:
+        """Each history counts for itself: a restored zone repeats sequence numbers."""
+        history, sequence = self._fence.token["history"], self._order["sequence"]
+        return any(one["history"] == history and one["sequence"] >= sequence for one in entries)
+
+    def _find(self, entries: list[Entry]) -> Entry | None:
+        return next((entry for entry in entries if entry["id"] == self._order["id"]), None)
+
+    def _own(self, entries: list[Entry]) -> Entry:
+        entry = self._find(entries)
+        if entry is None:
+            raise AgentError(f"The order has disappeared from {self._path}")
+        return entry
+
+    async def _load(self) -> list[Entry]:
+        try:
+            entries: list[Entry] = json.loads(await self._system.read(self._path) or b"[]")
+        except ValueError:
+            return []  # A damaged journal is a lost one.
+        return entries
+
+    @asynccontextmanager
+    async def _edit(self) -> AsyncIterator[list[Entry]]:
+        async with files.locked(self._system, f"{self._locks}.edit"):
+            entries = await self._load()
+            before = _encode(entries)
+            yield entries
+            if (after := _encode(entries)) != before:
+                await files.replace(self._system, self._path, after)
+
+
+def _encode(entries: list[Entry]) -> bytes:
+    """A JSON array with one order on each line, which suits both grep and jq."""
+    return ("[\n" + ",\n".join(map(json.dumps, entries)) + "\n]\n").encode()

@@ -1,0 +1,66 @@
+"""Reports the progress of long copies."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+
+from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.transfers import TRANSFERS
+from oned.agent.formats.image_headers import megabytes
+from oned.agent.protocol import Location
+
+SECONDS = 1.0
+
+
+def line(verb: str, done: int, total: int | None) -> str:
+    """Describe a number of bytes, as in ``Copying: 25% (16 of 64 MB)``."""
+    if not total:
+        return f"{verb}: {megabytes(done)} MB"
+    done = min(done, total)
+    return f"{verb}: {100 * done // total}% ({megabytes(done)} of {megabytes(total)} MB)"
+
+
+@asynccontextmanager
+async def polled(attempt: Attempt, describe: Callable[[], Awaitable[str]]) -> AsyncIterator[None]:
+    """Report a line every second. An error in ``describe`` only ends the reports."""
+
+    async def report() -> None:
+        while True:
+            await asyncio.sleep(SECONDS)
+            if text := await describe():
+                await attempt.say(text)
+
+    task = asyncio.ensure_future(report())
+    try:
+        yield
+    finally:
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+
+
+@asynccontextmanager
+async def from_file(attempt: Attempt, path: str) -> AsyncIterator[None]:
+    """Report the line that another process keeps in a file, which is deleted after a success."""
+
+    async def describe() -> str:
+        return (await attempt.system.read(path) or b"").decode(errors="replace")
+
+    async with polled(attempt, describe):
+        yield
+    await attempt.system.remove(path)
+
+
+def of_copy(attempt: Attempt, source: Location, path: str) -> AbstractAsyncContextManager[None]:
+    """Report how much of a file has been copied to ``path``."""
+    size, total = attempt.system.facet(TRANSFERS).size, 0
+
+    async def describe() -> str:
+        nonlocal total
+        if not await attempt.system.exists(path):
+            return ""
+        total = total or await size(source["path"], source["host"])
+        return line(f"Copying {source['path']}", await size(path), total)
+
+    return polled(attempt, describe)

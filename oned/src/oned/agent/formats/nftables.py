@@ -1,0 +1,229 @@
+"""Renders a rule set for nftables.
+
+The bridge table decides, and finds a tap's rules with one hash lookup. Not every kernel has
+conntrack in that family, so the inet table tracks connections through br_netfilter and marks their
+replies. Without br_netfilter, replies are lost but nothing is opened.
+
+Packets in a connection's original direction always go through the rules. A change therefore cuts
+exactly the connections that it no longer allows.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from ipaddress import ip_address
+from socket import AF_INET6, inet_pton
+
+from oned.agent.errors import Failed
+from oned.agent.protocol.rulesets import Port, Rule, Ruleset
+
+TABLES = ("bridge onezone", "inet onezone")
+REMOVE = "".join(f"add table {table}\ndelete table {table}\n" for table in TABLES)
+
+_REPLY, _SWITCHED = 0x1000_0000, 0x2000_0000
+"""Bits of the packet mark. Packets that the host routes stay in conntrack zone 0, for its NAT."""
+_UNMARK = f"meta mark set meta mark & {0xFFFF_FFFF ^ _REPLY ^ _SWITCHED:#x}"
+
+_FAMILIES = {4: "ip", 6: "ip6"}
+_PROTOCOLS = {
+    # IP versions, protocol number, and the field that a rule's spans match
+    "ALL": ((4, 6), 0, ""),
+    "TCP": ((4, 6), 6, "tcp dport"),
+    "UDP": ((4, 6), 17, "udp dport"),
+    "ICMP": ((4,), 1, "icmp type"),
+    "ICMPV6": ((6,), 58, "icmpv6 type"),
+    "IPSEC": ((4, 6), 50, ""),
+}
+_ND_TARGET = "@th,64,128"
+_NEIGHBOURS = "nd-neighbor-solicit, nd-neighbor-advert"
+_REPORTS = "mld-listener-report, mld2-listener-report"
+
+_BRIDGE_CHAINS = f"""
+chain check_mac {{
+    iifname . ether saddr != @macs drop
+    ether type arp iifname . arp saddr ether != @macs drop
+}}
+chain check_ip {{
+    ether type ip iifname . ip saddr @ipv4 return
+    ether type ip ip saddr 0.0.0.0 ip daddr 255.255.255.255 udp sport 68 udp dport 67 return
+    ether type arp iifname . arp saddr ip @ipv4 return
+    ether type arp arp operation request arp saddr ip 0.0.0.0 return
+    ether type 0x8035 return comment "RARP, with which QEMU announces a migrated guest"
+    ether type != ip6 drop
+    icmpv6 type {{ nd-router-advert, nd-redirect }} drop
+    icmpv6 type nd-neighbor-advert iifname . {_ND_TARGET} != @nd_targets drop
+    iifname . ip6 saddr @ipv6 return
+    ip6 saddr :: icmpv6 type {{ nd-router-solicit, nd-neighbor-solicit, {_REPORTS} }} return
+    drop
+}}
+chain always_in {{
+    meta mark & {_REPLY:#x} != 0 accept
+    ether type arp accept
+    icmpv6 type {{ {_NEIGHBOURS}, nd-router-advert, nd-redirect, mld-listener-query }} accept
+    ether type ip udp sport 67 udp dport 68 accept
+    ip6 daddr fe80::/64 udp sport 547 udp dport 546 accept
+}}
+chain always_out {{
+    meta mark & {_REPLY:#x} != 0 accept
+    ether type {{ arp, 0x8035 }} accept
+    ip6 hoplimit 255 icmpv6 type {{ {_NEIGHBOURS}, nd-router-solicit }} accept
+    ip6 hoplimit 1 icmpv6 type {{ {_REPORTS} }} accept
+    ip daddr 255.255.255.255 udp sport 68 udp dport 67 accept
+    ip6 daddr ff02::1:2 udp sport 546 udp dport 547 accept
+}}
+chain arrival {{
+    type filter hook prerouting priority -200
+    iifname @mac_checked jump check_mac
+    iifname @ip_checked jump check_ip
+    {_UNMARK}
+    meta pkttype other meta mark set meta mark | {_SWITCHED:#x}
+}}
+chain from_guest {{
+    type filter hook forward priority -201
+    iifname vmap @taps_out
+}}
+chain to_guest {{
+    type filter hook forward priority -200
+    oifname vmap @taps_in
+}}
+chain to_host {{
+    type filter hook input priority -200
+    iifname "one-*" udp dport {{ 4789, 8472 }} drop comment "no way into other tenants' VXLANs"
+    iifname vmap @taps_out
+}}
+chain from_host {{
+    type filter hook output priority -200
+    ip frag-off & 0x1fff != 0 accept comment "the first fragment decides"
+    ether type ip6 frag frag-off != 0 accept
+    oifname vmap @taps_in
+}}
+chain departure {{
+    type filter hook postrouting priority 200
+    {_UNMARK}
+}}
+"""
+
+_INET_CHAINS = f"""
+chain mark_replies {{
+    {_UNMARK}
+    ct direction reply meta mark set meta mark | {_REPLY:#x}
+    ct state related meta mark set meta mark | {_REPLY:#x}
+}}
+chain choose_zone {{
+    type filter hook prerouting priority -300
+    meta mark & {_SWITCHED:#x} != 0 ct zone set iifname map @zones
+}}
+chain arrival {{
+    type filter hook prerouting priority -140
+    iifname @bridges jump mark_replies
+}}
+chain from_host {{
+    type filter hook postrouting priority -140
+    oifname @bridges jump mark_replies
+}}
+"""
+
+
+def render(ruleset: Ruleset, zones: Mapping[str, int]) -> str:
+    """Return a script that replaces both tables in one transaction."""
+    ports = {_quoted(tap): port for tap, port in sorted(ruleset["ports"].items())}
+    bridge = [*_sources(ports), *_networks(ruleset)]
+    for way in ("in", "out"):
+        bridge += _direction(ruleset, ports, way)
+    pairs = (f"{_quoted(name)} : {zone:d}" for name, zone in zones.items())
+    inet = [
+        _collection("map zones", "typeof iifname : ct zone", pairs),
+        _collection("set bridges", "type ifname", map(_quoted, zones)),
+    ]
+    return (
+        REMOVE
+        + _block(f"table {TABLES[0]}", [*bridge, _BRIDGE_CHAINS])
+        + _block(f"table {TABLES[1]}", [*inet, _INET_CHAINS])
+    )
+
+
+def _sources(ports: Mapping[str, Port]) -> Iterator[str]:
+    yield _collection("set mac_checked", "type ifname", (it for it in ports if ports[it]["macs"]))
+    yield _collection("set ip_checked", "type ifname", (it for it in ports if ports[it]["ips"]))
+    macs = (f"{tap} . {_word(mac)}" for tap, port in ports.items() for mac in port["macs"])
+    yield _collection("set macs", "type ifname . ether_addr", macs)
+    ips = [(tap, ip_address(_word(ip))) for tap, port in ports.items() for ip in port["ips"]]
+    for version in _FAMILIES:
+        pairs = (f"{tap} . {ip.exploded}" for tap, ip in ips if ip.version == version)
+        yield _collection(f"set ipv{version}", f"type ifname . ipv{version}_addr", pairs)
+    targets = (f"{tap} . {int(ip):#x}" for tap, ip in ips if _FAMILIES[ip.version] == "ip6")
+    yield _collection("set nd_targets", f"typeof iifname . {_ND_TARGET}", targets)
+
+
+def _networks(ruleset: Ruleset) -> Iterator[str]:
+    for oid, ranges in sorted(ruleset["networks"].items()):
+        for version in _FAMILIES:
+            yield _collection(
+                f"set network_{int(oid)}_v{version}",
+                f"type ipv{version}_addr; flags interval; auto-merge",
+                (_addresses(it) for it in ranges if _version(it[0]) == version),
+            )
+
+
+def _direction(ruleset: Ruleset, ports: Mapping[str, Port], way: str) -> Iterator[str]:
+    """Render a chain for each group, and one for each combination of groups that a tap has."""
+    for oid, rules in sorted(ruleset["groups"].items()):
+        own = [rule for rule in rules if rule["is_inbound"] == (way == "in")]
+        yield _block(f"chain group_{int(oid)}_{way}", (it for rule in own for it in _rule(rule)))
+    combinations = sorted({tuple(port["groups"]) for port in ports.values()})
+    names = {groups: f"nic_{number}_{way}" for number, groups in enumerate(combinations)}
+    for groups, name in names.items():
+        jumps = (f"jump group_{int(oid)}_{way}" for oid in groups)
+        yield _block(f"chain {name}", [f"jump always_{way}", *jumps, "drop"])
+    taps = (f"{tap} : goto {names[tuple(port['groups'])]}" for tap, port in ports.items())
+    yield _collection(f"map taps_{way}", "type ifname : verdict", taps)
+
+
+def _rule(rule: Rule) -> Iterator[str]:
+    versions, number, field = _PROTOCOLS[rule["protocol"]]
+    side, remotes = "saddr" if rule["is_inbound"] else "daddr", [""]
+    if rule["network"]:
+        oid = int(rule["network"])
+        remotes = [f"{_FAMILIES[it]} {side} @network_{oid}_v{it}" for it in versions]
+    elif bounds := rule["addresses"]:
+        remotes = [f"{_FAMILIES[_version(bounds[0])]} {side} {_addresses(bounds)}"]
+    matches = [f"{field} {_interval(f'{first:d}', f'{last:d}')}" for first, last in rule["spans"]]
+    for match in matches or [f"meta l4proto {number}" if number else ""]:
+        yield from (f"{remote} {match} accept" for remote in remotes)
+
+
+def _addresses(bounds: list[str]) -> str:
+    return _interval(*map(_exploded, bounds))
+
+
+def _version(address: str) -> int:
+    return 6 if ":" in address else 4
+
+
+def _exploded(address: str) -> str:
+    """``ipaddress`` would take seconds for a large rule set, in which the agent answers no ping."""
+    return inet_pton(AF_INET6, address).hex(":", 2) if ":" in _word(address) else address
+
+
+def _interval(first: str, last: str) -> str:
+    return first if first == last else f"{first}-{last}"
+
+
+def _collection(head: str, declaration: str, elements: Iterable[str]) -> str:
+    listed = ",\n".join(elements)
+    return _block(head, [declaration, f"elements = {{ {listed} }}" if listed else ""])
+
+
+def _block(head: str, lines: Iterable[str]) -> str:
+    return "\n".join((f"{head} {{", *lines, "}\n"))
+
+
+def _quoted(name: str) -> str:
+    return f'"{_word(name)}"'
+
+
+def _word(text: str) -> str:
+    if not re.fullmatch(r"[\w.:-]+", text, re.ASCII):
+        raise Failed(f"{text!r} is not an interface name or an address")
+    return text

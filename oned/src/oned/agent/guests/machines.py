@@ -1,0 +1,252 @@
+"""Orders about VMs. Each inspects the host first, so it can continue an interrupted attempt."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+from posixpath import join
+
+from oned.agent import network, storage
+from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
+from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.facets.pci import PCI
+from oned.agent.guests import context, halts, tpm
+from oned.agent.guests.watch import DomainWatch
+from oned.agent.protocol import (
+    CHECKPOINT,
+    Boot,
+    Control,
+    Location,
+    Machine,
+    Nic,
+    Prepare,
+    Result,
+    Save,
+)
+from oned.agent.storage import (
+    allocation,
+    disks,
+    inspection,
+    internal_snapshots,
+    snapshot_files,
+    vm_files,
+)
+from oned.agent.system import CRASHED, Signal, System
+
+_POWER_BUTTON_SECONDS = 3
+
+
+async def is_running(system: System, machine: Machine) -> bool:
+    """By name and UUID: a restored zone repeats names, and users can choose UUIDs."""
+    if machine.get("is_stored"):
+        return False
+    return (await system.domains()).get(machine["domain"]) == machine["uuid"]
+
+
+async def prepare(attempt: Attempt, work: Prepare) -> Result:
+    store = storage.of(attempt, work["machine"])
+    await store.claim()
+    await vm_files.provide(attempt, work["machine"])
+    for disk in work["disks"]:
+        await store.create(disk)
+        await allocation.apply(attempt, work["machine"], disk)
+    return {"outcome": "done"}
+
+
+async def boot(attempt: Attempt, work: Boot) -> Result:
+    system, machine = attempt.system, work["machine"]
+    domains, nics = await system.domains(), _nics(work)
+    if domains.get(machine["domain"]) == machine["uuid"]:
+        await network.after(attempt, nics)
+        return {"outcome": "done", "running": True}
+    await storage.of(attempt, machine).activate()
+    require_not_issued(attempt)
+    if machine["domain"] in domains:
+        raise Failed(
+            f"Another VM runs under the name {machine['domain']}. If it is no longer needed,"
+            f" run on the host: virsh -c qemu:///system destroy {machine['domain']}"
+        )
+    await _check_pci_devices(attempt, work)
+    await attempt.say(f"Starting {machine['domain']}")
+    # A restored zone may not know of a suspension. This boot outdates that memory.
+    if await system.exists(checkpoint := join(machine["directory"], CHECKPOINT)):
+        await disks.delete(attempt, checkpoint)
+    await vm_files.provide(attempt, machine)
+    await vm_files.provide_uefi_variables(attempt, work["xml"])
+    await network.before(attempt, nics)
+    result = Result(outcome="done")
+    if work["context_disk"]:
+        path = join(machine["directory"], work["context_disk"])
+        result = await context.write_cd(attempt, machine, path, work["context"])
+    try:
+        async with tpm.started(attempt, machine):
+            await note_issued(attempt)
+            await system.start_domain(
+                work["xml"], attempt.lock, validate=work.get("validate", False)
+            )
+    except Failed:
+        await network.clean(attempt, nics)
+        raise
+    await network.after(attempt, nics)
+    result["running"] = True
+    return result
+
+
+async def _check_pci_devices(attempt: Attempt, work: Boot) -> None:
+    """Addresses can shift when cards are added, and the guest must not get the host's own disk."""
+    if expected := work.get("pci_devices"):
+        present = {it["address"]: list(it["ids"]) for it in await attempt.system.facet(PCI)()}
+        for address, ids in expected.items():
+            if present.get(address) != ids:
+                raise Failed(
+                    f"The PCI device {':'.join(ids)} is no longer at {address}."
+                    " Detach and attach it, or undeploy the VM"
+                )
+
+
+def _nics(work: Boot) -> list[Nic]:
+    """Orders of release 0.2 name only the bridges."""
+    return work["machine"].get("nics") or [
+        Nic(backend="bridge", bridge=it["name"], phydev=it["phydev"], tap="", mac="")
+        for it in work["bridges"]
+    ]
+
+
+async def shutdown(attempt: Attempt, work: Control) -> Result:
+    system, machine = attempt.system, work["machine"]
+    # The guest's time does not start again with each new leader.
+    if attempt.noted("deadline") is None:
+        await attempt.note("deadline", system.now() + attempt.order["timeout_seconds"])
+    await attempt.say(f"Waiting for {machine['domain']} to shut down")
+    watch, next_press = DomainWatch(system), clock()
+    while not await watch.may_have_changed() or await is_running(system, machine):
+        if attempt.is_overdue or system.now() >= attempt.noted("deadline"):
+            return await _force_off(attempt, work)
+        # A guest that is still booting misses the button, and a paused or hung one refuses it.
+        if clock() >= next_press:
+            await attempt.check()
+            with suppress(Unavailable):
+                if not await _press_power_button(attempt, machine):
+                    return await _force_off(attempt, work)
+            next_press = clock() + _POWER_BUTTON_SECONDS
+        await attempt.pause(POLL_SECONDS)
+    await network.clean(attempt, machine.get("nics", ()))
+    return _shut_down(attempt)
+
+
+async def _press_power_button(attempt: Attempt, machine: Machine) -> bool:
+    """Wakes a halted guest for the next press. False if waiting cannot help."""
+    with suppress(Failed):
+        await attempt.system.signal_domain(machine["uuid"], "shutdown", attempt.lock)
+        return True
+    try:
+        await halts.wake(attempt, machine)
+    except Failed as error:
+        await attempt.say(str(error))
+        return await halts.state_of(attempt, machine) != CRASHED
+    return True
+
+
+async def _force_off(attempt: Attempt, work: Control) -> Result:
+    machine = work["machine"]
+    reason = f"did not shut down within {attempt.order['timeout_seconds']} seconds"
+    with suppress(Unavailable):
+        if state := await halts.state_of(attempt, machine):
+            reason = f"was {state} and could not shut down"
+    await attempt.say(f"{machine['domain']} {reason}: destroying it")
+    await attempt.note("forced", reason)
+    await destroy(attempt, work)
+    return _shut_down(attempt)
+
+
+def _shut_down(attempt: Attempt) -> Result:
+    result = Result(outcome="done", running=False)
+    if reason := attempt.noted("forced"):
+        result["warning"] = f"The guest {reason}, so it was destroyed. Unwritten data is lost"
+    return result
+
+
+async def destroy(attempt: Attempt, work: Control) -> Result:
+    system, machine = attempt.system, work["machine"]
+    if await is_running(system, machine):
+        await attempt.check()
+        try:
+            await system.signal_domain(machine["uuid"], "destroy", attempt.lock)
+        except Failed:
+            if await is_running(system, machine):
+                raise
+    await tpm.stop(attempt, machine)
+    await network.clean(attempt, machine.get("nics", ()))
+    return {"outcome": "done", "running": False}
+
+
+async def restart(attempt: Attempt, work: Control) -> Result:
+    system, machine = attempt.system, work["machine"]
+    require_not_issued(attempt)
+    if not await is_running(system, machine):
+        raise Failed(f"{machine['domain']} is not running")
+    await halts.wake(attempt, machine)
+    signal: Signal = "reset" if work["action"] == "reset" else "reboot"
+    await note_issued(attempt)
+    await attempt.interruptible(system.signal_domain(machine["uuid"], signal, attempt.lock))
+    return {"outcome": "done"}
+
+
+async def inspect(attempt: Attempt, work: Control) -> Result:
+    if work.get("wake") and await is_running(attempt.system, work["machine"]):
+        await halts.wake(attempt, work["machine"])
+    return {"outcome": "done"}
+
+
+async def cleanup(attempt: Attempt, work: Control) -> Result:
+    result = await destroy(attempt, work)
+    await storage.of(attempt, work["machine"]).delete_all()
+    return result
+
+
+async def save(attempt: Attempt, work: Save) -> Result:
+    machine = work["machine"]
+    if await is_running(attempt.system, machine):
+        raise Failed(f"{machine['domain']} is running, so its disks cannot be saved")
+    await storage.of(attempt, machine).require()
+    result = await internal_snapshots.purge(attempt, work)
+    for name, image in work["disks"].items():
+        await save_disk(attempt, machine, name, image, work.get("formats", {}).get(name, ""))
+    return result
+
+
+async def save_disk(
+    attempt: Attempt, machine: Machine, name: str, image: Location, disk_format: str = ""
+) -> None:
+    """Replace a persistent image with a copy of a disk that no guest has open."""
+    if not attempt.noted(f"saved {name}"):
+        path = f"{machine['directory']}/{name}"
+        await inspection.require_savable(attempt.system, path, disk_format, image)
+        await disks.publish(attempt, image, partial(_copy_back, attempt, path, image))
+        await snapshot_files.save(attempt, path, image)
+        await attempt.note(f"saved {name}", True)
+
+
+async def _copy_back(attempt: Attempt, path: str, image: Location, temporary: str) -> None:
+    await attempt.say(f"Copying {path} to {disks.display(image)}")
+    target = Location(host=image["host"], path=temporary)
+    await attempt.system.copy(disks.local(path), target, attempt.lock)
+
+
+def require_not_issued(attempt: Attempt) -> None:
+    """A boot or a reboot may leave no trace, so only the journal can prevent a second one."""
+    action = attempt.order["work"]["action"]
+    if attempt.noted("issued"):
+        raise Uncertain(f"The {action} was interrupted, and may have taken place")
+    # Every VM comes to a host with an order to prepare it.
+    if attempt.entry["first"]:
+        raise Uncertain(f"The host has lost its journal: the {action} may have taken place")
+
+
+async def note_issued(attempt: Attempt) -> None:
+    await attempt.note("issued", True)
+    try:
+        await attempt.check()  # Last, because the note waits for the disk.
+    except Stale:
+        await attempt.note("issued", False)
+        raise

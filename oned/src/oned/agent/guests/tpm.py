@@ -1,0 +1,45 @@
+"""Runs the emulator of a VM's TPM, with its state in the VM's directory.
+
+libvirt's own emulator keeps the state on the host, and deletes it when a transient domain stops.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.tpms import TPM_STATE, TPMS, tpm_socket
+from oned.agent.protocol import Machine
+
+
+async def start(attempt: Attempt, machine: Machine) -> None:
+    """Call before a domain is started, restored or received. It replaces an unused emulator."""
+    if await _is_unused(attempt, machine):
+        await attempt.check()
+        await attempt.system.facet(TPMS).start(tpm_socket(machine), machine["directory"])
+
+
+async def stop(attempt: Attempt, machine: Machine) -> None:
+    """End an emulator whose domain has stopped, or never came."""
+    if await _is_unused(attempt, machine):
+        await attempt.system.facet(TPMS).stop(tpm_socket(machine))
+
+
+@asynccontextmanager
+async def started(attempt: Attempt, machine: Machine) -> AsyncIterator[None]:
+    """Start the emulator, and stop it again if the block fails to start the domain."""
+    await start(attempt, machine)
+    try:
+        yield
+    except Failed:
+        await stop(attempt, machine)
+        raise
+
+
+async def _is_unused(attempt: Attempt, machine: Machine) -> bool:
+    """Whether the VM has a TPM, and no domain on this host."""
+    if TPM_STATE not in machine.get("state_files", ()) or machine.get("is_stored"):
+        return False
+    return machine["uuid"] not in (await attempt.system.domains()).values()

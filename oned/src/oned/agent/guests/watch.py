@@ -1,0 +1,27 @@
+"""Tells when it is worth asking libvirt for its domains, which costs a process each time."""
+
+from __future__ import annotations
+
+from oned.agent.execution.attempt import clock
+from oned.agent.system import System
+
+_SETTLE_SECONDS = 1.0
+
+
+class DomainWatch:
+    def __init__(self, system: System) -> None:
+        self._system = system
+        self._version: int | None = None
+        self._due: float | None = clock()
+
+    async def may_have_changed(self) -> bool:
+        """Since the last call that said so; true at the first call."""
+        version = await self._system.domains_version()
+        if version != self._version:
+            # The version may be a moment ahead of libvirt's list: look now, and once more.
+            self._version, self._due = version, clock() + _SETTLE_SECONDS
+            return True
+        if self._due is None or clock() < self._due:
+            return False
+        self._due = clock() + _SETTLE_SECONDS if version is None else None
+        return True

@@ -1,0 +1,454 @@
+"""What a leader and a host say to each other.
+
+All of it is JSON, and is stored in the zone's tables and in the hosts' journals. Two releases read
+it during an upgrade: add optional keys, and never change what a key means.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any, Literal, TypedDict, Union
+
+from oned.agent.protocol.footprints import Footprints
+from oned.agent.protocol.inventory import Inventory
+from oned.agent.protocol.links import Link, Tags
+from oned.agent.protocol.repositories import Describe
+from oned.agent.protocol.rulesets import Enforce
+from oned.agent.protocol.usage import Usage
+
+LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
+"""As ``safe_addresses`` of an ``Origin``, these allow downloads from the host itself."""
+
+HALTED = "The domain is "
+"""Precedes the reason for a halt in a message, so that the leader can clear it when that ends."""
+
+CHECKPOINT = "checkpoint"
+"""The file in a VM's directory that holds the memory of a suspended guest."""
+
+TOKEN_FILE = "token.txt"  # noqa: S105 - a file name
+"""In the context of an order: the OneGate token, which becomes a file and not a variable."""
+
+CONTEXT_SCRIPT = "context.sh"
+"""The file on the context CD that has the variables."""
+
+CONTEXT_FILE = "file."
+"""Followed by an image's ID, this names the copy of a context file in a VM's directory."""
+
+SNAPSHOTS_SUFFIX = ".snap"
+"""Added to the name of a disk or image file, it names the directory of its snapshots."""
+
+UNSAFE_LOCKS = "has unsafe locks"
+"""In a host's warning about a mount on which VMs cannot safely restart."""
+
+STAT_SECONDS = 50
+"""A host answers a ``Stat`` within this time, before the leader and its client give up."""
+
+
+def vm_of_volume(name: str) -> str:
+    """The VM's ID in the name of an RBD disk, such as ``one-3-7-0``; empty for other names."""
+    found = re.fullmatch(r"one-(?:sys|[0-9]+)-([0-9]+)-[0-9]+(\.part-.*)?", name)
+    return found[1] if found else ""
+
+
+class Token(TypedDict):
+    """The fencing token of a leader; ``history`` is that of ``oned.model.tables.zone_history``."""
+
+    history: str
+    term: int
+
+
+class Ceph(TypedDict):
+    """How a host connects to a Ceph cluster. Empty values leave Ceph's defaults. None is secret.
+
+    Attributes:
+        monitors: each as ``host:port``.
+        config: the path of ceph.conf on the host.
+        key_file: the path of the user's key there, if it is in no keyring.
+        secret: the UUID under which libvirt has that key.
+        data_pool: an erasure-coded pool for the data of new images.
+    """
+
+    monitors: list[str]
+    config: str
+    user: str
+    key_file: str
+    secret: str
+    data_pool: str
+
+
+class _LocationOptions(TypedDict, total=False):
+    ceph: Ceph
+    owner: str
+
+
+class Location(_LocationOptions):
+    """A file on a storage host. Without a ``host`` it is on a mount that every host has.
+
+    With ``ceph`` it is an RBD image, and ``path`` is ``pool/image``. ``owner`` is the subject
+    that it belongs to, by default that of the order.
+    """
+
+    host: str
+    path: str
+
+
+class _NicOptions(TypedDict, total=False):
+    link: Link
+    tags: Tags
+    is_filtered: bool
+    limits: Mapping[str, Mapping[str, int]]
+
+
+class Nic(_NicOptions):
+    """A guest's interface on its host; ``backend`` is a key of ``oned.agent.network.BACKENDS``."""
+
+    backend: str
+    bridge: str
+    phydev: str
+    tap: str
+    mac: str
+
+
+class VmFile(TypedDict):
+    """A kernel, an initrd, or with ``name_on_cd`` a context file, in a VM's directory."""
+
+    name: str
+    name_on_cd: str
+    source: Location
+
+
+class ContextPath(Location):
+    """A file or directory of CONTEXT/FILES, with the limits of its datastore.
+
+    Attributes:
+        name: on the context CD.
+        refusal: why it must not be read, if the leader already knows.
+        is_optional: the VM boots without it.
+    """
+
+    name: str
+    safe_dirs: list[str]
+    restricted_dirs: list[str]
+    refusal: str
+    is_optional: bool
+
+
+class _MachineOptions(TypedDict, total=False):
+    context_paths: list[ContextPath]
+    files: list[VmFile]
+    links: list[str]
+    storage: str
+    epoch: int
+    is_stored: bool
+    nics: list[Nic]
+    state_files: list[str]
+    volumes: list[Disk]
+
+
+class Machine(_MachineOptions):
+    """A VM on its host: the directory of its files, and name and UUID of its domain.
+
+    Attributes:
+        storage: a key of ``oned.agent.storage.BACKENDS``; ``local`` by default.
+        state_files: UEFI variables and TPM state in the directory, from the first boot on.
+        epoch: grows with each placement of the VM. Shared storage requires it.
+        is_stored: it is stopped or undeployed. Only its files are here, and libvirt may not be.
+        volumes: its disks that are RBD images.
+        links: the names in its directory that stand for images which it uses in place.
+    """
+
+    directory: str
+    domain: str
+    uuid: str
+
+
+class _DiskOptions(TypedDict, total=False):
+    kind: Literal["copy", "thin", "link"]
+    volume: Location
+    is_cdrom: bool
+    is_thick: bool
+    snapshots: list[int]
+
+
+class Disk(_DiskOptions):
+    """A file in a VM's directory: a copy of ``source`` grown to ``size_mb``, or an empty disk.
+
+    ``filesystem`` is what an empty one is formatted with: ``ext4``, ``swap``, or nothing.
+    A ``thin`` disk holds only the changes to its source, and a ``link`` is the source itself.
+    With ``volume``, the disk is that RBD image and has no file.
+    ``snapshots`` are those of a persistent source, which are copied with it.
+    With ``is_thick``, the file's whole size is allocated when it is created or grown.
+    """
+
+    name: str
+    source: Location | None
+    format: str
+    size_mb: int
+    filesystem: str
+
+
+class Bridge(TypedDict):
+    """A Linux bridge. One that is missing is created, with ``phydev`` in it if that is given."""
+
+    name: str
+    phydev: str
+
+
+class Prepare(TypedDict):
+    """Create a VM's directory and disks. A disk that the VM has already stays as it is."""
+
+    action: Literal["prepare"]
+    machine: Machine
+    disks: list[Disk]
+
+
+class _BootOptions(TypedDict, total=False):
+    validate: bool
+    pci_devices: dict[str, list[str]]
+
+
+class Boot(_BootOptions):
+    """Start a transient domain, unless it runs.
+
+    ``context`` has the variables of ``context.sh`` for the CD in the file ``context_disk``; there
+    is none when that is empty. They and ``xml`` may be secret.
+    ``pci_devices`` has the expected vendor, device and class by address.
+    """
+
+    action: Literal["boot"]
+    machine: Machine
+    xml: str
+    bridges: list[Bridge]
+    context_disk: str
+    context: dict[str, str]
+
+
+class _ControlOptions(TypedDict, total=False):
+    wake: bool
+
+
+class Control(_ControlOptions):
+    """Act on a VM.
+
+    shutdown  press the power button; destroy the domain when the order's time is over
+    destroy   stop it at once
+    reboot    ask the guest to reboot
+    reset     press the reset button
+    inspect   nothing: like every order it cancels the VM's earlier ones, and says whether it runs
+    cleanup   destroy the domain and delete the directory
+
+    With ``wake``, an inspection also resumes a paused or sleeping domain.
+    """
+
+    action: Literal["shutdown", "destroy", "reboot", "reset", "inspect", "cleanup"]
+    machine: Machine
+
+
+class _SaveOptions(TypedDict, total=False):
+    formats: dict[str, str]
+
+
+class Save(_SaveOptions):
+    """Copy disks of a VM that is off, by name, back to their persistent images; they stay here."""
+
+    action: Literal["save"]
+    machine: Machine
+    disks: dict[str, Location]
+
+
+class Reading(TypedDict, total=False):
+    """How to read a user's file.
+
+    Attributes:
+        verbatim: it is not a disk, so it is neither unpacked nor checked.
+        member: the name of the disk in an archive.
+        checksums: of the file as given, in hexadecimal, by hashlib's name for the algorithm.
+        bytes_per_second: limits a download.
+        progress: a file that gets a line of progress. The agent sets this itself.
+    """
+
+    verbatim: bool
+    member: str
+    checksums: dict[str, str]
+    bytes_per_second: int
+    progress: str
+
+
+class _OriginOptions(TypedDict, total=False):
+    reading: Reading
+    is_upload: bool
+    fallback: str
+    safe_addresses: list[str]
+
+
+class Origin(_OriginOptions):
+    """A path or an HTTP URL that a user gave, and the datastore's limits for paths.
+
+    A driver may add ``fallback`` for a host that lacks the file: the URL of the leader's copy,
+    which works only during this call.
+
+    With ``is_upload``, the path is a staging file that the server chose, and is not checked.
+
+    ``safe_addresses`` are the loopback and link-local networks that a URL may lead to. Orders of
+    release 0.2 lack the key, and keep that release's rule: ``LOOPBACK``.
+    """
+
+    path: str
+    safe_dirs: list[str]
+    restricted_dirs: list[str]
+
+
+class Import(TypedDict):
+    """Create an image at ``path`` from a user's file, which may hold ``size_mb`` at most."""
+
+    action: Literal["import"]
+    path: str
+    origin: Origin
+    size_mb: int
+
+
+class Create(TypedDict):
+    """Create an image in a datastore's ``directory``: a clone, or an empty one."""
+
+    action: Literal["create"]
+    directory: str
+    disk: Disk
+
+
+class Remove(TypedDict):
+    """Delete an image, and what an unfinished copy left of it; done when it is missing."""
+
+    action: Literal["remove"]
+    path: str
+
+
+Work = Mapping[str, Any]
+"""One of the types above, or of a module in ``oned.agent.actions``: its ``action`` tells which."""
+
+
+class Order(TypedDict):
+    """Work that a host does once, however often it is sent.
+
+    Attributes:
+        id: random, so that no restored database repeats it.
+        subject: the VM or image, in a form that no restored database gives to another one.
+        sequence: grows with each order of a subject, with gaps. A higher one cancels a lower one.
+        timeout_seconds: how long the host may work on it.
+    """
+
+    id: str
+    subject: str
+    sequence: int
+    timeout_seconds: int
+    work: Work
+
+
+class Stat(TypedDict):
+    """Ask for ``size_mb`` of a user's file as a disk."""
+
+    query: Literal["stat"]
+    origin: Origin
+
+
+class _MeasureOptions(TypedDict, total=False):
+    vms: list[int]
+    ceph: Ceph
+
+
+class Measure(_MeasureOptions):
+    """Ask for the ``space`` of a datastore's directory.
+
+    For a shared system datastore, ``vms`` are the zone's VMs. Other directories are ``orphans``.
+    With ``ceph``, the directory is the name of a pool.
+    """
+
+    query: Literal["measure"]
+    directory: str
+
+
+class CommandStatus(TypedDict):
+    """Ask for the result of a command in a guest: see ``oned.agent.actions.guest_commands``."""
+
+    query: Literal["command"]
+    machine: Machine
+    token: str
+    pid: int
+
+
+Query = Union[Stat, Measure, CommandStatus, Describe, Enforce, Footprints]
+"""Safe to repeat, and in no journal. Only ``Enforce`` changes anything."""
+
+
+class Space(TypedDict):
+    total_mb: int
+    used_mb: int
+    free_mb: int
+
+
+class _Outcome(TypedDict):
+    outcome: Literal["done", "failed", "unknown", "cancelled"]
+
+
+class Result(_Outcome, total=False):
+    """What became of an order or a query. Nothing of it is at work any more.
+
+    Attributes:
+        outcome: ``unknown`` when neither journal nor inspection tell whether it was done;
+            ``cancelled`` when the host has a later order of the subject.
+        message: why it is not done; no secrets.
+        warning: a line for the VM's log, even though the order is done.
+        running: whether the VM's domain exists now. In each result about a VM that is not
+            ``cancelled``: a host that cannot tell gives no result until it can.
+        format: of an image: ``raw`` or ``qcow2``.
+        size_mb: of an image, as its guest sees it.
+        details: further results, of a type that the action's module declares.
+    """
+
+    message: str
+    warning: str
+    running: bool
+    format: str
+    size_mb: int
+    space: Space
+    orphans: list[str]
+    details: dict[str, Any]
+
+
+class _ReportOptions(TypedDict, total=False):
+    halted: dict[str, str]
+    shared: list[str]
+    usage: Usage
+    boot_id: str
+    inventory: Inventory
+    addresses: list[str]
+
+
+class Report(_ReportOptions):
+    """What a host is, and what it runs.
+
+    Attributes:
+        total_cpu: in hundredths of a core, as ``used_cpu``.
+        space: of the directory of its datastores.
+        attributes: for its template: ``ARCH``, ``HOSTNAME``, ``MODELNAME``, ``BRIDGES`` …
+        domains: their UUIDs by name; None when libvirt does not answer.
+        halted: for each paused, sleeping or crashed domain, by name: the reason and the remedy.
+        directories: those of VMs, and those that were moved aside, as ``<datastore>/<name>``.
+        shared: the directories of its domains on shared storage. They are not in ``directories``.
+        boot_id: changes with each boot of the host.
+        addresses: its IP addresses of global scope.
+        usage: in the periodic reports, not in those about a change.
+        problems: why it cannot run VMs, each with the command that fixes it.
+        warnings: the same for what only some VMs need.
+    """
+
+    total_cpu: int
+    used_cpu: int
+    total_memory_kb: int
+    used_memory_kb: int
+    space: Space
+    attributes: dict[str, str]
+    domains: dict[str, str] | None
+    directories: list[str]
+    problems: list[str]
+    warnings: list[str]

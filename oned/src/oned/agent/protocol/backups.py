@@ -1,0 +1,144 @@
+"""The orders about backups. ``oned.agent.protocol`` has the rules for changing them.
+
+A backup has a qcow2 file ``disk.<disk id>.<increment id>`` for each disk, and the VM in
+``vm.xml``, as in OpenNebula. The files of an increment hold only the changed clusters.
+"""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+from oned.agent.protocol import Disk, Location, Machine
+from oned.agent.protocol.repositories import Repository
+
+DESCRIPTION = "vm.xml"
+"""Holds the VM's XML in base64."""
+
+DUMMY_SOURCE = "dummy-backup-id"
+"""The source of a backup that has no files."""
+
+
+def file_name(disk: str, increment: int) -> str:
+    return f"{disk}.{increment}"
+
+
+def staged(staging: str, vm: int) -> str:
+    """Return the directory with a backup's files. OpenNebula reads the VM's id from this path."""
+    return f"{staging}/{vm}/backup"
+
+
+class Link(TypedDict):
+    """A backup in a chain: its increment's id, and its name in the repository."""
+
+    id: int
+    source: str
+
+
+class SourceDisk(TypedDict):
+    """``device`` is its name in the domain."""
+
+    disk: Disk
+    device: str
+
+
+class Capture(TypedDict):
+    """Copy the disks of a VM, as they are at one moment, to the ``staging`` directory.
+
+    The result has ``size_mb``, or ``is_broken`` in its details if changes were not tracked.
+
+    Attributes:
+        label: names this backup and its checkpoint.
+        parent: the checkpoint whose changes are copied; empty for a full backup.
+        tracks: keep the checkpoint for the next increment.
+        is_live: the guest must be running, and otherwise off.
+        freeze: NONE, AGENT or SUSPEND.
+
+    ``discard-capture`` ends the copy and deletes all that it has left.
+    """
+
+    action: Literal["capture", "discard-capture"]
+    machine: Machine
+    disks: list[SourceDisk]
+    staging: str
+    vm: int
+    label: str
+    parent: str
+    increment: int
+    tracks: bool
+    is_live: bool
+    freeze: str
+    description: str
+
+
+class Await(TypedDict):
+    """Do nothing until the order's time is over, unless a guest that should run does not."""
+
+    action: Literal["await-backup"]
+    machine: Machine
+    is_live: bool
+
+
+class Store(TypedDict):
+    """Move a staging directory into a repository that has the backups ``parents``.
+
+    The result's details have the ``source``, or ``is_broken`` if a parent is missing.
+    ``discard-backup`` deletes both the directory and what was stored of it.
+    """
+
+    action: Literal["store-backup", "discard-backup"]
+    repository: Repository
+    staging: str
+    vm: int
+    label: str
+    parents: list[Link]
+
+
+class Merge(TypedDict):
+    """Store the beginning of a chain as one full backup, and delete nothing.
+
+    The result has ``size_mb``, and the ``source`` in its details.
+    """
+
+    action: Literal["merge-backups"]
+    repository: Repository
+    staging: str
+    vm: int
+    label: str
+    chain: list[Link]
+
+
+class Delete(TypedDict):
+    """Delete backups. Missing ones count as deleted."""
+
+    action: Literal["delete-backups"]
+    repository: Repository
+    sources: list[str]
+
+
+class RestoreDisks(TypedDict):
+    """Give the disks of a VM that is off the content of a chain.
+
+    ``settle-restore`` deletes what an interrupted restore has left.
+    """
+
+    action: Literal["restore-disks", "settle-restore"]
+    machine: Machine
+    disks: list[Disk]
+    repository: Repository
+    chain: list[Link]
+
+
+class _RestoreImageOptions(TypedDict, total=False):
+    volume: Location
+
+
+class RestoreImage(_RestoreImageOptions):
+    """Create an image at ``path``, or as ``volume``, from one disk of a chain."""
+
+    action: Literal["restore-image"]
+    path: str
+    format: str
+    size_mb: int
+    disk: str
+    repository: Repository
+    chain: list[Link]

@@ -1,0 +1,131 @@
+"""The directories of VMs.
+
+A restored zone gives out VM ids again, so a name does not tell whose directory it is. A file in it
+does. A directory gets and loses its name in one rename, so it is never seen without that file.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractAsyncContextManager
+from posixpath import basename, split
+from urllib.parse import quote
+
+from oned.agent import files
+from oned.agent.errors import Failed, Stalled
+from oned.agent.execution import journal
+from oned.agent.execution.attempt import Attempt
+from oned.agent.execution.mounts import SHARED_MARKER, Mounts
+from oned.agent.system import System
+
+OWNER = ".owner"
+
+
+async def is_owned(attempt: Attempt, directory: str) -> bool:
+    return await attempt.system.read(f"{directory}/{OWNER}") == _owner(attempt)
+
+
+async def require(attempt: Attempt, directory: str) -> None:
+    if not await is_owned(attempt, directory):
+        raise Failed(
+            f"{directory} is missing or belongs to another VM. To find the directory of this one,"
+            f" run on the host: grep -lx {attempt.order['subject']} {directory}*/{OWNER}"
+        )
+
+
+async def mark(attempt: Attempt, directory: str) -> None:
+    """Record that a directory is this VM's."""
+    await files.replace(attempt.system, f"{directory}/{OWNER}", _owner(attempt))
+
+
+async def claim(attempt: Attempt, directory: str, suffix: str = "") -> None:
+    """Create the VM's directory unless it exists. That of another VM is moved aside."""
+    system, scratch = attempt.system, scratch_path(attempt, directory, suffix)
+    async with _locked(system, directory):
+        if await is_owned(attempt, directory):
+            await system.sync(split(directory)[0])
+            return
+        await system.remove(scratch)
+        await system.make_directory(scratch)
+        await mark(attempt, scratch)
+        await attempt.check()
+        if await system.exists(directory):
+            aside = f"{directory}.aside-{attempt.unique_name()}"
+            await attempt.say(f"{directory} belongs to another VM: moving it to {aside}")
+            await files.rename(system, directory, aside)
+        await files.rename(system, scratch, directory)
+
+
+async def delete(
+    attempt: Attempt,
+    directory: str,
+    suffix: str = "",
+    check_unused: Callable[[str], Awaitable[None]] | None = None,
+) -> None:
+    """Delete the VM's directory, unless ``check_unused`` raises. That of another VM stays."""
+    await attempt.mounts.space(split(directory)[0])
+    system, scratch = attempt.system, scratch_path(attempt, directory, suffix)
+    async with _locked(system, directory):
+        if await is_owned(attempt, directory):
+            if check_unused:
+                await check_unused(directory)
+            await attempt.check()
+            await files.rename(system, directory, scratch)
+        if check_unused:
+            try:
+                # Another host may have taken it over just before the rename. Now none can.
+                await check_unused(scratch)
+            except Failed:
+                await files.rename(system, scratch, directory)
+                raise
+    await system.remove(scratch)
+    if await system.exists(parent := split(directory)[0]):
+        await system.sync(parent)
+
+
+def is_vm(name: str) -> bool:
+    """Whether an entry of a system datastore is named like a VM's directory."""
+    return name.partition(".aside-")[0].isdigit()
+
+
+async def find_all(mounts: Mounts, datastores: str) -> tuple[list[str], list[str], list[str]]:
+    """List the local and the shared directories of VMs, and warn of unreadable datastores."""
+    system = mounts.system
+    warnings: list[str] = []
+
+    async def list_vms(datastore: str) -> list[str]:
+        names = await system.names(datastore)
+        if SHARED_MARKER in names:
+            return names
+        return [it for it in names if is_vm(it) and await system.names(f"{datastore}/{it}")]
+
+    async def read(function: Callable[[str], Awaitable[list[str]]], directory: str) -> list[str]:
+        try:
+            return await mounts.read(function, directory)
+        except (Failed, Stalled) as error:
+            warnings.append(str(error))
+            return []
+
+    ids = list(filter(str.isdigit, await read(system.names, datastores)))
+    found = await asyncio.gather(*(read(list_vms, f"{datastores}/{oid}") for oid in ids))
+    local: list[str] = []
+    shared: list[str] = []
+    for oid, names in zip(ids, found):
+        paths = shared if SHARED_MARKER in names else local
+        paths.extend(f"{oid}/{name}" for name in names if is_vm(name))
+    return local, shared, sorted(warnings)
+
+
+def _owner(attempt: Attempt) -> bytes:
+    return f"{attempt.order['subject']}\n".encode()
+
+
+def scratch_path(attempt: Attempt, directory: str, suffix: str) -> str:
+    """The directory's name while it is created or deleted. The suffix keeps hosts apart."""
+    return f"{split(directory)[0]}/.{quote(journal.name_of(attempt.order), safe='')}{suffix}"
+
+
+def _locked(system: System, directory: str) -> AbstractAsyncContextManager[object]:
+    """Two VMs with the same id are two subjects, so the subject's lock is not enough."""
+    return files.locked(system, journal.lock_path(system, f"{basename(directory)}.directory"))

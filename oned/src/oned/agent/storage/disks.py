@@ -1,0 +1,109 @@
+"""Disks are complete or absent: written under a temporary name, synced, then renamed."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from posixpath import split
+
+from oned.agent import files
+from oned.agent.errors import Failed, Superseded, Unavailable
+from oned.agent.execution import progress
+from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.volumes import VOLUMES
+from oned.agent.protocol import Disk, Location
+from oned.agent.system import System
+
+_PARTIAL = ".part-"
+
+
+def local(path: str) -> Location:
+    return {"host": "", "path": path}
+
+
+def display(location: Location) -> str:
+    return f"{location['host']}:{location['path']}".removeprefix(":")
+
+
+def mounts(locations: Iterable[Location | None]) -> list[str]:
+    """The directories of those files that this host reads without SSH."""
+    return [split(it["path"])[0] for it in locations if it and not it["host"]]
+
+
+async def publish(
+    attempt: Attempt, target: Location, write: Callable[[str], Awaitable[None]]
+) -> None:
+    """Have ``write`` fill a temporary file, and make that the target."""
+    system, host, path = attempt.system, target["host"], target["path"]
+    try:
+        # An agent that a new leader fenced off leaves its finished copy to the next one.
+        temporary = attempt.noted(f"complete {path}")
+        if not temporary or not await system.exists(temporary, host):
+            await attempt.check()
+            await remove_partial(system, target)
+            # Never the same name twice: the far end of a broken copy may still be writing.
+            temporary = f"{path}{_PARTIAL}{attempt.unique_name()}"
+            await attempt.interruptible(write(temporary))
+            await attempt.interruptible(system.sync(temporary, host))
+            await attempt.note(f"complete {path}", temporary)
+        await attempt.check()
+        await files.rename(system, temporary, path, host)
+    except (Failed, Superseded):
+        with suppress(Failed, Unavailable):
+            await remove_partial(system, target, attempt.order["id"])
+        raise
+
+
+async def remove_partial(system: System, target: Location, order_id: str = "") -> None:
+    """Delete the unfinished copies of a file: those of one order, or all."""
+    directory, name = split(target["path"])
+    for found in await system.names(directory, target["host"]):
+        if found.startswith(f"{name}{_PARTIAL}{order_id}"):
+            await system.remove(f"{directory}/{found}", target["host"])
+
+
+async def require_unused(system: System, path: str) -> None:
+    if await system.facet(VOLUMES).is_in_use(path):
+        raise Failed(
+            f"{path} is in use by a guest, so it is kept. To find that guest,"
+            " look for ZOMBIES in: onehost show"
+        )
+
+
+async def delete(attempt: Attempt, path: str) -> None:
+    """Delete a disk and its unfinished copies, unless a guest has it open."""
+    system = attempt.system
+    await require_unused(system, path)
+    await attempt.check()
+    await remove_partial(system, local(path))
+    await system.remove(path)
+    await system.sync(split(path)[0])
+
+
+async def is_published(system: System, path: str) -> bool:
+    if not await system.exists(path):
+        return False
+    # An earlier attempt may have been killed between the rename and the sync.
+    await system.sync(split(path)[0])
+    return True
+
+
+async def create(attempt: Attempt, directory: str, disk: Disk) -> None:
+    """Create a disk unless it exists: a guest may have written to that one."""
+    system, lock, source = attempt.system, attempt.lock, disk["source"]
+    path = f"{directory}/{disk['name']}"
+
+    async def write(temporary: str) -> None:
+        if source:
+            await attempt.say(f"Copying {display(source)} to {path}")
+            async with progress.of_copy(attempt, source, temporary):
+                await system.copy(source, local(temporary), lock)
+            await system.grow_disk(temporary, disk["format"], disk["size_mb"], lock)
+        else:
+            await attempt.say(f"Creating {path}")
+            await system.create_disk(
+                temporary, disk["format"], disk["size_mb"], disk["filesystem"], lock
+            )
+
+    if not await is_published(system, path):
+        await publish(attempt, local(path), write)

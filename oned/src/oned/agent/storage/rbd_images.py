@@ -1,0 +1,44 @@
+"""Orders about images in a Ceph pool.
+
+They are the orders for files, with the RBD image as ``volume``. The file is only for staging.
+"""
+
+from __future__ import annotations
+
+from typing import cast
+
+from oned.agent.errors import Failed, Superseded
+from oned.agent.execution.attempt import Attempt
+from oned.agent.protocol import Import, Remove, Result, Work
+from oned.agent.storage import images
+from oned.agent.storage.rbd import RbdImage
+
+
+async def import_file(attempt: Attempt, work: Work) -> Result:
+    image, path = RbdImage(attempt, work["volume"]), work["path"]
+
+    async def write(new: str) -> None:
+        if not attempt.noted("image"):  # Without the journal, a staged file's format is unknown.
+            await attempt.system.remove(path)
+        staged = await images.import_file(attempt, cast("Import", work))
+        await attempt.say(f"Writing {image.name}")
+        await image.cluster.create(new, max(staged["size_mb"], 1))
+        await image.cluster.upload(path, staged["format"], new)
+
+    try:
+        await image.publish(write)
+    except (Failed, Superseded):
+        await attempt.system.remove(path)
+        raise
+    await images.remove(attempt, Remove(action="remove", path=path))
+    return {"outcome": "done", "format": "raw", "size_mb": await image.cluster.size_mb(image.name)}
+
+
+async def create(attempt: Attempt, work: Work) -> Result:
+    await RbdImage(attempt, work["volume"]).create(work["disk"], work["path"])
+    return {"outcome": "done", "format": "raw", "size_mb": work["disk"]["size_mb"]}
+
+
+async def remove(attempt: Attempt, work: Work) -> Result:
+    await RbdImage(attempt, work["volume"]).delete()
+    return await images.remove(attempt, Remove(action="remove", path=work["path"]))

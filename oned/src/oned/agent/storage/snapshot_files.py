@@ -1,0 +1,74 @@
+"""Snapshots of a disk or image file: ``<file>.snap/<id>``. They never change once complete."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from posixpath import dirname
+
+from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.trees import TREES
+from oned.agent.protocol import SNAPSHOTS_SUFFIX, Location
+from oned.agent.storage import disks
+from oned.agent.system import System
+
+
+def directory(path: str) -> str:
+    return path + SNAPSHOTS_SUFFIX
+
+
+def path_of(path: str, number: int) -> str:
+    return f"{directory(path)}/{number}"
+
+
+async def numbers(system: System, file: Location) -> list[int]:
+    names = await system.names(directory(file["path"]), file["host"])
+    return sorted(map(int, filter(str.isdecimal, names)))
+
+
+async def copy(attempt: Attempt, source: Location, target: Location, wanted: Iterable[int]) -> None:
+    """Copy snapshots between a persistent image and its disk, replacing those with the same ID."""
+
+    async def write(original: Location, temporary: str) -> None:
+        await attempt.say(f"Copying {disks.display(original)}")
+        new = Location(host=target["host"], path=temporary)
+        await attempt.system.copy(original, new, attempt.lock)
+
+    for number in wanted:
+        old, new = (
+            Location(host=it["host"], path=path_of(it["path"], number)) for it in (source, target)
+        )
+        if not attempt.noted(f"copied {new['path']}"):
+            await attempt.system.facet(TREES).make_directory(dirname(new["path"]), new["host"])
+            await disks.publish(attempt, new, partial(write, old))
+            await attempt.note(f"copied {new['path']}", True)
+
+
+async def save(attempt: Attempt, path: str, image: Location) -> None:
+    """Give a persistent image exactly the snapshots of its disk."""
+    system, disk = attempt.system, disks.local(path)
+    if await system.exists(directory(path)):
+        await remove_former_name(attempt, path)
+        kept = await numbers(system, disk)
+        await copy(attempt, disk, image, kept)
+        for number in await numbers(system, image):
+            if number not in kept:
+                await attempt.check()
+                await system.remove(path_of(image["path"], number), image["host"])
+                await system.sync(directory(image["path"]), image["host"])
+
+
+async def remove_former_name(attempt: Attempt, path: str) -> None:
+    """Remove the link of ``oned.agent.protocol.layer_names``, so that it is not copied like a snapshot."""
+    system = attempt.system
+    for number in await numbers(system, disks.local(path)):
+        if await system.real_path(link := path_of(path, number)) == await system.real_path(path):
+            await attempt.check()
+            await system.remove(link)
+
+
+async def delete_all(attempt: Attempt, path: str) -> None:
+    if await attempt.system.exists(directory(path)):
+        await attempt.check()
+        await attempt.system.remove(directory(path))
+        await attempt.system.sync(dirname(path))

@@ -1,0 +1,43 @@
+"""Copies all files of a VM that does not run: disks, snapshots, memory and firmware state."""
+
+from __future__ import annotations
+
+from functools import partial
+from posixpath import dirname
+
+from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.trees import TREES
+from oned.agent.protocol import Location
+from oned.agent.storage import disks
+
+
+async def copy_directory(attempt: Attempt, source: Location, target: Location) -> None:
+    """Copy what an existing directory lacks, except for dot files and unfinished copies."""
+    system, trees = attempt.system, attempt.system.facet(TREES)
+    names = list(filter(_is_content, await trees.files(source["path"], source["host"])))
+    present = set(await trees.files(target["path"], target["host"]))
+    folders = sorted({name[:at] for name in names for at, it in enumerate(name) if it == "/"})
+    for folder in folders:
+        await attempt.check()
+        await trees.make_directory(f"{target['path']}/{folder}", target["host"])
+    for name in names:
+        if name not in present:
+            write = partial(_copy, attempt, _inside(source, name), target["host"])
+            await disks.publish(attempt, _inside(target, name), write)
+    # An earlier attempt may have been killed between a rename and its sync.
+    for path in (target["path"], *(f"{target['path']}/{folder}" for folder in folders)):
+        await system.sync(path, target["host"])
+
+
+async def _copy(attempt: Attempt, source: Location, host: str, path: str) -> None:
+    directory = disks.display(Location(host=host, path=dirname(path)))
+    await attempt.say(f"Copying {disks.display(source)} to {directory}")
+    await attempt.system.copy(source, Location(host=host, path=path), attempt.lock)
+
+
+def _is_content(name: str) -> bool:
+    return "/." not in f"/{name}" and ".part-" not in name
+
+
+def _inside(directory: Location, name: str) -> Location:
+    return Location(host=directory["host"], path=f"{directory['path']}/{name}")
