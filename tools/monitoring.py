@@ -17,7 +17,7 @@ import onezone_operator.cleaner.service  # what they define is in REGISTRY then
 import onezone_operator.handlers.metrics  # noqa: F401
 from oned import controller, node
 from oned.api.metrics import Metrics as ApiMetrics
-from oned.failover.metrics import Metrics as HookMetrics
+from oned.leader_hooks.metrics import Metrics as HookMetrics
 from oned.server import archiver
 from oned.telemetry.metrics import Metrics
 

@@ -26,7 +26,7 @@ from oned.raft.types import Configuration, ServerId
 from oned.resources.catalogue import all_methods
 from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import Store
-from oned.transactions.turns import Account, Work
+from oned.transactions.fair_scheduling import Account, Work
 from proof.fuzz.mutation import mutated
 
 SLOWEST_SECONDS = 0.5

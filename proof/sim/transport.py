@@ -24,7 +24,7 @@ from oned.errors import PeerError
 from oned.node import Node
 from oned.node.transport.links import Link
 from oned.node.transport.peers import CONNECT_SECONDS, PeerEvents, Peers
-from oned.transactions.turns import Account, Work
+from oned.transactions.fair_scheduling import Account, Work
 from proof.sim.loop import Loop
 from proof.sim.network import Socket
 

@@ -23,9 +23,9 @@ EXPIRED_SECONDS = 3.0
 
 HOLD = """
 import asyncio, pathlib, signal, sys
-from oned.failover.floating import FloatingAddresses
-from oned.failover.resident import Occasion, Side
-from oned.failover.vip import Vip
+from oned.leader_hooks.floating import FloatingAddresses
+from oned.leader_hooks.resident import Occasion, Side
+from oned.leader_hooks.vip import Vip
 
 async def main(leads, side, *arguments):
     vip = Vip(FloatingAddresses(pathlib.Path(leads).exists))

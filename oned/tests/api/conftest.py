@@ -17,6 +17,7 @@ from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.cli import programs
 from oned.cli.command import exit_code
+from oned.clock_and_rng import SYSTEM
 from oned.config import Config
 from oned.errors import NotLeader, Rejected
 from oned.model.tables.entry import Change, decode, encode
@@ -30,7 +31,6 @@ from oned.raft.types import (
     ServerId,
     Term,
 )
-from oned.sources import SYSTEM
 from oned.storage import tables
 from oned.storage.bootstrap import bootstrap_change
 

@@ -19,8 +19,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry
 from oned.model.tables import attributes
 from oned.transactions.budget import Budget
+from oned.transactions.fair_scheduling import BATCH_SECONDS, ROUND_SECONDS, Turns, Work, pause
 from oned.transactions.holds import CHANGE_MAX
-from oned.transactions.turns import BATCH_SECONDS, ROUND_SECONDS, Turns, Work, pause
 
 from .conftest import ONEADMIN, Client
 

@@ -10,8 +10,8 @@ import time
 import pyone
 import pytest
 
+from oned.clock_and_rng import Sources
 from oned.raft.types import NO_SERVER, Configuration, Follower, Role, ServerId
-from oned.sources import Sources
 
 from .conftest import member  # type: ignore[import-not-found]
 

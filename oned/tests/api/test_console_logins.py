@@ -9,12 +9,12 @@ import aiohttp
 import pytest
 
 from oned.api.server import ApiServer
+from oned.clock_and_rng import SYSTEM
 from oned.config.console import ConsoleSettings
 from oned.console import live, logins, selection
 from oned.console.routes import Console
 from oned.raft.types import NO_SERVER, Role
 from oned.resources.accounts import logouts
-from oned.sources import SYSTEM
 from oned.transactions.feed import Feed
 
 

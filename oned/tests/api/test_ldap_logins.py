@@ -17,7 +17,7 @@ from lab.slapd import BASE
 from lab.zonelab.zone import Zone
 from oned.api.ldap import logins
 from oned.api.ldap.client import ldap3
-from oned.sources import SYSTEM
+from oned.clock_and_rng import SYSTEM
 
 pytestmark = [
     pytest.mark.integration,

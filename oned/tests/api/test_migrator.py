@@ -7,10 +7,10 @@ import pytest
 
 from oned.api.services import Services
 from oned.config.settings import DEFAULT_ENCRYPTED
-from oned.controller.migrator import Migrator
+from oned.controller.data_migrations import Migrator
 from oned.controller.tasks import Tasks
+from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS
 from oned.model.calls.draft import Draft
-from oned.model.calls.migrations import BATCH_ROWS, PROGRESS
 from oned.model.tables.entry import Change
 from oned.resources.catalogue import MIGRATIONS
 from oned.resources.documents import Document

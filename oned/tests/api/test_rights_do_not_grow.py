@@ -15,16 +15,16 @@ from itertools import product
 
 import pytest
 
-from oned.api import guesses, listings
+from oned.api import listings, login_throttle
 from oned.api.auth import seal_cipher_token
 from oned.api.services import Services
+from oned.clock_and_rng import Sources
 from oned.config import Config
 from oned.errors import ProposalError
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Type
 from oned.model.common.lists import Listing
 from oned.resources.catalogue import all_methods
-from oned.sources import Sources
 from oned.transactions.changes import Changes
 from oned.transactions.facts import Current
 
@@ -76,7 +76,7 @@ METHODS = tuple(
 @pytest.fixture(autouse=True)
 def guesses_cost_nothing(monkeypatch):
     """Every secret is tried under every name, in no time at all."""
-    monkeypatch.setattr(guesses, "FREE", 10**9)
+    monkeypatch.setattr(login_throttle, "FREE", 10**9)
 
 
 @cache

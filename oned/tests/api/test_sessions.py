@@ -6,10 +6,10 @@ import pytest
 
 from oned.api import auth
 from oned.api.auth import Authenticator
+from oned.clock_and_rng import Sources
 from oned.model.accounts import users
 from oned.model.accounts.users import User
 from oned.model.tables.entry import Change
-from oned.sources import Sources
 
 
 class Clock:

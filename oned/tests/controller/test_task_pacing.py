@@ -3,7 +3,7 @@
 import asyncio
 
 from oned.controller.tasks import Tasks
-from oned.transactions.turns import BATCH_SECONDS
+from oned.transactions.fair_scheduling import BATCH_SECONDS
 
 
 async def test_a_thousand_reports_at_once_are_spread_over_short_rounds():

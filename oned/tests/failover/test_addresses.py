@@ -6,8 +6,8 @@ from ipaddress import ip_address, ip_interface
 import pytest
 
 from oned.errors import ConfigError
-from oned.failover import addresses, neighbours
-from oned.failover.addresses import (
+from oned.leader_hooks import addresses, neighbours
+from oned.leader_hooks.addresses import (
     Floating,
     Present,
     Put,
@@ -18,7 +18,7 @@ from oned.failover.addresses import (
     plan_puts,
     plan_removals,
 )
-from oned.failover.resident import Side
+from oned.leader_hooks.resident import Side
 
 
 def request(side, *pairs):

@@ -13,10 +13,10 @@ from aiohttp import web
 
 from oned.config import Environment
 from oned.errors import ConfigError
-from oned.failover import kubernetes
-from oned.failover.kubernetes import KubernetesHook
-from oned.failover.resident import Backoff, Occasion, Side
-from oned.failover.route import LEADER_ANNOTATION, TERM_ANNOTATION
+from oned.leader_hooks import kubernetes
+from oned.leader_hooks.kubernetes import KubernetesHook
+from oned.leader_hooks.resident import Backoff, Occasion, Side
+from oned.leader_hooks.route import LEADER_ANNOTATION, TERM_ANNOTATION
 from oned.net import pki
 
 pytestmark = pytest.mark.integration

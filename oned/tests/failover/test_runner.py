@@ -11,11 +11,11 @@ import uvloop
 from oned import private
 from oned.config import Environment, HookSettings
 from oned.errors import ConfigError, HookError
-from oned.failover import process
-from oned.failover import runner as runner_module
-from oned.failover.process import OUTPUT_BYTES, execute
-from oned.failover.resident import Backoff, Side
-from oned.failover.runner import ARGUMENTS_MAX, HookRunner
+from oned.leader_hooks import process
+from oned.leader_hooks import runner as runner_module
+from oned.leader_hooks.process import OUTPUT_BYTES, execute
+from oned.leader_hooks.resident import Backoff, Side
+from oned.leader_hooks.runner import ARGUMENTS_MAX, HookRunner
 
 pytestmark = pytest.mark.integration
 

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from oned.clock_and_rng import SYSTEM
 from oned.errors import ForeignDatabase, Superseded
 from oned.model.tables import zone_history
 from oned.node.lineage import Lineage, Refusal, has_diverged, is_rolled_back
@@ -15,7 +16,6 @@ from oned.node.transport.codec import AppliedEntry, Hello, Holdings, Remembered
 from oned.raft.log import Log
 from oned.raft.messages import AppendReply, AppendRequest
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
-from oned.sources import SYSTEM
 
 OWN, PEER = "own disk", "peer's disk"
 

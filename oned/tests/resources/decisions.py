@@ -8,8 +8,8 @@ from oned.config import Config
 from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call
+from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
-from oned.model.calls.migrations import PROGRESS
 from oned.model.observed import Observed
 from oned.resources.catalogue import LATEST, MIGRATIONS, all_methods
 from oned.storage import tables

@@ -8,9 +8,9 @@ from decisions import ONEADMIN, Known, new_call
 
 from oned.config.settings import DEFAULT_ENCRYPTED
 from oned.model.accounts.users import User
-from oned.model.calls import migrations
+from oned.model.calls import data_migrations
+from oned.model.calls.data_migrations import BATCH_CHARACTERS, BATCH_ROWS, PROGRESS
 from oned.model.calls.failures import Failure
-from oned.model.calls.migrations import BATCH_CHARACTERS, BATCH_ROWS, PROGRESS
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.levels import Level
@@ -105,7 +105,7 @@ def test_a_row_above_the_limit_is_a_batch_of_its_own(old):
 
 @pytest.fixture
 def with_step(old, monkeypatch):
-    monkeypatch.setattr(migrations, "DECLARED", {})
+    monkeypatch.setattr(data_migrations, "DECLARED", {})
     add_documents(old, 8)
     old.raise_level()
     return lambda step: replace(DOCUMENTS, step=step)

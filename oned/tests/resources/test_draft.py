@@ -12,9 +12,9 @@ from decisions import ONEADMIN, Known, new_call
 
 import oned
 from oned.model.accounts.users import User
+from oned.model.calls.data_migrations import PROGRESS, Progress
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
-from oned.model.calls.migrations import PROGRESS, Progress
 from oned.model.pools.reference_sets import REFERENCES, Reference, ReferenceSet
 from oned.model.tables import rows, table
 from oned.model.tables.entry import Statement

@@ -7,8 +7,8 @@ from inventory import Inventory
 from scheduling_zone import parse
 
 from oned import fsck
+from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.failures import Failure
-from oned.model.calls.migrations import PROGRESS
 from oned.model.tables import repairs
 from oned.resources.catalogue import MIGRATIONS
 from oned.storage import tables

@@ -8,6 +8,7 @@ from itertools import count
 
 import pytest
 
+from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import parse_config
 from oned.config.archive import ArchiveSettings
 from oned.errors import ConfigError, StorageError
@@ -16,7 +17,6 @@ from oned.model.tables.entry import Change, Stamp, Statement, decode, encode, st
 from oned.raft.types import Configuration, Entry, Index, ServerId, Term
 from oned.raft.writes import Write
 from oned.server import restoring
-from oned.sources import SYSTEM, Sources
 from oned.storage import engine
 from oned.storage.archive import appending, local_log, moments, replay, upkeep
 from oned.storage.archive.appending import Appender

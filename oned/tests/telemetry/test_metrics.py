@@ -1,6 +1,6 @@
 import pytest
 
-from oned.failover.metrics import Metrics as HookMetrics
+from oned.leader_hooks.metrics import Metrics as HookMetrics
 from oned.telemetry import metrics
 from oned.telemetry.metrics import Metrics
 

@@ -28,7 +28,7 @@ MUTANTS = (
         "A data migration is complete only when it has visited every row.",
         (
             Edit(
-                "oned.model.calls.migrations",
+                "oned.model.calls.data_migrations",
                 "if self._next_keys(call.reader, progress, 1):",
                 "if False:",
             ),

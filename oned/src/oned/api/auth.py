@@ -24,16 +24,16 @@ from dataclasses import dataclass, field
 import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
-from oned.api.guesses import FREE, Guesses
+from oned.api.ldap_cache import GRACE_SECONDS, Verdict, Verdicts, account_name
+from oned.api.login_throttle import FREE, Guesses
 from oned.api.tickets import PREFIX, Tickets
-from oned.api.verdicts import GRACE_SECONDS, Verdict, Verdicts, account_name
+from oned.clock_and_rng import Sources
 from oned.errors import StorageError
 from oned.model.access.callers import ONEADMIN, Caller
 from oned.model.accounts import preferences, users
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.tables.entry import Reader
-from oned.sources import Sources
 
 SERVER_CIPHER = "server_cipher"
 

@@ -13,7 +13,7 @@ from contextlib import asynccontextmanager
 from aiohttp import web
 
 from oned.transactions.budget import Budget
-from oned.transactions.turns import Work
+from oned.transactions.fair_scheduling import Work
 
 SMALL = 64 * 1024
 """Bytes read before authentication. Almost every call is smaller."""

@@ -51,8 +51,8 @@ from oned.resources.hooks.call_events import CallEvent, Request
 from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
 from oned.transactions.facts import Current
+from oned.transactions.fair_scheduling import Work, pause
 from oned.transactions.slicing import LongWork
-from oned.transactions.turns import Work, pause
 
 UNKNOWN_METHOD = "unknown"
 """Metric label for methods that do not exist, so that callers cannot create labels."""

@@ -15,7 +15,7 @@ from oned.api import xmlrpc
 from oned.api.answers import LongAnswer
 from oned.api.dispatcher import Dispatcher, Envelope
 from oned.model.calls.values import Fault, FaultCode
-from oned.transactions.turns import Account, pause
+from oned.transactions.fair_scheduling import Account, pause
 
 _STOPPING = "This server is stopping, so the call did not run. Send it again"
 

@@ -33,6 +33,7 @@ from oned.api.onegate.server import OneGate
 from oned.api.services import Services
 from oned.api.short_response import ShortResponse
 from oned.api.xmlrpc import MethodCall, write_fault
+from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.errors import StorageError
 from oned.model.calls.registry import Registry
@@ -40,10 +41,9 @@ from oned.model.calls.values import Fault, FaultCode, Warned
 from oned.net.listener import Listener
 from oned.net.tls import Certificates
 from oned.resources.catalogue import all_methods
-from oned.sources import SYSTEM, Sources
 from oned.template import warnings
 from oned.transactions.database import ReplicatedDatabase
-from oned.transactions.turns import Work, pause
+from oned.transactions.fair_scheduling import Work, pause
 
 PATH = "/RPC2"
 

@@ -10,8 +10,8 @@ from oned.api.freshness import Freshness
 from oned.api.metrics import Metrics
 from oned.api.tickets import Tickets
 from oned.api.xmlrpc import write_success
+from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
-from oned.sources import SYSTEM, Sources
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
 

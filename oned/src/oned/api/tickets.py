@@ -13,13 +13,13 @@ import re
 from collections import OrderedDict
 from typing import NamedTuple
 
+from oned.clock_and_rng import Sources
 from oned.model.accounts import users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.failures import internal_error
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.entry import Reader
 from oned.resources.accounts import logouts
-from oned.sources import Sources
 from oned.transactions.vault import Vault
 
 PREFIX = "ticket."

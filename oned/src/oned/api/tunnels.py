@@ -27,8 +27,8 @@ from oned.model.access.callers import Caller
 from oned.model.calls import failures
 from oned.resources.vms.guest.tunnels import Destination, Wanted, resolve
 from oned.transactions.facts import Current
+from oned.transactions.fair_scheduling import Work
 from oned.transactions.streams import Stream, StreamError
-from oned.transactions.turns import Work
 
 PATH = "/tunnel"
 

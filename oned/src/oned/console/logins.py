@@ -20,7 +20,7 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import users
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
-from oned.transactions.turns import Work
+from oned.transactions.fair_scheduling import Work
 
 COOKIE = "onezone_session"
 

@@ -24,7 +24,7 @@ from oned.model.calls.access import numbers
 from oned.model.common.lists import Listing
 from oned.model.pools.objects import Kind
 from oned.model.tables.entry import Reader, Row
-from oned.transactions.turns import pause
+from oned.transactions.fair_scheduling import pause
 
 BATCH = 500
 SEARCHED = 2**20

@@ -24,7 +24,7 @@ from oned.model.common.lists import Stream
 from oned.resources.accounts.logouts import LOGOUTS
 from oned.resources.vms.methods import views
 from oned.transactions.facts import Current
-from oned.transactions.turns import Work, pause
+from oned.transactions.fair_scheduling import Work, pause
 
 T = TypeVar("T")
 

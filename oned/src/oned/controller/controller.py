@@ -9,12 +9,12 @@ from functools import partial
 from oned.agent.protocol import Query, Result, Token
 from oned.controller import activator, firewalls, markets, network_updater, planner, retention
 from oned.controller.backups import BackupQueue
+from oned.controller.data_migrations import Migrator
 from oned.controller.drivers.interface import Driver
-from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
 from oned.controller.hook_runner import Execute, HookRunner, no_commands
+from oned.controller.host_fencing import Fencer, Summary
 from oned.controller.links import Links
-from oned.controller.migrator import Migrator
 from oned.controller.monitor import Monitor
 from oned.controller.rescheduler import Rescheduler
 from oned.controller.scheduler import Scheduler
@@ -23,7 +23,7 @@ from oned.controller.tasks import Tasks
 from oned.controller.timetable import Timetable
 from oned.errors import NotLeader
 from oned.model.activation import SURVEY, Phase
-from oned.model.calls.migrations import PROGRESS
+from oned.model.calls.data_migrations import PROGRESS
 from oned.model.tables import attributes, levels, orders, rows, zone_history
 from oned.model.tables.entry import Value
 from oned.model.tables.levels import Level

@@ -31,7 +31,7 @@ from oned.resources.secgroups.model import (
 )
 from oned.resources.vms.network import closed_nics
 from oned.transactions.changes import Changes
-from oned.transactions.turns import pause
+from oned.transactions.fair_scheduling import pause
 
 CHECK_SECONDS = 30.0
 """Between checks that a host still has its rules."""

@@ -7,7 +7,7 @@ from functools import partial
 
 from prometheus_client import CollectorRegistry, Gauge
 
-from oned.controller.fencer import Summary
+from oned.controller.host_fencing import Summary
 from oned.resources.hosts.fences import Phase
 
 

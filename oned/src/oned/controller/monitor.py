@@ -8,7 +8,7 @@ from functools import partial
 
 from oned.agent.protocol import Report
 from oned.controller.drivers.interface import Silent, Unreachable
-from oned.controller.fencer import Fencer
+from oned.controller.host_fencing import Fencer
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.controller.zombies import Zombies

@@ -20,7 +20,7 @@ from oned.resources.vms.scheduler.scheduling import Batch
 from oned.resources.vms.scheduler.screening import Screening
 from oned.resources.vms.scheduler.window import Window
 from oned.transactions.changes import Changes
-from oned.transactions.turns import Work, pause
+from oned.transactions.fair_scheduling import Work, pause
 
 RETRY_SECONDS = 10.0
 """Between looks at the VMs that wait, for changes that are not followed, such as rights."""

@@ -7,10 +7,10 @@ from collections.abc import Awaitable, Callable, Hashable
 
 import structlog
 
+from oned.clock_and_rng import SYSTEM
 from oned.errors import OnedError
 from oned.model.calls.failures import Failure
-from oned.sources import SYSTEM
-from oned.transactions.turns import Turns, Work
+from oned.transactions.fair_scheduling import Turns, Work
 
 RETRY_SECONDS = (0.2, 10.0)
 """First and longest pause before work that failed starts again."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
-from oned.sources import Sources
+from oned.clock_and_rng import Sources
 from oned.storage.export import Export, write_beside
 
 Exporter: TypeAlias = Callable[[Path, Path], Awaitable[Export]]

@@ -8,7 +8,7 @@ from pkgutil import iter_modules
 from types import ModuleType
 
 from oned import resources
-from oned.model.calls import migrations
+from oned.model.calls import data_migrations
 from oned.model.calls.registry import Registry
 from oned.model.pools import objects
 from oned.model.pools.objects import PoolObject
@@ -41,7 +41,7 @@ LATEST = levels.LATEST
 TABLES = tuple(sorted(table.DECLARED.values(), key=lambda each: (each.level, each.name)))
 """Every declared table that is no pool."""
 
-MIGRATIONS = dict(sorted(migrations.DECLARED.items()))
+MIGRATIONS = dict(sorted(data_migrations.DECLARED.items()))
 """Every data migration, by name."""
 
 

@@ -18,11 +18,11 @@ from oned.controller.drivers.builtin import drivers
 from oned.controller.drivers.hook_executor import HookExecutor
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.controller.sample_relay import SampleRelay
-from oned.failover.floating import FloatingAddresses
-from oned.failover.kubernetes import KubernetesHook
-from oned.failover.metrics import Metrics as HookMetrics
-from oned.failover.runner import HookRunner
-from oned.failover.vip import Vip
+from oned.leader_hooks.floating import FloatingAddresses
+from oned.leader_hooks.kubernetes import KubernetesHook
+from oned.leader_hooks.metrics import Metrics as HookMetrics
+from oned.leader_hooks.runner import HookRunner
+from oned.leader_hooks.vip import Vip
 from oned.model.activation import Phase
 from oned.model.tables import attributes
 from oned.net import tls

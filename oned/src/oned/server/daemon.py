@@ -17,8 +17,8 @@ from oned.errors import (
     DatabaseFailed,
     OnedError,
 )
-from oned.failover.addresses import Floating, named_addresses
-from oned.failover.floating import FloatingAddresses
+from oned.leader_hooks.addresses import Floating, named_addresses
+from oned.leader_hooks.floating import FloatingAddresses
 from oned.net import pki
 from oned.net.listener import raise_descriptor_limit
 from oned.node import Metrics, Node

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import structlog
 
+from oned.clock_and_rng import SYSTEM
 from oned.errors import StorageError
 from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
 from oned.resources.zone.restores import copies
-from oned.sources import SYSTEM
 from oned.storage import backup
 from oned.storage.store import Store
 

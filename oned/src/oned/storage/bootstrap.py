@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from oned.clock_and_rng import SYSTEM
 from oned.config import Config
 from oned.errors import StorageError
 from oned.model.access import rules
@@ -14,7 +15,7 @@ from oned.model.accounts import services
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User, stored_password
-from oned.model.calls.migrations import PROGRESS
+from oned.model.calls.data_migrations import PROGRESS
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import counters, levels, orders, recognition, zone_history
 from oned.model.tables.entry import Change, Reader, Statement
@@ -26,7 +27,6 @@ from oned.resources.accounts.vdcs import grants
 from oned.resources.catalogue import LATEST, MIGRATIONS, MODELS, TABLES
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
-from oned.sources import SYSTEM
 from oned.template import Template, Vector
 
 ONEADMIN_GROUP_NAME = "oneadmin"

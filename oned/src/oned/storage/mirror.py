@@ -29,10 +29,10 @@ from pathlib import Path
 
 import structlog
 
+from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import StorageError
 from oned.model.tables.entry import Row, decode
 from oned.raft.types import Entry, Index, Term
-from oned.sources import SYSTEM, Sources
 from oned.storage import records, server_state, snapshot, tables
 from oned.storage.engine import Connection
 from oned.storage.levels import Source

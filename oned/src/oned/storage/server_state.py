@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import DatabaseDamaged, NewerRelease, StorageError
 from oned.raft.types import (
     NO_SERVER,
@@ -17,7 +18,6 @@ from oned.raft.types import (
     ServerId,
     Term,
 )
-from oned.sources import SYSTEM, Sources
 from oned.storage.engine import Connection
 from oned.storage.levels import FIRST, LATEST
 

@@ -16,10 +16,10 @@ from tempfile import TemporaryDirectory
 
 import structlog
 
+from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import (
     DatabaseDamaged,
 )
-from oned.sources import SYSTEM, Sources
 from oned.storage import durability_note, records, server_state, tables
 from oned.storage.durability_note import Note, NoteFile
 from oned.storage.engine import (

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
+from oned.clock_and_rng import Sources
 from oned.errors import (
     DatabaseFailed,
     StorageError,
 )
 from oned.raft.types import Entry
 from oned.raft.writes import Write
-from oned.sources import Sources
 from oned.storage import levels, records, server_state
 from oned.storage.applying import Applied, apply_entry
 from oned.storage.digests import ReadBack

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Generic, TypeVar
 
+from oned.clock_and_rng import Sources
 from oned.config import Config
 from oned.model import activation, zones
 from oned.model.access import rules
@@ -18,10 +19,9 @@ from oned.model.calls.values import Answer
 from oned.model.observed import Observed
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
-from oned.sources import Sources
 from oned.transactions.database import ReplicatedDatabase
+from oned.transactions.fair_scheduling import Turns
 from oned.transactions.streams import NoStreams, Streams
-from oned.transactions.turns import Turns
 from oned.transactions.vault import Vault
 
 T = TypeVar("T")

@@ -11,7 +11,7 @@ from oned.errors import TemplateError
 from oned.model.calls.registry import Method
 from oned.model.calls.template_argument import TemplateArgument
 from oned.template import Template
-from oned.transactions.turns import pause
+from oned.transactions.fair_scheduling import pause
 
 LONG = 4096
 """Longer templates are parsed in steps, since they may take milliseconds."""

@@ -26,8 +26,8 @@ from oned.model.common.verbs import APPEND, REPLACE
 from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.transactions.facts import Current
+from oned.transactions.fair_scheduling import Work
 from oned.transactions.slicing import LongWork
-from oned.transactions.turns import Work
 
 PATH = "/onegate"
 """On the API's port, where the leader takes the requests that followers pass on."""

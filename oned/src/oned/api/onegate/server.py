@@ -13,7 +13,7 @@ from oned.api.onegate.messages import Reply, Request
 from oned.api.onegate.routes import Routes
 from oned.api.services import Services
 from oned.net.listener import Listener
-from oned.transactions.turns import Work
+from oned.transactions.fair_scheduling import Work
 
 BODY_MAX = 64 * 1024
 CONNECTIONS_MAX = 256

@@ -16,8 +16,8 @@ from oned.model.calls.slices import SLICE, Unfinished
 from oned.resources.networks import Network
 from oned.resources.vms.methods import views as vms
 from oned.resources.vms.model import Vm
+from oned.transactions.fair_scheduling import pause
 from oned.transactions.slicing import LongWork
-from oned.transactions.turns import pause
 
 Json: TypeAlias = dict[str, Any]
 

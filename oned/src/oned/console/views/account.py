@@ -14,7 +14,7 @@ from oned.console.views.pools import POOLS
 from oned.model.accounts import quotas
 from oned.model.calls.failures import Failure
 from oned.model.common.lists import Chosen
-from oned.transactions.turns import pause
+from oned.transactions.fair_scheduling import pause
 
 _SELF = -1
 _ALWAYS_SHOWN = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")

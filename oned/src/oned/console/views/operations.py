@@ -16,7 +16,7 @@ from oned.model.calls.failures import Failure
 from oned.model.common.lists import Chosen
 from oned.model.tables import orders
 from oned.resources.vms.lifecycle.store import OPERATIONS
-from oned.transactions.turns import pause
+from oned.transactions.fair_scheduling import pause
 
 SHOWN = 50
 """Objects of each kind, the lowest IDs first."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from functools import partial
 
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
-from oned.model.calls.migrations import Migration
 from oned.model.pools import reference_sets
 from oned.model.pools.elements import TEMPLATE, Element
 from oned.model.pools.objects import Kind, PoolObject

@@ -12,8 +12,8 @@ from functools import partial
 from typing import NamedTuple
 
 from oned.model.accounts.quotas import GROUPS, USERS, Holder, Quotas
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
-from oned.model.calls.migrations import Migration
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table

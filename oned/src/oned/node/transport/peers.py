@@ -17,6 +17,7 @@ import aiohttp
 import structlog
 from aiohttp import web
 
+from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import PeerError
 from oned.net import pki, tls
 from oned.net.listener import Listener
@@ -24,7 +25,6 @@ from oned.node.transport import codec, snapshot_streams
 from oned.node.transport.codec import Frame, Hello, Remembered
 from oned.node.transport.links import Link
 from oned.node.transport.sockets import AcceptedSocket, PeerConnector, authenticate
-from oned.sources import SYSTEM, Sources
 
 CONNECT_SECONDS = 2.0
 REDIAL_SECONDS = (0.05, 1.0)

@@ -6,8 +6,8 @@ from functools import partial
 
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
-from oned.model.calls.migrations import Migration
 from oned.model.common import sealing
 from oned.model.pools import encryption
 from oned.model.pools.objects import PoolObject

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
-from oned.model.calls.migrations import Migration
 from oned.model.pools import objects
 from oned.model.tables.levels import Level
 from oned.resources.networks import ranges, shared_leases

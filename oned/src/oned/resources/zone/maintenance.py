@@ -9,10 +9,10 @@ from __future__ import annotations
 from oned.errors import NotLeader
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
+from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.calls.effects import AllowRestart, TransferLeadership
 from oned.model.calls.failures import action_error
-from oned.model.calls.migrations import PROGRESS
 from oned.model.calls.registry import Registry, Where, boolean, integer
 from oned.model.pools import xml
 from oned.model.tables import attributes, levels

@@ -18,7 +18,7 @@ from oned.agent.formats import contents
 from oned.agent.transfers.unpacking import archives
 from oned.agent.transfers.unpacking.readers import Lookahead
 from oned.cli.client import ApiError, ClientError, UnreachableError
-from oned.cli.programs.oneimage.failover import Servers
+from oned.cli.programs.oneimage.retry import Servers
 from oned.cli.programs.oneimage.status_line import StatusLine
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import WRITTEN, Draft
-from oned.model.calls.migrations import Migration
 from oned.model.tables import rows, series
 from oned.model.tables.levels import Level
 from oned.resources.vms.history import ledger, transitions

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from decimal import Decimal
 from math import ceil
 
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
-from oned.model.calls.migrations import Migration
 from oned.model.common.usage import Usage, charge, refund
 from oned.model.pools import objects
 from oned.model.tables.levels import Level

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
-from oned.model.calls.migrations import Migration
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder

@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft, derive
 from oned.model.calls.failures import action_error, internal_error
-from oned.model.calls.migrations import Migration
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.model.vm_states import State

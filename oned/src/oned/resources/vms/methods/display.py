@@ -11,8 +11,8 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
+from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft, derive
-from oned.model.calls.migrations import Migration
 from oned.model.pools import xml
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table

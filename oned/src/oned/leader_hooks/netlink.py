@@ -18,7 +18,7 @@ import struct
 from collections.abc import Iterator
 from ipaddress import ip_interface
 
-from oned.failover.addresses import Interface, Present
+from oned.leader_hooks.addresses import Interface, Present
 
 __all__ = ["hardware_address", "list_addresses", "put", "remove"]
 

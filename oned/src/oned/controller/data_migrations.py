@@ -1,4 +1,4 @@
-"""Runs data migrations on the leader: see ``oned.model.calls.migrations``."""
+"""Runs data migrations on the leader: see ``oned.model.calls.data_migrations``."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import structlog
 
 from oned.controller.tasks import Tasks
 from oned.model.calls.call import Call
-from oned.model.calls.migrations import BATCH_ROWS, PROGRESS, Migration
+from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS, Migration
 from oned.resources.catalogue import MIGRATIONS
 from oned.transactions.changes import Changes
 

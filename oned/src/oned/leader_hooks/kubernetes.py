@@ -29,14 +29,14 @@ import structlog
 
 from oned import constants
 from oned.errors import ConfigError, HookError
-from oned.failover.resident import Backoff, Side
-from oned.failover.route import Keep, Me, Write, Yield, decide, decide_release
+from oned.leader_hooks.resident import Backoff, Side
+from oned.leader_hooks.route import Keep, Me, Write, Yield, decide, decide_release
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from oned.config import Environment
-    from oned.failover.resident import Occasion
+    from oned.leader_hooks.resident import Occasion
 
 __all__ = ["KubernetesHook"]
 

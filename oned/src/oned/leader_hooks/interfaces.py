@@ -18,14 +18,14 @@ from typing import TYPE_CHECKING, TypeVar
 import structlog
 
 from oned.errors import HookError
-from oned.failover import neighbours, netlink
-from oned.failover.addresses import dependents
-from oned.failover.process import Result, execute
+from oned.leader_hooks import neighbours, netlink
+from oned.leader_hooks.addresses import dependents
+from oned.leader_hooks.process import Result, execute
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from oned.failover.addresses import Floating, Interface, Present, Put
+    from oned.leader_hooks.addresses import Floating, Interface, Present, Put
 
 __all__ = ["Cards", "Pace"]
 

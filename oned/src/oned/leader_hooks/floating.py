@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING
 import structlog
 
 from oned.errors import HookError
-from oned.failover.addresses import plan_puts, plan_removals
-from oned.failover.interfaces import Cards
+from oned.leader_hooks.addresses import plan_puts, plan_removals
+from oned.leader_hooks.interfaces import Cards
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from oned.failover.addresses import Floating
+    from oned.leader_hooks.addresses import Floating
 
 __all__ = ["FloatingAddresses"]
 

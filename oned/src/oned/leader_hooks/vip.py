@@ -18,15 +18,15 @@ from typing import TYPE_CHECKING, Any
 import structlog
 
 from oned.errors import HookError
-from oned.failover import addresses
-from oned.failover.process import execute
-from oned.failover.resident import Side
+from oned.leader_hooks import addresses
+from oned.leader_hooks.process import execute
+from oned.leader_hooks.resident import Side
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from oned.failover.floating import FloatingAddresses
-    from oned.failover.resident import Occasion
+    from oned.leader_hooks.floating import FloatingAddresses
+    from oned.leader_hooks.resident import Occasion
 
 __all__ = ["Vip"]
 

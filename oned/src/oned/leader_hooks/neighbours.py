@@ -17,7 +17,7 @@ import struct
 from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv6Address
 
-from oned.failover.netlink import hardware_address
+from oned.leader_hooks.netlink import hardware_address
 
 __all__ = ["Question", "announcements", "probe", "send"]
 

@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING, Protocol
 import structlog
 
 from oned.errors import ConfigError, HookError
-from oned.failover.addresses import Floating, named_addresses
-from oned.failover.floating import FloatingAddresses
-from oned.failover.kubernetes import KubernetesHook
-from oned.failover.process import execute
-from oned.failover.resident import Backoff, Occasion, Resident, Side
-from oned.failover.vip import Vip
+from oned.leader_hooks.addresses import Floating, named_addresses
+from oned.leader_hooks.floating import FloatingAddresses
+from oned.leader_hooks.kubernetes import KubernetesHook
+from oned.leader_hooks.process import execute
+from oned.leader_hooks.resident import Backoff, Occasion, Resident, Side
+from oned.leader_hooks.vip import Vip
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from oned.errors import ConfigError
-from oned.failover.resident import Side
+from oned.leader_hooks.resident import Side
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
