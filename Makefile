@@ -6,7 +6,7 @@ BIN := .venv/bin
 PYTEST_ARGS ?=
 # Processes that share one cluster. On two cores more than one misses promises in seconds; with eight, try four.
 E2E_WORKERS ?= 0
-SUITES := oned/tests operator/tests proof/tests tests
+SUITES := proof/tests tests
 # Processes that run tests: one a CPU; twice as many where tests mostly wait.
 CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
@@ -67,8 +67,8 @@ integration: prepare  ## tests on real servers, network namespaces and clients
 
 test-databases: deps  ## tests with MariaDB, and those of real zones and chaos again with it
 	$(BIN)/python -m lab.apt ip mariadbd mariadb-dump
-	ONEZONE_RANDOM_CALLS=10000 $(BIN)/pytest oned/tests/storage/test_mysql.py oned/tests/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
-	ONEZONE_BACKEND=mysql $(BIN)/pytest $(shell grep -l "import LocalZone" oned/tests/processes/test_*.py) -q -n $(CPUS) $(PYTEST_ARGS)
+	ONEZONE_RANDOM_CALLS=10000 $(BIN)/pytest tests/oned/storage/test_mysql.py tests/oned/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
+	ONEZONE_BACKEND=mysql $(BIN)/pytest $(shell grep -l "import LocalZone" tests/oned/processes/test_*.py) -q -n $(CPUS) $(PYTEST_ARGS)
 	$(BIN)/python -m proof.chaos --mariadb --servers 3 --seconds $(or $(SECONDS_OF_CHAOS),240)
 
 e2e: prepare      ## tests on a real Kubernetes; skipped loudly where none can be had, a failure with CI=true

@@ -1,18 +1,11 @@
 """Shared by every test of the repository.
 
-With ``--import-mode=importlib`` pytest names a test module by its path from here, so that a test
-in ``oned/tests/`` makes a namespace package of the directory ``oned/`` and hides the
-distribution of that name, and one in ``operator/tests/`` hides the standard library's module.
-pytest leaves a parent alone that is imported already and looks like a package, so both names are
-settled here.
-
 Tests run in parallel: each process of them has a network of its own (``lab.isolation``),
 the tests of a file share a process and its fixtures, and what measures time runs alone.
 """
 
 import fcntl
 import gc
-import operator
 import os
 from collections import defaultdict
 from collections.abc import Iterator
@@ -28,9 +21,6 @@ from oned import private
 from tests import parts
 
 assert oned.__file__ is not None, "oned is not installed: run make deps"
-
-if not hasattr(operator, "__path__"):
-    operator.__path__ = []
 
 
 SLOWEST_FILES = 15

@@ -27,10 +27,10 @@ class Defect(NamedTuple):
     test: str
 
 
-_ACCESS = "oned/tests/processes/test_nobody_gains_access.py"
-_REQUESTS = "oned/tests/processes/test_hostile_requests.py"
-_PEERS = "oned/tests/processes/test_strangers_at_the_peers_port.py"
-_MISTAKES = "oned/tests/processes/test_setup_mistakes.py"
+_ACCESS = "tests/oned/processes/test_nobody_gains_access.py"
+_REQUESTS = "tests/oned/processes/test_hostile_requests.py"
+_PEERS = "tests/oned/processes/test_strangers_at_the_peers_port.py"
+_MISTAKES = "tests/oned/processes/test_setup_mistakes.py"
 _OPERATOR = "tests/apiserver/test_default_rights.py"
 _FLOATING = "tests/hosts/test_floating_address.py"
 
@@ -77,10 +77,10 @@ DEFECTS = (
     Defect("S17", "a frame with bad UTF-8 is an unhandled error",
            _PEERS, "test_a_members_malformed_frame_ends_its_connection_alone"),
     Defect("S18", "`onedb restore` ends in a traceback",
-           "oned/tests/processes/test_backup_and_restore.py",
+           "tests/oned/processes/test_backup_and_restore.py",
            "test_a_hostile_file_is_refused_in_a_sentence"),
     Defect("G1", "`SERVER_ID = -1` on a member forks the data",
-           "oned/tests/processes/test_one_history.py",
+           "tests/oned/processes/test_one_history.py",
            "test_a_member_neither_starts_alone_nor_comes_back_with_other_data"),
     Defect("G2", "a killed server keeps the floating IP",
            _FLOATING, "test_address_expires_when_the_server_is_killed"),
@@ -89,7 +89,7 @@ DEFECTS = (
     Defect("G5", "a wrong `SERVER_ID` cannot be corrected",
            _MISTAKES, "test_a_wrong_server_id_can_be_corrected"),
     Defect("G6", "`oned check` accepts what `oned serve` refuses",
-           "oned/tests/processes/test_check_before_start.py",
+           "tests/oned/processes/test_check_before_start.py",
            "test_check_says_what_serve_says[without_certificate]"),
     Defect("G6", "a solo server takes a zone's floating IP",
            _FLOATING, "test_solo_server_takes_no_address_that_a_zone_uses"),

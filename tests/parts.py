@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
-SUITES = ("oned/tests", "operator/tests", "proof/tests", "tests")
+SUITES = ("proof/tests", "tests")
 
 PREPARATIONS = {
     "network tools": "-m lab.apt ip arping ping iptables cc",
@@ -84,7 +84,7 @@ QUICK = (
     Part(
         "smoke",
         (
-            "oned/tests/processes/test_demo.py",
+            "tests/oned/processes/test_demo.py",
             "proof/tests/test_sim.py::*[first]",
             "proof/tests/test_sim_cloud.py::test_the_first_seeds_break_no_rule",
         ),
@@ -97,8 +97,8 @@ SYSTEM = (
         "samples",
         (
             *_files("proof/tests", "sim sim_cloud mutants exhaust linearizability"),
-            *_files("operator/tests", "interruption model_world"),
-            "oned/tests/raft/test_reads.py",
+            *_files("tests/operator/convergence", "interruption model_world"),
+            "tests/oned/raft/test_reads.py",
         ),
         workers_per_cpu=1,
         background=True,
@@ -106,21 +106,22 @@ SYSTEM = (
     Part(
         "long-unit",
         (
-            "oned/tests/api/test_rights_do_not_grow.py",
-            "oned/tests/storage/test_damage.py",
-            *_files("oned/tests/node", "own_writes snapshot_streams"),
-            *_files("oned/tests/resources", "fsck interruptions"),
-            *_files("operator/tests", "plugin plugin_acts"),
+            "tests/oned/api/test_rights_do_not_grow.py",
+            "tests/oned/storage/test_damage.py",
+            *_files("tests/oned/node", "own_writes snapshot_streams"),
+            "tests/oned/resources/zone/test_fsck.py",
+            "tests/oned/resources/vms/lifecycle/test_interruptions.py",
+            *_files("tests/operator/plugin", "plugin plugin_acts"),
         ),
         workers_per_cpu=1,
     ),
     Part(
         "programs",
         (
-            "oned/tests/cli/test_shared_files.py",
-            "oned/tests/model/test_encryption.py",
-            "oned/tests/net/test_ssh_files.py",
-            *_files("oned/tests/resources", "dedicated vm_hardware"),
+            "tests/oned/cli/test_shared_files.py",
+            "tests/oned/model/test_encryption.py",
+            "tests/oned/net/test_ssh_files.py",
+            *_files("tests/oned/resources/vms/machine", "dedicated vm_hardware"),
             "tests/alerts/test_alerts.py",
             "tests/chart/",
             "tests/releases/test_aliases.py",
@@ -146,8 +147,8 @@ SLOW = (
             "proof/tests/test_sim_cloud.py::*if_its_host_reboots",
             "proof/tests/test_sim_cloud.py::*[many]",
             "proof/tests/test_sim_cloud.py::*sample_of_the_sweep",
-            "operator/tests/test_cache_interruption.py",
-            "oned/tests/server/forced_bootstrap/test_forced_bootstrap.py::*at_every_step",
+            "tests/operator/convergence/test_cache_interruption.py",
+            "tests/oned/server/forced_bootstrap/test_forced_bootstrap.py::*at_every_step",
         ),
         workers_per_cpu=1,
     ),
@@ -158,20 +159,20 @@ SLOW = (
         (
             *_files("proof/tests", "chaos fuzz hostile tenants"),
             "tests/benchmarks/",
-            *_files("oned/tests/processes", "disk_trouble leader_killed_twenty_times"),
-            *_files("oned/tests/processes", "certificates_rotate upgrade_of_a_running_zone"),
-            *_files("oned/tests/processes", "backup_verified usage_survives"),
-            *_files("oned/tests/processes", "upgrade_of_a_full_zone"),
-            "oned/tests/server/enrolment/test_machines_join.py",
-            "oned/tests/processes/test_hooks_and_events.py",
-            "oned/tests/processes/test_onedb_on_a_running_zone.py",
+            *_files("tests/oned/processes", "disk_trouble leader_killed_twenty_times"),
+            *_files("tests/oned/processes", "certificates_rotate upgrade_of_a_running_zone"),
+            *_files("tests/oned/processes", "backup_verified usage_survives"),
+            *_files("tests/oned/processes", "upgrade_of_a_full_zone"),
+            "tests/oned/server/enrolment/test_machines_join.py",
+            "tests/oned/processes/test_hooks_and_events.py",
+            "tests/oned/processes/test_onedb_on_a_running_zone.py",
         ),
         needs=("network tools", "MariaDB"),
     ),
     Part(
         "recovery",
         (
-            *_files("oned/tests/processes", "copied_zone quorum_recovered silent_corruption"),
+            *_files("tests/oned/processes", "copied_zone quorum_recovered silent_corruption"),
             "tests/cloud/test_faults.py::*[disconnected]",
             "tests/cloud/test_faults.py::*[paused]",
         ),
@@ -180,18 +181,18 @@ SLOW = (
     Part(
         "limits",
         (
-            "oned/tests/limits/test_turns_at_the_limits.py::test_no_turn_is_long",
-            "oned/tests/limits/test_turns_at_the_limits.py::*no_room_for_its_rules",
+            "tests/oned/limits/test_turns_at_the_limits.py::test_no_turn_is_long",
+            "tests/oned/limits/test_turns_at_the_limits.py::*no_room_for_its_rules",
             "tests/releases/test_accepted_input.py",
         ),
     ),
     Part(
         "services",
         (
-            "oned/tests/api/test_ldap_logins.py",
-            "oned/tests/importing/test_import_from_mariadb.py",
-            "oned/tests/processes/test_zone_with_mysql.py",
-            "oned/tests/storage/test_mysql.py",
+            "tests/oned/api/test_ldap_logins.py",
+            "tests/oned/importing/test_import_from_mariadb.py",
+            "tests/oned/processes/test_zone_with_mysql.py",
+            "tests/oned/storage/test_mysql.py",
             "tests/alerts/test_alerts.py::test_alerts_fire_and_rest",
             "tests/alerts/test_scraped.py",
             *_files("tests/docs", "commands_run demo_pages"),
@@ -215,7 +216,7 @@ SLOW = (
             "tests/cloud/test_storage_contract.py::*[real-",
             "tests/cloud/test_uploads.py",
             *_files("tests/cloud", "reconfiguration restored_zone undeploy"),
-            "oned/tests/processes/test_upgrade_with_guests.py",
+            "tests/oned/processes/test_upgrade_with_guests.py",
         ),
         needs=("host lab", "Debian guest"),
         workers_per_cpu=1,
@@ -230,7 +231,7 @@ SLOW = (
         "vm-backups",
         (
             "tests/cloud/test_backups.py",
-            "oned/tests/processes/test_vm_backups.py",
+            "tests/oned/processes/test_vm_backups.py",
             "tests/s3/test_restic_bucket.py",
         ),
         needs=("host lab", "S3 server"),
@@ -250,7 +251,7 @@ SLOW = (
         (
             *_files("tests/cloud", "adopted_vms going_back inactive_zone moving_in moving_in_ceph"),
             "tests/cloud/test_moving_in_old_vms.py",
-            "oned/tests/agent/test_adoption.py",
+            "tests/oned/agent/test_adoption.py",
         ),
         needs=("host lab", "Ceph"),
         workers_per_cpu=1,

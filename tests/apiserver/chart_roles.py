@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-import rendering
-
 from lab.operatorlab.lab import Lab
+from tests.apiserver import rendering
 
 SYSTEM = "onezone-system"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import rendering
 import yaml
 
 from lab.operatorlab.lab import Lab
 from lab.processes import BenchmarkError
+from tests.apiserver import rendering
 
 ROOT = Path(__file__).resolve().parents[2]
 LABELS = {

@@ -14,15 +14,15 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-import controllers
 import pytest
-from authorities import Authority, shake, trusting
-from chart_roles import SYSTEM, granted, install, render, used_by
 from cryptography import x509
 
 from lab.operatorlab.lab import Lab
 from lab.processes import wait_until
 from oned.net import tls
+from tests.apiserver.authorities import Authority, shake, trusting
+from tests.apiserver.chart_roles import SYSTEM, granted, install, render, used_by
+from tests.certmanager import controllers
 
 NAMESPACE = "cert-manager-zone"
 API = f"/apis/cert-manager.io/v1/namespaces/{NAMESPACE}"

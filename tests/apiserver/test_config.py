@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 import yaml
-from rendering import ROOT
 
 from lab.operatorlab.lab import Lab
 from lab.processes import wait_until
 from onezone_operator.kube.apply import secret_data
+from tests.apiserver.rendering import ROOT
 
 NAMESPACE = "config"
 CORE = f"/api/v1/namespaces/{NAMESPACE}"

@@ -6,11 +6,11 @@ import json
 from typing import Any
 
 import pytest
-import rendering
-from chart_roles import KINDS, SYSTEM, install
 
 from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import wait_until
+from tests.apiserver import rendering
+from tests.apiserver.chart_roles import KINDS, SYSTEM, install
 
 FORBIDDEN = {
     "images": {"image": "example.org/stranger:1"},

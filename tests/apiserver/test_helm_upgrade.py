@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from rendering import CHART, RENDER_SECONDS
 
 from lab.goprograms import HELM
 from lab.operatorlab.lab import ZONES, Lab
 from onezone_operator.config import Allowed, Settings
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile import allowance
+from tests.apiserver.rendering import CHART, RENDER_SECONDS
 
 HOME, TEAM = "upgrade-home", "upgrade-team"
 RELEASE = "upgraded-onezone-operator"

@@ -7,13 +7,13 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
-from muting import Muted
 
 from lab.operatorlab.lab import Lab
 from onezone_operator import naming
 from onezone_operator.errors import Unavailable
 from onezone_operator.kube import WATCHED, CachedKube, Informers, KubeReader, Store
 from onezone_operator.kube.cache import CATCH_UP_SECONDS
+from tests.apiserver.muting import Muted
 
 NAMESPACE = "muted"
 

@@ -8,10 +8,10 @@ import time
 from typing import Any
 
 import pytest
-from chart_roles import SYSTEM, granted, install, render, used_by
 
 from lab.operatorlab.lab import Lab
 from lab.processes import wait_until
+from tests.apiserver.chart_roles import SYSTEM, granted, install, render, used_by
 
 NOT_ITS_OWN = {("endpointslices", "update")}
 """Granted so that it may be granted to the servers; the API server refuses to grant more."""

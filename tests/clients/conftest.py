@@ -1,13 +1,8 @@
 """A zone of three real servers with dummy hosts, which the clients reach through a follower."""
 
-import sys
-from pathlib import Path
-
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parents[2] / "oned" / "tests" / "processes"))
-
-from local_zone import LocalZone
+from tests.oned.processes.local_zone import LocalZone
 
 
 @pytest.fixture(scope="module")

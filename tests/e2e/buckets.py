@@ -5,19 +5,15 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import json
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import kube
 import pytest
 
 from oned.net import pki
-
-sys.path.append(str(kube.ROOT / "tests" / "s3"))
-
-import server as s3
+from tests.e2e import kube
+from tests.s3 import server as s3
 
 NETWORK = "kind"
 """kind's Docker network: this machine has the gateway's address on its bridge."""

@@ -19,9 +19,7 @@ import xmlrpc.client
 from collections import Counter
 from typing import Any, Self
 
-import kube
-import onezones
-import timeouts
+from tests.e2e import kube, onezones, timeouts
 
 CONNECT_SECONDS = 0.5
 """Shorter than TCP's own second before it repeats a lost first packet."""

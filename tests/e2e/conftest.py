@@ -20,15 +20,18 @@ import pytest
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-sys.path[:0] = [str(HERE), str(ROOT / "tools")]
+sys.path[:0] = [str(ROOT / "tools")]
 
 import clusters  # noqa: E402 - the tools and the helpers beside this file are no packages
-import kube  # noqa: E402
-import onezones  # noqa: E402
-import policing  # noqa: E402
-import sharing  # noqa: E402
-import timeouts  # noqa: E402
-from writer import Writer  # noqa: E402
+
+from tests.e2e import (  # noqa: E402
+    kube,
+    onezones,
+    policing,
+    sharing,
+    timeouts,
+)
+from tests.e2e.writer import Writer  # noqa: E402
 
 LOGS = HERE / "logs"
 KILLS = 3

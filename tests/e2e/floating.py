@@ -10,11 +10,9 @@ import threading
 import time
 from typing import Self
 
-import clients
-import kube
-import onezones
 import pytest
-import timeouts
+
+from tests.e2e import clients, kube, onezones, timeouts
 
 NETWORK = "kind"
 """kind's Docker network, on whose bridge this machine is a neighbour of the nodes."""

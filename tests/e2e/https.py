@@ -12,10 +12,8 @@ import threading
 import xmlrpc.client
 from typing import Any, Self
 
-import kube
-import onezones
-import timeouts
-from clients import Refused
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.clients import Refused
 
 STAGE = 240
 """Until a Secret that was written is in use by all servers: the kubelet takes up to two minutes."""

@@ -12,8 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
-import apis
-import timeouts
+from tests.e2e import apis, timeouts
 
 ROOT = Path(__file__).resolve().parents[2]
 OPERATOR_NAMESPACE = "onezone-system"

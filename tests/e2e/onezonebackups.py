@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-import kube
-import timeouts
+from tests.e2e import kube, timeouts
 
 CLAIM = {
     "apiVersion": "v1",

@@ -8,10 +8,9 @@ import dataclasses
 import json
 from typing import Any
 
-import apis
-import kube
-import timeouts
 import yaml
+
+from tests.e2e import apis, kube, timeouts
 
 API_PORT, ADMIN_PORT = 2633, 2636
 STATUS_SECONDS = 5

@@ -11,10 +11,9 @@ import zipfile
 from pathlib import Path
 from typing import Any
 
-import kube
-import onezones
-import timeouts
 import yaml
+
+from tests.e2e import kube, onezones, timeouts
 
 PROGRAMS = Path(sys.executable).parent
 """Where `make deps` puts kubectl's plugin."""

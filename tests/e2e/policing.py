@@ -9,8 +9,7 @@ import subprocess
 import sys
 from typing import Any
 
-import kube
-import timeouts
+from tests.e2e import kube, timeouts
 
 LISTENS = 8000
 """A visitor answers there."""

@@ -5,12 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 import clusters
-import kube
-import onezones
 import pytest
-import timeouts
 
 from lab import history
+from tests.e2e import kube, onezones, timeouts
 
 DOCKERFILE = """
 FROM {image}

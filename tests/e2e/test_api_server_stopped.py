@@ -11,12 +11,10 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import clients
-import kube
-import onezones
 import pytest
-import timeouts
-from watches import RouteWatch
+
+from tests.e2e import clients, kube, onezones, timeouts
+from tests.e2e.watches import RouteWatch
 
 pytestmark = [timeouts.limit(420), pytest.mark.alone]
 

@@ -7,11 +7,9 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-import kube
-import onezones
-import timeouts
-from onezonebackups import CLAIM, STORAGE, backup, wait_until_taken
-from writer import Writer
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.onezonebackups import CLAIM, STORAGE, backup, wait_until_taken
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(900)
 

@@ -10,14 +10,12 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
-import buckets
-import kube
-import onezones
 import pyone
 import pytest
-import timeouts
-from onezonebackups import backup, wait_until_taken
-from writer import Writer
+
+from tests.e2e import buckets, kube, onezones, timeouts
+from tests.e2e.onezonebackups import backup, wait_until_taken
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(900)
 

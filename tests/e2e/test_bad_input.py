@@ -5,8 +5,7 @@ What is refused, and with which words: tests/apiserver/test_refused_specs.py.
 
 from __future__ import annotations
 
-import kube
-import onezones
+from tests.e2e import kube, onezones
 
 
 def test_refused_change_leaves_the_zone(zone: onezones.Zone) -> None:

@@ -5,9 +5,8 @@ from __future__ import annotations
 import re
 
 import clusters
-import kube
-import onezones
-import timeouts
+
+from tests.e2e import kube, onezones, timeouts
 
 pytestmark = timeouts.limit(240)
 

@@ -16,12 +16,9 @@ from collections.abc import Callable, Iterator
 from typing import Any, Self
 
 import clusters
-import floating
-import kube
-import onezones
-import policing
 import pytest
-import timeouts
+
+from tests.e2e import floating, kube, onezones, policing, timeouts
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 

@@ -8,10 +8,7 @@ import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import kube
-import onezones
-import plugin
-import timeouts
+from tests.e2e import kube, onezones, plugin, timeouts
 
 pytestmark = timeouts.limit(600)
 

@@ -8,10 +8,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-import kube
-import onezones
 import pytest
-import timeouts
+
+from tests.e2e import kube, onezones, timeouts
 
 pytestmark = timeouts.limit(900)
 

@@ -5,12 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import clients
-import floating
-import kube
-import onezones
 import pytest
-import timeouts
+
+from tests.e2e import clients, floating, kube, onezones, timeouts
 
 pytestmark = [timeouts.limit(480), pytest.mark.alone]
 

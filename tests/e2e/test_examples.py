@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import kube
 import pytest
+
+from tests.e2e import kube
 
 EXAMPLES = sorted(path.stem for path in (kube.ROOT / "examples").glob("*.yaml"))
 

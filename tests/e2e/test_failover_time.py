@@ -4,13 +4,10 @@ outside of the cluster sees it. `make failover` repeats it 20 times.
 
 from __future__ import annotations
 
-import clients
-import floating
-import kube
-import onezones
 import pytest
-import timeouts
-from watches import RouteWatch
+
+from tests.e2e import clients, floating, kube, onezones, timeouts
+from tests.e2e.watches import RouteWatch
 
 pytestmark = [timeouts.limit(3600), pytest.mark.alone]
 

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import floating
-import kube
-import onezones
-import timeouts
+from tests.e2e import floating, kube, onezones, timeouts
 
 pytestmark = timeouts.limit(420)
 

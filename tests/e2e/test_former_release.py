@@ -5,13 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 
 import clusters
-import kube
-import onezones
 import pyone
 import pytest
-import timeouts
-from releases import former_image, image_of
-from writer import Writer
+
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.releases import former_image, image_of
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(900)
 

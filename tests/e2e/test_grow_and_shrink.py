@@ -4,11 +4,9 @@ along.
 
 from __future__ import annotations
 
-import kube
-import onezones
-import timeouts
-from watches import SizeWatch
-from writer import Writer
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.watches import SizeWatch
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(900)
 

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 
-import kube
-import onezones
-import timeouts
+from tests.e2e import kube, onezones, timeouts
 
 pytestmark = timeouts.limit(600)
 

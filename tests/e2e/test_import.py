@@ -7,17 +7,13 @@ import xmlrpc.client
 from pathlib import Path
 from typing import Any
 
-import buckets
-import kube
-import onezones
-import policing
 import pytest
-import timeouts
-from onezonebackups import CLAIM
 
 from lab import mariadb
 from lab.opennebula import Database
 from lab.processes import free_ports
+from tests.e2e import buckets, kube, onezones, policing, timeouts
+from tests.e2e.onezonebackups import CLAIM
 
 pytestmark = timeouts.limit(900)
 

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import onezones
-import plugin
+from tests.e2e import onezones, plugin
 
 
 def test_looks_at_a_zone(zone: onezones.Zone, tmp_path: Path) -> None:

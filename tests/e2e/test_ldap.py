@@ -5,14 +5,11 @@ from __future__ import annotations
 import xmlrpc.client
 from pathlib import Path
 
-import buckets
-import kube
-import onezones
-import timeouts
 import yaml
 
 from lab import slapd
 from oned.api.ldap.client import ldap3
+from tests.e2e import buckets, kube, onezones, timeouts
 
 pytestmark = timeouts.limit(600)
 

@@ -4,12 +4,11 @@ it.
 
 from __future__ import annotations
 
-import kube
-import onezones
 import pytest
-import timeouts
-from watches import RouteWatch
-from writer import Writer
+
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.watches import RouteWatch
+from tests.e2e.writer import Writer
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 

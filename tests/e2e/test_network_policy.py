@@ -8,15 +8,11 @@ import json
 from typing import Any
 
 import clusters
-import floating
-import https
-import kube
-import onezones
-import policing
 import pytest
-import timeouts
-from onezonebackups import CLAIM, STORAGE, wait_until_taken
-from writer import Writer
+
+from tests.e2e import floating, https, kube, onezones, policing, timeouts
+from tests.e2e.onezonebackups import CLAIM, STORAGE, wait_until_taken
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(900)
 

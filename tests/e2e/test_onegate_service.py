@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import kube
-import onezones
-import timeouts
+from tests.e2e import kube, onezones, timeouts
 
 pytestmark = timeouts.limit(600)
 

@@ -6,13 +6,11 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-import kube
-import onezones
-import plugin
 import pytest
-import timeouts
-from watches import RouteWatch
-from writer import Writer
+
+from tests.e2e import kube, onezones, plugin, timeouts
+from tests.e2e.watches import RouteWatch
+from tests.e2e.writer import Writer
 
 pytestmark = [timeouts.limit(420), pytest.mark.alone]
 

@@ -9,10 +9,8 @@ import threading
 import time
 from typing import Any, Self
 
-import kube
-import onezones
-import timeouts
-from writer import Writer
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(900)
 

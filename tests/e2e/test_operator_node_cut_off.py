@@ -5,10 +5,9 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 import clusters
-import kube
-import onezones
 import pytest
-import timeouts
+
+from tests.e2e import kube, onezones, timeouts
 
 pytestmark = [timeouts.limit(300), pytest.mark.alone]
 

@@ -13,13 +13,11 @@ import time
 from pathlib import Path
 from typing import Any
 
-import clients
 import clusters
-import kube
-import onezones
 import pytest
-import timeouts
 import yaml
+
+from tests.e2e import clients, kube, onezones, timeouts
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 

@@ -6,14 +6,11 @@ import json
 import ssl
 from pathlib import Path
 
-import buckets
-import kube
-import onezones
 import pyone
-import timeouts
 
 from lab import marketsite
 from oned.net import pki
+from tests.e2e import buckets, kube, onezones, timeouts
 
 pytestmark = timeouts.limit(600)
 

@@ -6,13 +6,11 @@ import json
 from datetime import UTC, datetime
 from typing import Any
 
-import buckets
-import kube
-import onezones
 import pyone
-import timeouts
-from test_backup_to_s3 import assert_in_none, everything_said, store, zone_of  # noqa: F401
-from test_tasks import Task
+
+from tests.e2e import buckets, kube, onezones, timeouts
+from tests.e2e.test_backup_to_s3 import assert_in_none, everything_said, store, zone_of  # noqa: F401
+from tests.e2e.test_tasks import Task
 
 pytestmark = timeouts.limit(900)
 

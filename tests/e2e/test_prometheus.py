@@ -13,12 +13,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import kube
 import monitoring
-import onezones
 import pytest
-import timeouts
 import yaml
+
+from tests.e2e import kube, onezones, timeouts
 
 pytestmark = timeouts.limit(420)
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import kube
-import onezones
 import pytest
-import timeouts
+
+from tests.e2e import kube, onezones, timeouts
 
 pytestmark = timeouts.limit(180)
 

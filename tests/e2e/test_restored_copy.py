@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-import kube
-import onezones
-import timeouts
-from onezonebackups import CLAIM, STORAGE, wait_until_taken
-from plugin import onezone
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.onezonebackups import CLAIM, STORAGE, wait_until_taken
+from tests.e2e.plugin import onezone
 
 pytestmark = timeouts.limit(900)
 

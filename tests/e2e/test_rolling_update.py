@@ -4,12 +4,10 @@ stops at one pod.
 
 from __future__ import annotations
 
-import clients
-import kube
-import onezones
 import pytest
-import timeouts
-from writer import Writer
+
+from tests.e2e import clients, kube, onezones, timeouts
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(900)
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import kube
-import onezones
 import pytest
-import timeouts
-from writer import Writer
+
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(600)
 

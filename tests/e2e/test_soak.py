@@ -11,12 +11,11 @@ from pathlib import Path
 from typing import Any
 
 import clusters
-import kube
-import onezones
 import pytest
-import timeouts
-from releases import former_image, image_of
-from writer import Writer
+
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.releases import former_image, image_of
+from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(4 * 3600)
 

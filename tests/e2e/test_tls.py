@@ -6,11 +6,10 @@ import json
 import ssl
 import xmlrpc.client
 
-import kube
-import onezones
 import pytest
-import timeouts
-from https import CALLS_MIN, STAGE, Client, all_use, condition, fingerprint, secret, state
+
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.https import CALLS_MIN, STAGE, Client, all_use, condition, fingerprint, secret, state
 
 OVERLAP_SECONDS = 20
 """Shorter than users need: the client of this test looks for new CAs all the time."""

@@ -10,25 +10,20 @@ from __future__ import annotations
 
 import base64
 import json
-import sys
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import clusters
-import kube
-import onezones
 import pytest
-import timeouts
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
-from https import CALLS_MIN, STAGE, Client, all_use, condition, fingerprint, secret, state
 
-sys.path.append(str(kube.ROOT / "tests" / "certmanager"))
-
-import controllers
+from tests.certmanager import controllers
+from tests.e2e import kube, onezones, timeouts
+from tests.e2e.https import CALLS_MIN, STAGE, Client, all_use, condition, fingerprint, secret, state
 
 ISSUER = "internal"
 MISSING = "ApiCertificateMissing"

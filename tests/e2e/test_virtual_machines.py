@@ -15,10 +15,7 @@ from contextlib import ExitStack
 from itertools import cycle, product
 from pathlib import Path
 
-import kube
-import onezones
 import pytest
-import timeouts
 
 from lab.cloudlab import gates
 from lab.cloudlab.cloud import NAME, Cloud, settle, vm_template
@@ -26,6 +23,7 @@ from lab.hostlab import guests
 from lab.hostlab.lab import temporary
 from lab.processes import free_ports
 from oned.cli.client import Client
+from tests.e2e import kube, onezones, timeouts
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 

@@ -11,11 +11,9 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 
-import clients
-import kube
-import onezones
 import pytest
-import timeouts
+
+from tests.e2e import clients, kube, onezones, timeouts
 
 pytestmark = timeouts.limit(900)
 

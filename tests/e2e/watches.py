@@ -10,9 +10,8 @@ import threading
 import time
 from typing import Any, Self
 
-import kube
-import timeouts
-from onezones import Route, Zone
+from tests.e2e import kube, timeouts
+from tests.e2e.onezones import Route, Zone
 
 
 class Watch:

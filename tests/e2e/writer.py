@@ -14,10 +14,9 @@ import uuid
 from collections import Counter
 from typing import Self
 
-import kube
-import onezones
 import pyone
-import timeouts
+
+from tests.e2e import kube, onezones, timeouts
 
 PACE_SECONDS = 0.02
 """Between two writes: enough writes to be hit by any fault, few enough to leave the machine to

@@ -16,10 +16,10 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
-from balanced_client import Client
-from haproxies import haproxy, page_configuration
 
 from lab.processes import free_ports
+from tests.routing.balanced_client import Client
+from tests.routing.haproxies import haproxy, page_configuration
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "how-to" / "clients.md"

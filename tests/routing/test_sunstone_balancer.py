@@ -17,9 +17,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
-from haproxies import haproxy, page_configuration
 
 from lab.processes import free_ports
+from tests.routing.haproxies import haproxy, page_configuration
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "how-to" / "sunstone.md"
 SECONDS = 30.0

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import sys
 from pathlib import Path
 
 import pytest
 
 HERE = Path(__file__).parent
-sys.path.insert(0, str(HERE))
-sys.path.insert(0, str(HERE.parents[1] / "oned" / "tests" / "processes"))
-
-import server  # noqa: E402
 
 from oned.net import pki  # noqa: E402
+from tests.s3 import server  # noqa: E402
 
 
 @pytest.fixture(scope="module")

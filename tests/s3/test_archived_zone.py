@@ -15,12 +15,12 @@ from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
-from local_zone import LocalZone, Writer
-from test_zone_to_s3_and_back import allocate, documents, onedb, status_of, until
 
 from lab.processes import free_ports, stop
 from oned.cli.server import local_zone as shipped
 from oned.cli.server.local_server import read_status
+from tests.oned.processes.local_zone import LocalZone, Writer
+from tests.s3.test_zone_to_s3_and_back import allocate, documents, onedb, status_of, until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import pytest
-from server import REGION
 
 from oned.agent.errors import Failed
 from oned.agent.linux import repositories as linux
 from oned.resources.datastores import Datastore, repositories
 from oned.template import Template
+from tests.s3.server import REGION
 
 pytestmark = pytest.mark.integration
 

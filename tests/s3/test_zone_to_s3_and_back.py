@@ -9,9 +9,9 @@ import sys
 import time
 
 import pytest
-from local_zone import LocalZone
 
 from oned.cli.server import local_zone as shipped
+from tests.oned.processes.local_zone import LocalZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

@@ -7,7 +7,7 @@ from proof.mutants.mutant import Edit, Mutant
 
 _SHARED = "oned.agent.storage.shared"
 _CONTRACT = "tests/cloud/test_storage_contract.py::test_{}[simulated-shared]"
-_AGENT = "oned/tests/agent/test_backends.py::test_{}"
+_AGENT = "tests/oned/agent/storage/test_backends.py::test_{}"
 
 MUTANTS = (
     Mutant(

@@ -53,6 +53,6 @@ MUTANTS = (
                 "oned.resources.vms.storage.blocklist", " and all(map(disks.is_cdrom, others))", ""
             ),
         ),
-        runs="oned/tests/resources/test_ceph.py::test_the_blocklist_needs_all_writable_disks",
+        runs="tests/oned/resources/datastores/test_ceph.py::test_the_blocklist_needs_all_writable_disks",
     ),
 )

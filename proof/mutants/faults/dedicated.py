@@ -5,7 +5,7 @@ from __future__ import annotations
 from proof.mutants.mutant import Edit, Mutant
 
 _PLACEMENTS = "oned.resources.vms.lifecycle.placements"
-_TEST = "oned/tests/resources/test_dedicated.py::test"
+_TEST = "tests/oned/resources/vms/machine/test_dedicated.py::test"
 
 MUTANTS = (
     Mutant(

@@ -6,7 +6,7 @@ from proof.mutants.faults import ENGINE
 from proof.mutants.mutant import Edit, Mutant
 
 _PHASES, _JOBS = "oned.resources.reactions.fencing.phases", "oned.resources.reactions.fencing.jobs"
-_TEST = "oned/tests/resources/test_fencing.py::test"
+_TEST = "tests/oned/resources/reactions/test_fencing.py::test"
 
 MUTANTS = (
     Mutant(

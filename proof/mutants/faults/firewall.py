@@ -5,7 +5,7 @@ from __future__ import annotations
 from proof.mutants.mutant import Edit, Mutant
 
 _AGENT = "oned.agent.network.firewall"
-_TEST = "oned/tests/agent/test_rule_sets.py::test"
+_TEST = "tests/oned/agent/test_rule_sets.py::test"
 
 MUTANTS = (
     Mutant(

@@ -36,7 +36,7 @@ MUTANTS = (
         "scheduled-action-runs-as-oneadmin",
         "A scheduled action has only the rights of its user.",
         (Edit(_RUNNING, "callers.caller(call, uid, action.egid)", "call.caller"),),
-        runs="oned/tests/resources/test_schedules.py::test_rights_are_checked_when_it_runs_and_a_refusal_is_an_error",
+        runs="tests/oned/resources/vms/test_schedules.py::test_rights_are_checked_when_it_runs_and_a_refusal_is_an_error",
     ),
     Mutant(
         "tunnel-without-a-lease",
@@ -46,6 +46,6 @@ MUTANTS = (
                 "oned.resources.vms.guest.tunnels", "if not _is_leased(call, vm, nic):", "if False:"
             ),
         ),
-        runs="oned/tests/api/test_tunnels.py::test_a_tunnel_ends_with_its_rights_or_lease",
+        runs="tests/oned/api/test_tunnels.py::test_a_tunnel_ends_with_its_rights_or_lease",
     ),
 )

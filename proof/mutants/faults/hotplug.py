@@ -49,7 +49,7 @@ MUTANTS = (
         "recover-skips-the-save",
         "Recovering with --success does not lose a persistent disk's writes.",
         (Edit(_DETACH, 'self.save if run.step == "save"', 'self.delete if run.step == "save"'),),
-        runs="oned/tests/resources/test_hotplug.py::test_recover_never_skips_a_save",
+        runs="tests/oned/resources/vms/operations/test_hotplug.py::test_recover_never_skips_a_save",
     ),
     Mutant(
         "device-plugged-twice",

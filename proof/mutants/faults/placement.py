@@ -5,7 +5,7 @@ from __future__ import annotations
 from proof.mutants.mutant import Edit, Mutant
 
 _VMS = "oned.resources.vms"
-_TESTS = "oned/tests/resources/test"
+_TESTS = "tests/oned/resources/test"
 
 MUTANTS = (
     Mutant(

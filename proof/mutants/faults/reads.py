@@ -98,7 +98,7 @@ MUTANTS = (
         "A read that must be true now is so, too, where it is sent on to.",
         (Edit(FORWARDING, "        if linearizable:\n", "        if not headers:\n"),),
         # The simulator reaches this situation only by chance, in fewer than one seed of a hundred.
-        runs="oned/tests/api/test_api_outcomes.py"
+        runs="tests/oned/api/test_api_outcomes.py"
         "::test_a_call_that_is_sent_on_keeps_its_wish_for_what_is_true_now",
     ),
     Mutant(

@@ -20,7 +20,7 @@ MUTANTS = (
         "full-window-hides-compaction",
         "A server that lost a full window of requests gets a snapshot once they are compacted.",
         (Edit(LEADER_STATE, _COMPACTED, f"progress.can_send and {_COMPACTED}"),),
-        runs="oned/tests/raft/test_paper.py"
+        runs="tests/oned/raft/test_paper.py"
         "::test_follower_that_lost_a_full_window_gets_a_snapshot_once_it_is_compacted",
     ),
     Mutant(

@@ -127,7 +127,7 @@ MUTANTS = (
                 "pass",
             ),
         ),
-        runs="oned/tests/node/test_maintenance.py"
+        runs="tests/oned/node/test_maintenance.py"
         "::test_a_purge_takes_small_steps_that_raft_knows_of_beforehand",
     ),
 )

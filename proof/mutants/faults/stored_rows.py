@@ -5,8 +5,14 @@ from __future__ import annotations
 from proof.mutants.mutant import Edit, Mutant
 
 _DRAFT, _MIGRATIONS, _OPERATIONS, _LEASES, _INTERRUPTIONS = (
-    f"oned/tests/resources/test_{name}.py::test"
-    for name in ("draft", "data_migrations", "operations", "leases", "interruptions")
+    f"tests/oned/resources/{file}.py::test"
+    for file in (
+        "all_methods/test_draft",
+        "zone/test_data_migrations",
+        "vms/lifecycle/test_operations",
+        "networks/test_leases",
+        "vms/lifecycle/test_interruptions",
+    )
 )
 _LIFECYCLE = "oned.resources.vms.lifecycle"
 

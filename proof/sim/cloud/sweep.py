@@ -122,7 +122,7 @@ def sweep(name: str, chosen: Collection[str], every: int = 1) -> Swept:
 
 
 _ADOPTION = Step("adopt", "take_over")
-"""No simulated host has OpenNebula's files. oned/tests/agent/test_adoption.py sweeps real ones."""
+"""No simulated host has OpenNebula's files. tests/oned/agent/test_adoption.py sweeps real ones."""
 
 
 def unreached(steps: Collection[Step]) -> list[Step]:

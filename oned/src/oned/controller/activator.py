@@ -1,6 +1,6 @@
 """The leader's part in activating a zone.
 
-See ``oned.resources.zone.activation`` for an import, and ``oned.resources.zone.restores.copies`` for a copy.
+See ``resources.zone.activation`` for an import, and ``resources.zone.restores.copies`` for a copy.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Host actions. Each module has ``ACTIONS``: its ``oned.agent.execution.action.Action`` objects by name."""
+"""Host actions. Each module has ``ACTIONS``: its ``Action`` objects by name."""
 
 from __future__ import annotations
 

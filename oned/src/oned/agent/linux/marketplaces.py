@@ -11,7 +11,10 @@ from oned.agent.protocol import Location
 from oned.agent.protocol.bucket import Bucket
 from oned.agent.system import Lock
 
-_S3 = "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.transfers.s3_objects import main; main()"
+_S3 = (
+    "import sys; sys.path[:] = sys.argv[1:];"
+    " from oned.agent.transfers.s3_objects import main; main()"
+)
 
 
 class _Marketplaces:

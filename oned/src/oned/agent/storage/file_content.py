@@ -3,7 +3,7 @@
 A snapshot is a copy of the file: of a thin clone, only of its changes. The guest keeps writing to
 the same path, so no failure can leave it unclear which file has the current data.
 
-After an adoption, one such name may be a link to the disk itself: see ``oned.agent.protocol.layer_names``.
+After an adoption, one such name may be a link to the disk itself: see ``protocol.layer_names``.
 """
 
 from __future__ import annotations

@@ -59,7 +59,7 @@ async def save(attempt: Attempt, path: str, image: Location) -> None:
 
 
 async def remove_former_name(attempt: Attempt, path: str) -> None:
-    """Remove the link of ``oned.agent.protocol.layer_names``, so that it is not copied like a snapshot."""
+    """Remove the link of ``protocol.layer_names``, so that it is not copied like a snapshot."""
     system = attempt.system
     for number in await numbers(system, disks.local(path)):
         if await system.real_path(link := path_of(path, number)) == await system.real_path(path):

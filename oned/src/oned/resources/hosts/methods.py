@@ -1,4 +1,4 @@
-"""The methods of hosts; ``oned.resources.reactions.cluster_changes`` has those that also change their VMs."""
+"""The methods of hosts; ``reactions.cluster_changes`` has those that also change their VMs."""
 
 from __future__ import annotations
 

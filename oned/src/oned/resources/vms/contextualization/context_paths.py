@@ -1,7 +1,7 @@
 """CONTEXT/FILES: files and directories on the storage host of a file datastore.
 
 OpenNebula reads them on its front-end. Here the datastore's SAFE_DIRS and RESTRICTED_DIRS apply, as
-for the PATH of an image. ``oned.agent.guests.context_paths`` checks them again, after resolving links.
+for the PATH of an image. ``agent.guests.context_paths`` checks them again, after resolving links.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Restarts the VMs of hosts that have failed. ``oned.resources.reactions.fencing`` fences those first.
+"""Restarts the VMs of hosts that have failed. ``reactions.fencing`` fences those first.
 
 policy      which VMs restart, and which fence is good enough for them
 evacuation  takes VMs off a fenced host

@@ -1,0 +1,36 @@
+"""Lets the tests of this folder import the zone beside them, and run again with another backend."""
+
+import functools
+import os
+
+import pytest
+
+from lab import history, mariadb
+from tests.oned.processes.local_zone import LocalZone
+
+
+@pytest.fixture(scope="session", autouse=True)
+def backend():
+    """With ONEZONE_BACKEND=mysql every zone has its tables in MariaDB: `make test-databases`."""
+    if os.environ.get("ONEZONE_BACKEND") != "mysql":
+        yield
+        return
+    with mariadb.in_memory() as server:
+        LocalZone.databases = [server]
+        yield
+
+
+@pytest.fixture(scope="module")
+def source_of(tmp_path_factory):
+    """A former release's source, from this repository's history."""
+
+    @functools.cache
+    def extract(commit: str) -> str:
+        directory = tmp_path_factory.mktemp("former")
+        try:
+            history.extract(commit, directory, "oned/src")
+        except history.UnknownCommit as error:
+            pytest.skip(str(error))
+        return str(directory / "oned" / "src")
+
+    return extract

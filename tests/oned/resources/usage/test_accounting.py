@@ -1,0 +1,278 @@
+"""Accounting records, showback, and searches of the VM pool."""
+
+from contextlib import closing
+
+import pytest
+from lxml import etree
+
+from oned.api.listings import LongStream
+from oned.config import parse_config
+from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables.orders import OpenOrder
+from oned.resources.reactions import results
+from oned.resources.usage.accounting import records
+from oned.resources.vms.model import Vm
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, decided
+from tests.oned.resources.vms.lifecycle.test_life_cycle import SMALL, Cloud
+
+HOUR = 3600
+NEW_YEAR = 1_704_067_200  # 2024
+START = NEW_YEAR - 100 * HOUR
+PRICES = "DEFAULT_COST=[CPU_COST=2, MEMORY_COST=0.25, DISK_COST=0.5]\n"
+ALWAYS = (-1, -1, -1, -1)
+
+
+@pytest.fixture
+def cloud(request):
+    with closing(Known(level=getattr(request, "param", 4))) as known:
+        known.now, known.config = START, parse_config(PRICES)
+        yield Cloud(known)
+
+
+def listed(cloud, paths, method, *arguments, caller=ONEADMIN):
+    """The values at some paths, as one line for each record."""
+    stream = cloud.known(caller, f"one.{method}", *arguments)
+    found = etree.fromstring("".join(LongStream(stream)))
+    return [" ".join(each.findtext(path, "-") for path in paths.split()) for each in found]
+
+
+def accounted(cloud, paths, start=-1, end=-1, *, flag=-2, caller=ONEADMIN):
+    return listed(cloud, paths, "vmpool.accounting", flag, start, end, caller=caller)
+
+
+def billed(cloud, paths):
+    cloud.admin("vmpool.calculateshowback", *ALWAYS)
+    return listed(cloud, paths, "vmpool.showback", -2, *ALWAYS)
+
+
+def after(cloud, hours, method=None, *arguments):
+    """Let time pass, make a call, and let all of its orders succeed."""
+    cloud.known.now += hours * HOUR
+    if method:
+        cloud.admin(f"vm.{method}", *arguments)
+    while rows := cloud.known.rows("SELECT body FROM open_orders"):
+        cloud.known.decide(results.finish, OpenOrder.parse(rows[0][0]), {"outcome": "done"})
+
+
+def restart(cloud, hours=1):
+    after(cloud, hours, "action", "poweroff", 0)
+    after(cloud, 1, "action", "resume", 0)
+
+
+def test_each_owner_pays_for_and_sees_their_own_time(cloud):
+    cloud.start()
+    after(cloud, 2, "chown", 0, 0, 0)
+    after(cloud, 3)
+    assert accounted(cloud, "VM/UNAME ACTION") == ["alice 31", "oneadmin 0"]
+    assert accounted(cloud, "SEQ", caller=ALICE) == accounted(cloud, "SEQ", flag=2) == ["0"]
+    assert accounted(cloud, "SEQ", flag=0, caller=ALICE) == []
+    assert billed(cloud, "UNAME HOURS RHOURS TOTAL_COST") == ["alice 2 2 66", "oneadmin 3 3 99"]
+    assert listed(cloud, "UID", "vmpool.showback", -2, *ALWAYS, caller=ALICE) == ["2"]
+    cloud.admin("vm.chmod", 0, *[-1] * 6, 1, -1, -1)
+    assert accounted(cloud, "SEQ", caller=ALICE) == ["0", "1"]
+
+
+def test_chown_during_an_operation_keeps_its_times(cloud):
+    cloud.start()
+    cloud.act("poweroff")
+    after(cloud, 1, "chown", 0, 0, 0)
+    after(cloud, 2, "chown", 0, 2, 1)
+    after(cloud, 4)
+    assert billed(cloud, "UNAME HOURS RHOURS") == ["alice 5 1", "oneadmin 2 0"]
+
+
+def test_a_disk_counts_while_it_is_attached(cloud):
+    cloud.start()
+    after(cloud, 1, "attach", 0, TemplateArgument.parse("DISK=[TYPE=fs,SIZE=8,FORMAT=raw]"))
+    after(cloud, 2, "detach", 0, 0)
+    after(cloud, 4)
+    assert accounted(cloud, "VM/TEMPLATE/DISK/SIZE") == ["-", "8", "-"]
+    assert billed(cloud, "DISK_COST RHOURS") == ["8 7"]
+
+
+def test_a_larger_disk_counts_from_its_reservation(cloud):
+    cloud.start(f"{SMALL}DISK=[TYPE=fs,SIZE=8,FORMAT=raw]")
+    after(cloud, 1)
+    cloud.admin("vm.diskresize", 0, 0, "16")
+    after(cloud, 1)
+    after(cloud, 1)
+    assert accounted(cloud, "VM/TEMPLATE/DISK/SIZE") == ["8", "16"]
+    assert billed(cloud, "DISK_COST RHOURS") == ["20 3"]
+
+
+def test_any_change_of_size_begins_a_record(cloud):
+    cloud.start()
+    after(cloud, 1)
+    with cloud.known.draft() as draft:
+        draft.edit(Vm, 0).spec.set("MEMORY", "256")
+    after(cloud, 2)
+    assert accounted(cloud, "VM/TEMPLATE/MEMORY") == ["128", "256"]
+    assert billed(cloud, "MEMORY_COST RHOURS") == ["160 3"]
+
+
+def test_a_resize_applies_from_then_on(cloud):
+    cloud.start()
+    after(cloud, 1, "action", "poweroff", 0)
+    after(cloud, 1, "resize", 0, TemplateArgument.parse("CPU=1"), False)
+    after(cloud, 4)
+    assert accounted(cloud, "VM/TEMPLATE/CPU") == ["0.5", "1"]
+    assert billed(cloud, "CPU_COST RHOURS") == ["10 1"]
+
+
+@pytest.mark.parametrize("action", ["stop", "undeploy"])
+def test_a_vm_without_a_host_is_free(cloud, action):
+    cloud.start()
+    after(cloud, 1, "action", action, 0)
+    after(cloud, 2, "chown", 0, 0, 0)
+    after(cloud, 2, "action", "resume", 0)
+    cloud.schedule()
+    after(cloud, 0)
+    after(cloud, 8, "action", action, 0)
+    after(cloud, 16, "action", "terminate", 0)
+    assert billed(cloud, "UNAME HOURS RHOURS") == ["alice 1 1", "oneadmin 8 8"]
+
+
+@pytest.mark.parametrize("live", [True, False])
+def test_a_migration_counts_each_second_once(cloud, live):
+    cloud.start()
+    source = cloud.vm().record.hid
+    cloud.admin("vm.migrate", 0, 1 - source, live, False, -1, 0)
+    after(cloud, 1)
+    after(cloud, 2)
+    assert accounted(cloud, "HID ETIME") == [f"{source} {START + HOUR}", f"{1 - source} 0"]
+    assert billed(cloud, "HOURS RHOURS") == ["3 3"]
+
+
+@pytest.mark.parametrize("action", ["poweroff", "suspend"])
+@pytest.mark.parametrize(("only_running", "cost"), [("NO", 15), ("YES", 1)])
+def test_a_guest_that_is_off_does_not_run(cloud, action, only_running, cost):
+    cloud.known.config = parse_config(f"{PRICES}SHOWBACK_ONLY_RUNNING={only_running}")
+    cloud.start()
+    after(cloud, 1, "action", action, 0)
+    after(cloud, 6, "migrate", 0, 1 - cloud.vm().record.hid, False, False, -1, 0)
+    after(cloud, 8, "action", "terminate", 0)
+    after(cloud, 16)
+    assert billed(cloud, "HOURS RHOURS CPU_COST") == [f"15 1 {cost}"]
+
+
+@pytest.mark.parametrize("ending", [("action", "terminate-hard", 0), ("recover", 0, 3)])
+def test_deleting_a_guest_that_is_off_adds_no_running_time(cloud, ending):
+    cloud.start()
+    after(cloud, 1, "action", "poweroff", 0)
+    after(cloud, 2, *ending)
+    after(cloud, 4)
+    assert billed(cloud, "HOURS RHOURS") == ["3 1"]
+
+
+@pytest.mark.parametrize("sorted_max", [1, 100])
+def test_a_period_selects_the_records_that_overlap_it(cloud, monkeypatch, sorted_max):
+    monkeypatch.setattr(records, "SORTED_MAX", sorted_max)
+    cloud.start()
+    for hours in (1, 900, 30):
+        restart(cloud, hours)
+    spans = [tuple(map(int, each.split())) for each in accounted(cloud, "STIME ETIME")]
+    assert len(spans) == 4
+    for at in (start + shift for start, _ in spans for shift in (-1, 0, 1)):
+        wanted = [str(start) for start, end in spans if start <= at < (end or 2**40)]
+        assert accounted(cloud, "STIME", at, at + 1) == wanted
+
+
+def test_the_work_for_a_period_does_not_grow_with_other_records(cloud):
+    def steps():
+        counted = []
+        cloud.known._connection.set_progress_handler(lambda: counted.append(1), 1)
+        assert accounted(cloud, "SEQ", START, START + 1) == ["0"]
+        assert len(accounted(cloud, "SEQ", cloud.known.now)) == 1
+        cloud.known._connection.set_progress_handler(None, 1)
+        return len(counted)
+
+    cloud.start()
+    restart(cloud)
+    before = steps()
+    for _ in range(40):
+        restart(cloud)
+    assert steps() < before + 40
+
+
+@pytest.mark.parametrize("cloud", [3], indirect=True)
+def test_records_from_before_the_upgrade_are_accounted(cloud):
+    cloud.start()
+    cloud.start()
+    cloud.create()
+    for _ in range(20):
+        restart(cloud)
+    cloud.known.raise_level()
+    with pytest.raises(Failure, match="data migration"):
+        accounted(cloud, "SEQ")
+    after(cloud, 1, "chown", 1, 0, 0)
+    cloud.known.migrate()
+    after(cloud, 1)
+    assert billed(cloud, "VMID UID HOURS RHOURS") == ["0 2 42 22", "1 2 41 41", "1 0 1 1"]
+
+
+def test_a_bill_stays_until_its_month_is_calculated_again(cloud):
+    def read(*period):
+        return listed(cloud, "YEAR MONTH HOURS CPU_COST", "vmpool.showback", -2, *period)
+
+    cloud.start()
+    after(cloud, 110)
+    assert read(*ALWAYS) == []
+    cloud.admin("vmpool.calculateshowback", *ALWAYS)
+    cloud.known.config = parse_config("DEFAULT_COST=[CPU_COST=0.111]")
+    restart(cloud)
+    assert read(*ALWAYS) == ["2023 12 100 100", "2024 1 10 10"]
+    cloud.admin("vmpool.calculateshowback", 1, 2024, 6, 2024)
+    assert read(-1, -1, 12, 2023) == ["2023 12 100 100"]
+    assert read(1, 2024, -1, -1) == ["2024 1 12 0.67"]
+
+
+def test_own_prices_win_and_the_entry_does_not_grow_with_the_vms(cloud):
+    for price in ("", "CPU_COST=0", "CPU_COST=7"):
+        cloud.schedule(cloud.admin("vm.allocate", TemplateArgument.parse(SMALL + price), False))
+    after(cloud, 1)
+    assert len(decided(cloud.known, ONEADMIN, "one.vmpool.calculateshowback", *ALWAYS)[1]) == 1
+    assert billed(cloud, "CPU_COST") == ["1", "0", "3.50"]
+
+
+@pytest.mark.parametrize(
+    ("call", "error"),
+    [
+        (("accounting", -2, 2, 1), "before the start"),
+        (("accounting", -2, -5, -1), "since 1970"),
+        (("accounting", -9, -1, -1), "filter"),
+        (("showback", -2, 13, 2024, -1, -1), "13/2024"),
+        (("calculateshowback", 2, 2024, 1, 2024), "before the first"),
+        (("monitoring", -2, -2), "seconds"),
+        *[(("info", -2, -1, -1, -1, it), "search") for it in ("NAME=a", "VM.A/B=c", "a" * 1025)],
+    ],
+)
+def test_bad_arguments_are_refused(cloud, call, error):
+    with pytest.raises(Failure, match=error):
+        cloud.admin(f"vmpool.{call[0]}", *call[1:])
+
+
+@pytest.mark.parametrize(
+    ("query", "names"),
+    [
+        ("VM.NAME=eb", ["web2", "web1"]),
+        ("web1", ["web1"]),
+        ("VM.NAME=w%2&VM.TEMPLATE.MEMORY=128", ["web2"]),
+        ("VM.USER_TEMPLATE.TAG[*].A=db", ["db"]),
+        ("VM.USER_TEMPLATE.TAG[0].A=db", []),
+        ("VM.USER_TEMPLATE=db", ["db"]),
+        ("VM.NAME=*", []),
+    ],
+)
+def test_search(cloud, query, names):
+    cloud.admin("vm.allocate", TemplateArgument.parse(f"{SMALL}NAME=web1-of-another"), False)
+    for name in ("web1", "db", "web2"):
+        cloud.create(f"{SMALL}NAME={name}\nTAG=[A=x]\nTAG=[A={name}]")
+    assert listed(cloud, "NAME", "vmpool.info", -2, -1, -1, -1, query, caller=ALICE) == names
+
+
+def test_pages_of_a_search_count_matches(cloud):
+    for name in ("web", "db") * 3:
+        cloud.create(f"{SMALL}NAME={name}")
+    pages = [listed(cloud, "ID", "vmpool.info", -2, at, -2, -1, "VM.NAME=web") for at in (0, 2)]
+    assert pages == [["4", "2"], ["0"]]

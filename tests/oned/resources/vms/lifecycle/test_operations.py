@@ -1,0 +1,165 @@
+"""Operations across the rise to level 4, with two placements, and with results in batches."""
+
+import asyncio
+import json
+from contextlib import closing, contextmanager, suppress
+from types import SimpleNamespace
+
+import pytest
+
+from oned.controller.recorder import Recorder
+from oned.controller.tasks import Tasks
+from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables import orders
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.reactions import results
+from oned.resources.vms.lifecycle import Role, store
+from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms.model import Vm
+from tests.oned.resources.support.decisions import Known
+from tests.oned.resources.vms.lifecycle.test_life_cycle import SMALL, Cloud, _moves
+
+EVENTS_OF_0_2 = {
+    *("DEPLOY", "POWEROFF", "RESUME", "REBOOT", "TERMINATE", "DELETE", "RECREATE"),
+    *("RECOVER_SUCCESS", "RECOVER_FAILURE", "REPORT_DIFFERS"),
+}
+
+
+@pytest.fixture
+def cloud(known):
+    return Cloud(known)
+
+
+def drain(cloud, outcome="done") -> list[str]:
+    """Answer all orders, and return their actions and hosts."""
+    done = []
+    while found := orders.ROWS.find(cloud.known):
+        row = orders.OpenOrder.parse(found[0].body)
+        cloud.known.decide(results.finish, row, {"outcome": outcome})
+        done.append(f"{row.order['work']['action']} {row.target.host}")
+    return done
+
+
+@contextmanager
+def undone(known):
+    known.rows("SAVEPOINT trial")
+    yield
+    known.rows("ROLLBACK TO trial")
+    known.rows("RELEASE trial")
+
+
+def situations(cloud, seen):
+    """Visit each combination of state and order."""
+    row = cloud.order()
+    key = cloud.vm().lifecycle_state, row and (row.order["work"]["action"], row.purpose)
+    if key not in seen:
+        seen.add(key)
+        yield key
+        for move in _moves(cloud):
+            with undone(cloud.known):
+                with suppress(Failure):
+                    move()
+                yield from situations(cloud, seen)
+
+
+def test_every_situation_of_level_3_ends_alike_after_the_level_rises():
+    def ending(*steps):
+        with undone(known):
+            for step in steps:
+                step()
+            if cloud.vm().lifecycle_state.is_failure and not cloud.order():
+                cloud.admin("vm.recover", 0, 2)
+            drain(cloud)
+            return cloud.vm().body(), cloud.host().share, cloud.used("RUNNING_CPU")
+
+    with closing(Known(level=3)) as known:
+        cloud = Cloud(known)
+        cloud.create_image()
+        cloud.finish_image()
+        cloud.create(f"{SMALL}DISK=[IMAGE_ID=0]")
+        for situation in situations(cloud, set()):
+            for row in (json.loads(each.body) for each in orders.ROWS.find(known)):
+                assert list(row) == ["kind", "oid", "target", "since", "order", "purpose"]
+                assert row["purpose"] in EVENTS_OF_0_2
+            expected = ending()
+            assert ending(known.raise_level) == expected, situation
+            migrated = ending(known.raise_level, lambda: known.decide(store.MIGRATION.advance))
+            assert migrated == expected, situation
+
+
+@contextmanager
+def on_two_hosts(cloud):
+    with cloud.known.draft() as draft, store.editing(draft, draft.edit(Vm, 0)) as run:
+        run.place(Role.TARGET, cloud.host(1), Datastore.load(cloud.known, 0))
+        yield run
+
+
+def assert_nothing_is_booked(cloud):
+    assert [cloud.host(oid).share["CPU_USAGE"] for oid in (0, 1)] == [0, 0]
+    assert not cloud.known.rows("SELECT * FROM system_attributes WHERE name LIKE 'VNC%'")
+    assert not PLACEMENTS.find(cloud.known)
+    assert not store.OPERATIONS.find(cloud.known)
+
+
+def test_no_volume_is_deleted_before_both_hosts_have_released_the_vm(cloud):
+    cloud.start()
+    with on_two_hosts(cloud):
+        pass
+    cloud.admin("vm.recover", 0, 3)
+    assert drain(cloud) == ["release node-0", "release node-1", "delete node-1", "delete node-0"]
+    assert_nothing_is_booked(cloud)
+
+
+@pytest.mark.parametrize("recovery", [2, 5], ids=["retry", "delete-db"])
+def test_a_retired_placement_outlives_its_vm_until_it_is_recovered(cloud, recovery):
+    cloud.start()
+    with on_two_hosts(cloud) as run:
+        run.retire(Role.TARGET, run.control("release", Role.TARGET))
+    drain(cloud, "failed")
+    assert cloud.xml("vm.operations", 0).findtext("OPERATION/FAILED") == "1"
+    with pytest.raises(Failure, match="earlier copy"), on_two_hosts(cloud):
+        pass
+    cloud.act("terminate")
+    drain(cloud)
+    assert (cloud.vm().lifecycle_state, cloud.host(1).vms) == (State.DONE, {0})
+    cloud.admin("vm.recover", 0, recovery)
+    drain(cloud)
+    assert_nothing_is_booked(cloud)
+
+
+def test_hotplug_does_not_cancel_an_accepted_reboot(cloud):
+    cloud.start()
+    cloud.act("reboot")
+    cloud.admin("vm.attach", 0, TemplateArgument.parse("DISK=[TYPE=fs,SIZE=1,DEV_PREFIX=vd]"))
+    assert drain(cloud) == ["reboot node-0", "create-disk node-0", "plug node-0"]
+
+
+def test_a_persistent_disk_is_saved_although_the_last_record_has_no_boot(cloud):
+    cloud.create_image()
+    cloud.finish_image()
+    cloud.start(f"{SMALL}DISK=[IMAGE_ID=0]")
+    cloud.act("poweroff")
+    drain(cloud)
+    cloud.admin("vm.attach", 0, TemplateArgument.parse("DISK=[TYPE=fs,SIZE=1]"))
+    drain(cloud)
+    cloud.act("terminate")
+    assert drain(cloud) == ["save node-0", "release node-0", "delete node-0"]
+
+
+@pytest.mark.parametrize(("last", "entries"), [({"outcome": "done"}, 1), ({}, 2)])
+async def test_results_share_an_entry_and_a_faulty_one_holds_up_no_other(cloud, last, entries):
+    committed = []
+
+    async def decide(*decision):
+        committed.append(cloud.known.decide(*decision))
+
+    for _ in range(3):
+        cloud.schedule(cloud.create())
+    recorder = Recorder(SimpleNamespace(decide=decide), Tasks())
+    answers = enumerate([{"outcome": "done"}, {"outcome": "done"}, last])
+    recording = [recorder.record(cloud.order(oid), result) for oid, result in answers]
+    await asyncio.gather(*recording, return_exceptions=True)
+    assert len(committed) == entries
+    assert [cloud.vm(oid).lifecycle_state for oid in (0, 1)] == [State.BOOT] * 2

@@ -1,0 +1,237 @@
+"""The decisions of migrations, with the hosts' answers given by the test."""
+
+from contextlib import closing
+
+import pytest
+from lxml import etree
+
+from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables import orders
+from oned.model.tables.levels import Level
+from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.reactions import results
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import rescheduling
+from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.steps.migration.tables import MARKS, ROUTES
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+
+FAILURE, SUCCESS, RETRY, DELETE = range(4)
+
+
+class Zone:
+    """VM 0 of alice runs on host 0, ``old``."""
+
+    def __init__(self, known, datastores=("ssh", "shared")):
+        self.known = known
+        self.call("cluster.allocate", "east")
+        for name, driver, cluster in (
+            ("old", "qemu", 0),
+            ("new", "qemu", 0),
+            ("far", "qemu", 100),
+            ("kvm", "kvm", 0),
+        ):
+            oid = self.call("host.allocate", name, driver, driver, cluster)
+            with known.draft() as draft:
+                host = draft.edit(Host, oid)
+                host.state = MONITORED
+                host.share.update(MAX_CPU=400, MAX_MEM=2**30)
+        for driver in datastores:
+            text = f"NAME={driver} TYPE=SYSTEM_DS TM_MAD={driver}"
+            self.call("datastore.allocate", TemplateArgument.parse(text), -1)
+        self.call("user.allocate", "alice", "password", "core", [])
+        self.deploy()
+
+    def call(self, method, *arguments, caller=ONEADMIN):
+        return self.known(caller, f"one.{method}", *arguments)
+
+    def deploy(self, host=0, datastore=0, cpu=1):
+        template = TemplateArgument.parse(f"CPU={cpu} MEMORY=64")
+        vm = self.call("vm.allocate", template, True, caller=ALICE)
+        self.call("vm.deploy", vm, host, False, datastore, "")
+        self.run()
+        return vm
+
+    def migrate(self, *, vm=0, host=1, live=False, enforce=False, datastore=-1, mode=0, **more):
+        self.call("vm.migrate", vm, host, live, enforce, datastore, mode, **more)
+
+    def open(self):
+        return [orders.OpenOrder.parse(row.body) for row in orders.ROWS.find(self.known)]
+
+    def answer(self, outcome="done", **result):
+        row = self.open()[0]
+        self.known.decide(results.finish, row, {"outcome": outcome, "message": "no", **result})
+        return f"{row.order['work'].get('verb', row.order['work']['action'])}@{row.target.host}"
+
+    def run(self, count=20):
+        """Let orders succeed, and list them."""
+        return " ".join(self.answer() for _ in range(count) if self.open())
+
+    def where(self):
+        vm = Vm.load(self.known, 0)
+        return vm.lifecycle_state.name, vm.current_history.hostname
+
+    def booked(self):
+        return [Host.load(self.known, oid).share["CPU_USAGE"] for oid in (0, 1)]
+
+    def reschedule(self, vm):
+        offers = Offers()
+        for oid in range(4):
+            offers.put_host(oid, Host.load(self.known, oid))
+        screening = self.known.decide(rescheduling.screen, vm, offers)
+        list(screening.slices)
+        host = self.known.decide(rescheduling.plan, vm, offers, screening)
+        self.known.decide(rescheduling.carry_out, vm, host)
+        return host
+
+
+@pytest.fixture
+def zone(known):
+    return Zone(known)
+
+
+@pytest.mark.parametrize(
+    ("options", "steps", "reason"),
+    [
+        ({"live": True}, "send@old adopt@new", "2"),
+        ({}, "save@old receive@new adopt@new restore@new", "1"),
+        ({"mode": 1}, "shutdown@old receive@new adopt@new boot@new", "48"),
+        ({"mode": 2}, "destroy@old receive@new adopt@new boot@new", "49"),
+    ],
+)
+def test_the_source_is_deleted_last(zone, options, steps, reason):
+    zone.migrate(**options)
+    assert zone.booked() == [100, 100]
+    assert zone.run() == f"receive@new {steps} release@old vacate@old"
+    assert (zone.where(), zone.booked()) == (("RUNNING", "new"), [0, 100])
+    old, new = etree.fromstring(str(zone.call("vm.info", 0, False))).iter("HISTORY")
+    assert old.findtext("ACTION") == reason
+    assert old.findtext("RETIME") == old.findtext("ETIME") == new.findtext("RSTIME") != "0"
+
+
+def test_a_shared_directory_is_never_deleted(zone):
+    zone.migrate(vm=(vm := zone.deploy(datastore=101)), live=True)
+    zone.answer("failed")
+    assert zone.run() == "release@new"
+    zone.migrate(vm=vm, live=True)
+    assert zone.run() == "receive@new send@old adopt@new release@old"
+
+
+@pytest.mark.parametrize(("action", "state"), [("poweroff", "POWEROFF"), ("suspend", "SUSPENDED")])
+def test_a_stopped_vm_stays_stopped(zone, action, state):
+    zone.call("vm.action", action, 0)
+    zone.run()
+    zone.migrate(host=0, datastore=100, live=True)
+    assert zone.run() == "receive@old receive@old adopt@old vacate@old"
+    assert (zone.where(), zone.booked()) == ((state, "old"), [100, 0])
+    assert Vm.load(zone.known, 0).current_history.ds_id == 100
+
+
+@pytest.mark.parametrize(
+    ("options", "text"),
+    [
+        ({"host": 0}, "already running on host"),
+        ({"host": 9}, "Error getting host"),
+        ({"host": 2}, "the datastore is in cluster"),
+        ({"host": 3}, "from VM_MAD qemu to VM_MAD kvm"),
+        ({"datastore": 1}, "not a system datastore"),
+        ({"datastore": 101}, "different driver"),
+        ({"datastore": 100, "live": True}, "both the host and"),
+        ({"mode": 3}, "must be 0"),
+        ({"enforce": True}, "Not enough CPU"),
+        ({"caller": ALICE}, "ADMIN VM"),
+    ],
+)
+def test_refusals(zone, options, text):
+    zone.deploy(host=1, cpu=4)
+    with pytest.raises(Failure, match=text):
+        zone.migrate(**options)
+
+
+def test_the_quota_of_the_new_cluster_applies(zone):
+    zone.call("cluster.adddatastore", 100, 0)
+    zone.call("user.quota", ALICE.uid, TemplateArgument.parse("VM=[CLUSTER_IDS=100, VMS=1]"))
+    second = zone.deploy()
+    zone.migrate(host=2)
+    for place in (("SAVE_MIGRATE", "old"), ("RUNNING", "far")):
+        assert zone.where() == place
+        with pytest.raises(Failure, match="quota"):
+            zone.migrate(vm=second, host=2)
+        zone.run()
+
+
+@pytest.mark.parametrize(
+    ("moved", "end"), [(True, ("RUNNING", "new")), (False, ("POWEROFF", "old"))]
+)
+def test_only_the_source_s_record_settles_a_transfer(zone, moved, end):
+    zone.migrate(live=True)
+    zone.run(1)
+    assert [zone.answer("unknown"), zone.answer("failed")] == ["send@old", "recall@old"]
+    zone.call("vm.recover", 0, SUCCESS)
+    assert zone.answer(running=True, details={"moved": False}) == "probe@new"
+    assert zone.answer(running=False, details={"moved": moved}) == "recall@old"
+    zone.run()
+    assert zone.where() == end
+
+
+def test_a_failed_copy_can_be_given_up(zone):
+    zone.migrate()
+    zone.run(2)
+    zone.answer("failed")
+    assert zone.where() == ("PROLOG_MIGRATE_FAILURE", "old")
+    zone.call("vm.recover", 0, FAILURE)
+    assert zone.run() == "restore@old release@new discard@new"
+    assert zone.where() == ("RUNNING", "old")
+
+
+@pytest.mark.parametrize("code", [FAILURE, SUCCESS, RETRY, DELETE])
+@pytest.mark.parametrize(("options", "steps"), [({"live": True}, 3), ({}, 5), ({"mode": 1}, 5)])
+def test_recover_in_each_step_leaves_one_placement_at_most(zone, options, steps, code):
+    for count in range(steps):
+        before, vm = sum(zone.booked()), zone.deploy()
+        zone.migrate(vm=vm, **options)
+        zone.run(count)
+        zone.call("vm.recover", vm, code)
+        zone.run()
+        state = Vm.load(zone.known, vm).lifecycle_state.name
+        assert state in (["DONE"] if code == DELETE else ["RUNNING", "POWEROFF", "SUSPENDED"])
+        assert sum(zone.booked()) - before == (0 if code == DELETE else 100)
+        assert not ROUTES.find(zone.known)
+
+
+def test_the_scheduler_moves_two_vms_at_a_time_while_they_fit(zone):
+    vms = [0, zone.deploy(), zone.deploy(), large := zone.deploy(cpu=2)]
+    with pytest.raises(Failure, match="ADMIN VM"):
+        zone.call("vm.action", "resched", 0, caller=ALICE)
+    for vm in vms:
+        zone.call("vm.action", "resched", vm)
+    assert [zone.reschedule(vm) for vm in vms] == [1, 1, None, None]
+    assert zone.where() == ("MIGRATE", "old")
+    zone.run()
+    assert zone.reschedule(2) == 1
+    with pytest.raises(Failure, match="Not enough CPU"):
+        zone.reschedule(large)
+    zone.call("vm.action", "unresched", large)
+    assert zone.reschedule(large) is None
+    assert not MARKS.find(zone.known)
+
+
+def test_an_abandoned_directory_is_discarded_with_its_own_epoch(zone):
+    zone.migrate(host=0, datastore=100, live=True)
+    created = zone.open()[0].order["work"]["machine"]
+    zone.answer("failed")
+    assert zone.open()[0].order["work"]["machine"] == created
+    assert zone.run() == "discard@old"
+
+
+def test_a_vm_in_the_previous_format_migrates_once_the_level_is_raised():
+    with closing(Known(Level.VMS)) as known:
+        zone = Zone(known, datastores=())
+        with pytest.raises(Failure, match="resched"):
+            zone.call("vm.action", "resched", 0)
+        known.raise_level()
+        zone.migrate(live=True)
+        known.migrate()
+        zone.run()
+        assert (zone.where(), zone.booked()) == (("RUNNING", "new"), [0, 100])

@@ -1,0 +1,164 @@
+# Specs of a OneZone that the API server must refuse, with a part of the message that says why.
+# Used by tests/operator/models/test_crd.py (the model refuses them too) and, against a real API server, by
+# tests/apiserver/test_refused_specs.py.
+# "model: false" marks rules that only the CRD states (CEL across fields).
+- title: an even number of servers
+  spec: {replicas: 2}
+  message: replicas must be odd
+  model: false
+- title: no server at all
+  spec: {replicas: 0}
+  message: spec.replicas
+- title: a negative number of servers
+  spec: {replicas: -3}
+  message: should be greater than or equal to 1
+- title: too many servers
+  spec: {replicas: 11}
+  message: should be less than or equal to 9
+- title: a number of servers that is none
+  spec: {replicas: three}
+  message: spec.replicas
+- title: an unknown database
+  spec: {database: {backend: oracle}}
+  message: 'spec.database.backend: Unsupported value: "oracle": supported values: "sqlite"'
+- title: a database that is not supported yet
+  spec: {database: {backend: mysql}}
+  message: 'supported values: "sqlite"'
+- title: a negative port
+  spec: {endpoint: {type: NodePort, nodePort: -1}}
+  message: spec.endpoint.nodePort
+- title: a port beyond the last one
+  spec: {endpoint: {type: NodePort, nodePort: 70000}}
+  message: should be less than or equal to 65535
+- title: a node port without a type that has one
+  spec: {endpoint: {nodePort: 30333}}
+  message: endpoint.nodePort needs endpoint.type NodePort or LoadBalancer
+  model: false
+- title: an unknown type of Service
+  spec: {endpoint: {type: ExternalName}}
+  message: spec.endpoint.type
+- title: MetalLB without a load balancer
+  spec: {endpoint: {type: NodePort, metallb: {pool: front-end}}}
+  message: endpoint.metallb needs endpoint.type LoadBalancer
+  model: false
+- title: an address given twice
+  spec: {endpoint: {type: LoadBalancer, loadBalancerIP: 192.0.2.1, metallb: {address: 192.0.2.2}}}
+  message: give the address once
+  model: false
+- title: a traffic policy without outside traffic
+  spec: {endpoint: {externalTrafficPolicy: Local}}
+  message: endpoint.externalTrafficPolicy needs endpoint.type
+  model: false
+- title: a memory quantity that is none
+  spec: {resources: {requests: {memory: lots}}}
+  message: must be a quantity such as 500m, 1 or 10Gi
+- title: a negative quantity
+  spec: {resources: {limits: {cpu: "-1"}}}
+  message: must be a quantity such as 500m, 1 or 10Gi
+- title: a volume size that is none
+  spec: {storage: {size: ten gigabytes}}
+  message: must be a quantity such as 500m, 1 or 10Gi
+- title: a volume policy that does not exist
+  spec: {storage: {persistentVolumeClaimRetentionPolicy: {whenDeleted: Shred}}}
+  message: 'supported values: "Retain", "Delete"'
+- title: a timeout that one lost heartbeat would exceed
+  spec: {raft: {electionTimeoutMs: 400, heartbeatMs: 300}}
+  message: raft.electionTimeoutMs must be at least three times raft.heartbeatMs
+  model: false
+- title: a negative timer
+  spec: {raft: {heartbeatMs: -5}}
+  message: spec.raft.heartbeatMs
+- title: credentials without a name
+  spec: {credentialsSecretRef: {}}
+  message: spec.credentialsSecretRef.name
+- title: an unknown log level
+  spec: {logLevel: chatty}
+  message: spec.logLevel
+- title: a name that is too long for its pods
+  name: a-zone-with-a-name-that-leaves-no-room-for-its-pods
+  spec: {}
+  message: metadata.name may have 40 characters at most
+  model: false
+- title: a name that no Service may have
+  name: 0-zone
+  spec: {}
+  message: metadata.name must begin with a letter
+  model: false
+- title: a schedule that is none
+  spec: {backup: {schedule: nightly, storage: {volume: {claimName: backups}}}}
+  message: spec.backup.schedule
+- title: a schedule without a storage
+  spec: {backup: {schedule: "0 2 * * *"}}
+  message: backup.schedule needs backup.storage
+  model: false
+- title: a storage that is none
+  spec: {backup: {storage: {}}}
+  message: storage needs one of volume and s3
+  model: false
+- title: two storages at once
+  spec: {backup: {storage: {volume: {claimName: a}, s3: {bucket: abc, credentialsSecretRef: {name: b}}}}}
+  message: storage needs one of volume and s3
+  model: false
+- title: a bucket without credentials
+  spec: {backup: {storage: {s3: {bucket: backups}}}}
+  message: spec.backup.storage.s3.credentialsSecretRef
+- title: a retention that keeps none
+  spec: {backup: {retention: {last: 0}}}
+  message: spec.backup.retention.last
+- title: a restore from nowhere
+  spec: {bootstrap: {restore: {}}}
+  message: bootstrap.restore needs one of backupRef and location
+  model: false
+- title: a restore from a location without its storage
+  spec: {bootstrap: {restore: {location: "s3://backups/zone/one.bck"}}}
+  message: bootstrap.restore.location needs bootstrap.restore.storage
+  model: false
+- title: a restore from what is no backup
+  spec: {bootstrap: {restore: {location: "http://example.org/one.bck", storage: {volume: {claimName: a}}}}}
+  message: spec.bootstrap.restore.location
+- title: a certificate of two sources
+  spec: {tls: {enabled: true, secretRef: {name: a}, issuerRef: {name: b}}}
+  message: "give the certificate's source once"
+  model: false
+- title: a certificate for a port that speaks http
+  spec: {tls: {secretRef: {name: a}}}
+  message: tls.secretRef and tls.issuerRef need tls.enabled
+  model: false
+- title: a name that is none in a certificate
+  spec: {tls: {enabled: true, dnsNames: ["a b"]}}
+  message: spec.tls.dnsNames
+- title: an address that is none in a certificate
+  spec: {tls: {enabled: true, ipAddresses: [front.example]}}
+  message: spec.tls.ipAddresses
+- title: an unknown field
+  spec: {replicsa: 3}
+  message: 'unknown field "spec.replicsa"'
+  model: false
+- title: an Ingress without a console
+  spec: {console: {enabled: false, ingress: {host: cloud.example}}}
+  message: console.ingress needs console.enabled
+  model: false
+- title: a URL as the host of an Ingress
+  spec: {console: {ingress: {host: "https://cloud.example"}}}
+  message: spec.console.ingress.host
+- title: an import without a source
+  spec: {bootstrap: {import: {oneKeySecretRef: {name: old}}}}
+  message: bootstrap.import needs one of file and mysql
+  model: false
+- title: an import of a file without its storage
+  spec: {bootstrap: {import: {file: one.db, oneKeySecretRef: {name: old}}}}
+  message: need each other
+  model: false
+- title: an import of a file outside its storage
+  spec: {bootstrap: {import: {file: ../one.db, storage: {volume: {claimName: old}}, oneKeySecretRef: {name: old}}}}
+  message: spec.bootstrap.import.file
+- title: an import without the old key
+  spec: {bootstrap: {import: {file: one.db, storage: {volume: {claimName: old}}}}}
+  message: spec.bootstrap.import.oneKeySecretRef
+- title: both an import and a restore
+  spec:
+    bootstrap:
+      restore: {backupRef: {name: old}}
+      import: {file: one.db, storage: {volume: {claimName: old}}, oneKeySecretRef: {name: old}}
+  message: only one of restore and import
+  model: false
