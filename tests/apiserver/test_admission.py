@@ -34,7 +34,7 @@ def chart_pods() -> dict[str, Any]:
 def operator_pods() -> dict[str, Any]:
     """Templates of the operator's own making: of everything in the golden files that has one."""
     pods = {}
-    for path in sorted((ROOT / "operator" / "tests" / "data").glob("children-*.yaml")):
+    for path in sorted((ROOT / "tests" / "operator" / "data").glob("children-*.yaml")):
         for each in yaml.safe_load_all(path.read_text()):
             for manifest in each if isinstance(each, list) else [each]:
                 template = (manifest or {}).get("spec", {}).get("template")

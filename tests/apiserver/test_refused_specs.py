@@ -13,7 +13,7 @@ from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import BenchmarkError
 
 ROOT = Path(__file__).resolve().parents[2]
-REFUSED = yaml.safe_load((ROOT / "operator" / "tests" / "data" / "refused.yaml").read_text())
+REFUSED = yaml.safe_load((ROOT / "tests" / "operator" / "data" / "refused.yaml").read_text())
 NAMESPACE = "onezone-system"
 
 
