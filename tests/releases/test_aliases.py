@@ -120,7 +120,7 @@ print("oned.resources" in sys.modules)
 """
     assert python("-c", code).splitlines() == [
         "oned.alias_finder oned.aliases",
-        "oned.model.tables.zone_history oned.failover.interfaces not_supported",
+        "oned.model.tables.zone_history oned.leader_hooks.interfaces not_supported",
         "oned.model.vm_states",
         "False",
     ]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from proof.mutants.mutant import Edit, Mutant
 
 _VMS = "oned.resources.vms"
-_TESTS = "tests/oned/resources/test"
+_TESTS = "tests/oned/resources/vms/scheduler/test"
 
 MUTANTS = (
     Mutant(
@@ -17,7 +17,7 @@ MUTANTS = (
     Mutant(
         "group-misses-migration",
         "A VM group knows the target of a migration.",
-        (Edit(f"{_VMS}.membership", ", target_id=target", ""),),
+        (Edit(f"{_VMS}.lifecycle.group_membership", ", target_id=target", ""),),
         runs="plan:shared",
     ),
     Mutant(
