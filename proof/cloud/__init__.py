@@ -1,1 +1,1 @@
-"""Real servers that run VMs on the lab's hosts: see docs/development/fault-tests.md."""
+"""Real servers that run VMs on the lab's hosts: see docs/explanation/how-it-is-tested.md."""

@@ -2,6 +2,6 @@
 
 ``bounds`` says how small; ``server`` freezes and thaws one server around the core; ``steps`` is
 all that can happen to one server; ``space`` joins servers and network to a zone; ``invariants``
-is what must hold; ``search`` goes breadth-first. docs/development/exhaustive-search.md explains
+is what must hold; ``search`` goes breadth-first. docs/explanation/how-it-is-tested.md explains
 the abstractions and reductions, and why they are sound.
 """

@@ -178,7 +178,7 @@ class Servers:
 
 
 def is_dead(local: Local, message: Posted) -> bool:
-    """See docs/development/exhaustive-search.md for why each of these is for ever.
+    """docs/explanation/how-it-is-tested.md says why each of these stays ignored.
 
     A disk never goes back to an earlier term, so what is behind the disk's term stays behind.
     """
