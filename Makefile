@@ -12,52 +12,52 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-system test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-import bench-console bench-firewall bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-system test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-import bench-console bench-firewall bench-scale bench-operator image package sbom lock crds tables docs generate check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 run:              ## a cloud to try, in ./zone: three servers, simulated hosts and running VMs; needs no root
-	@$(PYTHON) tools/deps --runtime
+	@$(PYTHON) -m tools.envs.deps --runtime
 	@$(BIN)/oned demo --dir zone
 
 stop:             ## stop the servers of `make run`; their data stays
 	@$(BIN)/oned zone down --dir zone
 
 deps: .venv/.installed  ## create .venv with the locked development requirements; installs no system package
-.venv/.installed: tools/deps requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
-	$(PYTHON) tools/deps
+.venv/.installed: requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
+	$(PYTHON) -m tools.envs.deps
 
 up: deps          ## a running three-server zone: cluster (or KUBECONFIG's), images, operator, OneZone
-	$(BIN)/python tools/cluster up
+	$(BIN)/python -m tools.envs.cluster up
 
 cloud: deps       ## two hypervisors on this machine and a first VM, after `make up` or for a local zone (ZONE=./zone)
-	$(BIN)/python tools/cloud up
+	$(BIN)/python -m tools.envs.cloud up
 
 hosts: deps       ## only the two hypervisors, to register them yourself
-	$(BIN)/python tools/cloud hosts
+	$(BIN)/python -m tools.envs.cloud hosts
 
 cloud-down: deps  ## take away the hypervisors and their VMs; the zone stays
-	$(BIN)/python tools/cloud down
+	$(BIN)/python -m tools.envs.cloud down
 
 down: deps        ## take away what `make up` and `make cloud` made
-	-$(BIN)/python tools/cloud down
-	$(BIN)/python tools/cluster down
+	-$(BIN)/python -m tools.envs.cloud down
+	$(BIN)/python -m tools.envs.cluster down
 
 test: deps        ## ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python
-	$(BIN)/python tools/test $(or $(PARTS),quick)
+	$(BIN)/python -m tools.test $(or $(PARTS),quick)
 
 test-system: deps ## real processes and hosts, the chart and kind; needs root and Go (PARTS=processes for some of it)
-	$(BIN)/python tools/test $(or $(PARTS),system)
+	$(BIN)/python -m tools.test $(or $(PARTS),system)
 
 test-all: deps    ## the other tests, the sweep and the mutants, in parts of under 30 minutes (PARTS="guests sweep")
-	$(BIN)/python tools/test $(or $(PARTS),slow)
+	$(BIN)/python -m tools.test $(or $(PARTS),slow)
 
 prepare: deps     ## install and build what tests need, to run pytest yourself (PARTS=apiserver)
-	$(BIN)/python tools/test --prepare $(or $(PARTS),system slow)
+	$(BIN)/python -m tools.test --prepare $(or $(PARTS),system slow)
 
 lint: deps        ## format, lint, types, import contracts, generated files
-	$(BIN)/python tools/lint
+	$(BIN)/python -m tools.lint
 
 unit: deps        ## tests that only compute
 	$(BIN)/pytest $(SUITES) -m "not integration and not e2e" -q -n $(CPUS) --hypothesis-profile=ci $(PYTEST_ARGS)
@@ -133,29 +133,28 @@ bench-operator: deps ## 300 zones on one operator: a real API server, simulated 
 	$(BIN)/python -m benchmarks.scale $(BENCH_ARGS)
 
 image: deps       ## build the images whose sources changed
-	$(BIN)/python tools/image
+	$(BIN)/python -m tools.artifacts.images
 
 crds: deps        ## write the CRDs again from the operator's models, and the chart's copy
-	$(BIN)/python tools/crds
+	$(BIN)/python -m tools.generate crds
 
 tables: deps      ## write oned.storage.tables again from the schema
-	$(BIN)/python tools/tables
+	$(BIN)/python -m tools.generate tables
 
 docs: deps        ## write docs/reference again from the programs and the CRDs
-	$(BIN)/python tools/reference
-	$(BIN)/python tools/runbooks.py
+	$(BIN)/python -m tools.generate docs runbooks
+
+generate: deps    ## write every generated file again
+	$(BIN)/python -m tools.generate
 
 check-generated: deps  ## fail when CRDs or reference pages are not what their sources say
-	$(BIN)/python tools/tables --check
-	$(BIN)/python tools/crds --check
-	$(BIN)/python tools/reference --check
-	$(BIN)/python tools/runbooks.py --check
+	$(BIN)/python -m tools.generate --check
 
 package: deps     ## Debian packages of oned in dist/, for Debian 12 and 13 (PACKAGE_ARGS="--only 12")
-	$(BIN)/python tools/package $(PACKAGE_ARGS)
+	$(BIN)/python -m tools.artifacts.packages $(PACKAGE_ARGS)
 
 sbom: deps        ## bills of materials of both programs (CycloneDX) and a list of licences, in dist/sbom
-	$(BIN)/python tools/sbom.py
+	$(BIN)/python -m tools.artifacts.sbom
 
 lock: deps        ## resolve the dependencies again (LOCK_ARGS=--upgrade)
 	requirements/lock $(LOCK_ARGS)

@@ -29,7 +29,7 @@ PREPARATIONS = {
     "UEFI guest": "-m lab.hostlab prepare-uefi",
     "Ansible": "-m lab.ansible",
     "Debian machines": "-m tests.hosts.debian",
-    "cluster images": "tools/cluster build",
+    "cluster images": "-m tools.envs.cluster build",
     "Helm": "-m lab.goprograms helm",
     "API server": "-m lab.goprograms kube",
     "S3 server": "-m lab.goprograms versitygw",
@@ -79,7 +79,7 @@ def _on_kind(name: str, tests: tuple[str, ...], *needs: str) -> Part:
 
 
 QUICK = (
-    Part("ruff", command="tools/lint lint format"),
+    Part("ruff", command="-m tools.lint lint format"),
     Part("unit", workers_per_cpu=1),
     Part(
         "smoke",
@@ -299,7 +299,7 @@ SLOW = (
     ),
 )
 
-LINT = Part("lint", command="tools/lint", background=True)
+LINT = Part("lint", command="-m tools.lint", background=True)
 
 GROUPS = {"quick": QUICK, "system": SYSTEM, "slow": SLOW}
 PARTS = {part.name: part for part in (*QUICK, LINT, *SYSTEM, *SLOW)}

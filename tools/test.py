@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs parts of the tests (tests/parts.py), prints their times, and stops what they started.
 
 `make test` tries nothing twice. In the other parts, up to five failed tests are tried once more,
@@ -23,13 +22,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
-import clusters
-import commands
-import leftovers
-
-sys.path.insert(0, str(commands.ROOT))
-
 from tests.parts import GROUPS, PARTS, PREPARATIONS, QUICK, Part
+from tools import commands, leftovers
+from tools.envs import clusters
 
 CACHE = commands.ROOT / ".pytest_cache"
 RETRIES_MAX = 5

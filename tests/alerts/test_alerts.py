@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import importlib
 import os
 import re
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 import yaml
 
+from tools.docs import monitoring
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tools"))
-monitoring = importlib.import_module("monitoring")
 
 HERE = Path(__file__).resolve().parent
 ALERTS = {rule["alert"]: rule for rule in monitoring.rules()}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
 import json
 import os
 import shutil
@@ -14,17 +13,13 @@ import urllib.parse
 import urllib.request
 import xmlrpc.client
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
 from lab.processes import free_ports
-
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tools"))
-monitoring = importlib.import_module("monitoring")
+from tools.docs import monitoring
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import importlib
 import re
 import shlex
 import subprocess
@@ -21,10 +20,9 @@ from onezone_operator.resources.services import (
     build_leader_service,
     build_servers_service,
 )
+from tools.docs import pages
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tools"))
-pages = importlib.import_module("pages")
 
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("o*/README.md"), *(ROOT / "docs").rglob("*.md")])
 BLOCK = re.compile(
@@ -160,7 +158,8 @@ def test_settings_are_those_of_oned_conf(path: Path, text: str):
 def test_reference_is_up_to_date():
     # In a process of its own: help text shows what the program says, not what a test has left.
     done = subprocess.run(
-        [sys.executable, ROOT / "tools" / "reference", "--check"],
+        [sys.executable, "-m", "tools.generate", "--check", "docs"],
+        cwd=ROOT,
         capture_output=True,
         text=True,
         check=False,

@@ -18,21 +18,18 @@ from typing import Any
 
 import pytest
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
-sys.path[:0] = [str(ROOT / "tools")]
-
-import clusters  # noqa: E402 - the tools and the helpers beside this file are no packages
-
-from tests.e2e import (  # noqa: E402
+from tests.e2e import (
     kube,
     onezones,
     policing,
     sharing,
     timeouts,
 )
-from tests.e2e.writer import Writer  # noqa: E402
+from tests.e2e.writer import Writer
+from tools.envs import clusters
 
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
 LOGS = HERE / "logs"
 KILLS = 3
 SOAK_STEPS = 3
@@ -92,7 +89,7 @@ def _prepare() -> str:
     kube.step("preparing the cluster, the images and the operator")
     try:
         subprocess.run(
-            [sys.executable, ROOT / "tools" / "cluster", "prepare"],
+            [sys.executable, "-m", "tools.envs.cluster", "prepare"], cwd=ROOT,
             check=True, timeout=timeouts.CLUSTER_READY, stderr=subprocess.PIPE, text=True,
         )  # fmt: skip
     except subprocess.CalledProcessError as error:
@@ -142,7 +139,8 @@ def nodes(cluster: clusters.Cluster) -> None:
 def metallb(nodes: None) -> None:
     """MetalLB, with a pool of addresses of the nodes' network."""
     subprocess.run(
-        [sys.executable, ROOT / "tools" / "cluster", "metallb"],
+        [sys.executable, "-m", "tools.envs.cluster", "metallb"],
+        cwd=ROOT,
         check=True,
         timeout=timeouts.METALLB_READY,
     )

@@ -39,7 +39,8 @@ def enforce(*, wanted: bool) -> None:
     """Have the nodes enforce policies, or go back to how they were."""
     verb = "policies" if wanted else "no-policies"
     subprocess.run(
-        [sys.executable, kube.ROOT / "tools" / "cluster", verb],
+        [sys.executable, "-m", "tools.envs.cluster", verb],
+        cwd=kube.ROOT,
         check=True,
         timeout=timeouts.POLICED,
     )

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import clusters
 import pytest
 
 from lab import history
 from tests.e2e import kube, onezones, timeouts
+from tools.envs import clusters
 
 DOCKERFILE = """
 FROM {image}

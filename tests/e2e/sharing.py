@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-import clusters
+from tools.envs import clusters
 
 FOLDER = clusters.LOCK.parent / "e2e"
 RUN = os.environ.get("PYTEST_XDIST_TESTRUNUID") or uuid.uuid4().hex

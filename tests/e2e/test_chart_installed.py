@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import re
 
-import clusters
-
 from tests.e2e import kube, onezones, timeouts
+from tools.envs import clusters
 
 pytestmark = timeouts.limit(240)
 

@@ -15,10 +15,10 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any, Self
 
-import clusters
 import pytest
 
 from tests.e2e import floating, kube, onezones, policing, timeouts
+from tools.envs import clusters
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import clusters
 import pyone
 import pytest
 
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.releases import former_image, image_of
 from tests.e2e.writer import Writer
+from tools.envs import clusters
 
 pytestmark = timeouts.limit(900)
 

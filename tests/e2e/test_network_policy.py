@@ -7,12 +7,12 @@ from __future__ import annotations
 import json
 from typing import Any
 
-import clusters
 import pytest
 
 from tests.e2e import floating, https, kube, onezones, policing, timeouts
 from tests.e2e.onezonebackups import CLAIM, STORAGE, wait_until_taken
 from tests.e2e.writer import Writer
+from tools.envs import clusters
 
 pytestmark = timeouts.limit(900)
 

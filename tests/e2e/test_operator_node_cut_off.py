@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-import clusters
 import pytest
 
 from tests.e2e import kube, onezones, timeouts
+from tools.envs import clusters
 
 pytestmark = [timeouts.limit(300), pytest.mark.alone]
 

@@ -13,11 +13,11 @@ import time
 from pathlib import Path
 from typing import Any
 
-import clusters
 import pytest
 import yaml
 
 from tests.e2e import clients, kube, onezones, timeouts
+from tools.envs import clusters
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 

@@ -13,11 +13,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import monitoring
 import pytest
 import yaml
 
 from tests.e2e import kube, onezones, timeouts
+from tools.docs import monitoring
 
 pytestmark = timeouts.limit(420)
 

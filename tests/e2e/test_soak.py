@@ -10,12 +10,12 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-import clusters
 import pytest
 
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.releases import former_image, image_of
 from tests.e2e.writer import Writer
+from tools.envs import clusters
 
 pytestmark = timeouts.limit(4 * 3600)
 

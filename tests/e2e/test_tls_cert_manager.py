@@ -14,7 +14,6 @@ from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-import clusters
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -24,6 +23,7 @@ from cryptography.x509.oid import NameOID
 from tests.certmanager import controllers
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.https import CALLS_MIN, STAGE, Client, all_use, condition, fingerprint, secret, state
+from tools.envs import clusters
 
 ISSUER = "internal"
 MISSING = "ApiCertificateMissing"

@@ -6,9 +6,7 @@ The package is built once for all.
 from __future__ import annotations
 
 import fcntl
-import importlib
 import os
-import sys
 import warnings
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,6 +18,7 @@ from tests.hosts.front_end import SERVERS, FrontEnd
 from tests.hosts.installed import InstalledLab
 from tests.hosts.lab import Lab, unavailable, wait_until
 from tests.hosts.writers import Writer
+from tools.artifacts import packages
 
 
 def _need_hosts() -> None:
@@ -54,8 +53,6 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
     with (common / "package.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not folder.exists():
-            sys.path.insert(0, str(debian.ROOT / "tools"))
-            packages = importlib.import_module("packages")
             made = tmp_path_factory.mktemp("package")
             for file in packages.build(debian.RELEASE, [1, 2], folder=made, effort=1):
                 file.rename(made / f"{file.name.rpartition('~')[0][-1]}.deb")

@@ -9,13 +9,12 @@ import hashlib
 import os
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 from lab import apt
 from lab.goprograms import NotBuilt
+from tools.artifacts import packages
 
-ROOT = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("ONEZONE_CACHE", Path.home() / ".cache" / "onezone")) / "debian"
 RELEASE, SUITE = "12", "bookworm"
 PACKAGES = ("systemd", "systemd-sysv", "iproute2", "python3", "passwd", "openssh-server")
@@ -57,9 +56,6 @@ def main() -> None:
             check=True,
         )
         made.rename(path)
-    sys.path.insert(0, str(ROOT / "tools"))
-    import packages  # noqa: PLC0415 - beside the other tools
-
     packages.fetch(RELEASE)
 
 

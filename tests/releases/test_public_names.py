@@ -2,14 +2,9 @@
 
 from __future__ import annotations
 
-import importlib
-import sys
-from pathlib import Path
-
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
-public_names = importlib.import_module("public_names")
+from tools.releases import public_names
 
 
 @pytest.fixture(scope="module")
@@ -25,4 +20,4 @@ def test_no_public_name_is_lost(present):
 def test_new_names_are_recorded(present):
     """A new module alone does not fail this test; the next run of the tool records it."""
     new = {each for each in present - public_names.recorded() if not each[0].startswith("import")}
-    assert not new, "run: .venv/bin/python tools/public_names.py"
+    assert not new, "run: .venv/bin/python -m tools.releases.public_names"

@@ -2,23 +2,17 @@
 
 from __future__ import annotations
 
-import importlib
-import sys
-from pathlib import Path
-
 import pytest
 
 from oned.model.tables.levels import FIRST, LATEST
 from oned.storage import tables
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
-formats = importlib.import_module("stored_formats")
+from tools.releases import stored_formats as formats
 
 
 def test_the_newest_level_is_recorded():
     assert formats.present() == formats.recorded(LATEST), (
         "write new formats only where call.has() the newest level, and then run:"
-        " .venv/bin/python tools/stored_formats.py"
+        " .venv/bin/python -m tools.releases.stored_formats"
     )
 
 

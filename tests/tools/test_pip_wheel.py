@@ -3,15 +3,11 @@
 import functools
 import hashlib
 import http.server
-import importlib
-import sys
 import threading
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
-pip_wheel = importlib.import_module("pip_wheel")
+from tools.envs import pip_wheel
 
 
 @pytest.fixture(autouse=True)

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import importlib
 import importlib.metadata
 import re
-import sys
 from pathlib import Path
 
 import pytest
 
+from tools.artifacts import sbom
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tools"))
-sbom = importlib.import_module("sbom")
 
 
 @pytest.mark.parametrize("distribution", sbom.LOCKS)

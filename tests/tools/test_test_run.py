@@ -1,7 +1,6 @@
 """The targets that run tests leave no test out, and leave nothing running or enabled."""
 
 import os
-import runpy
 import subprocess
 from pathlib import Path
 
@@ -9,6 +8,7 @@ import pytest
 
 from lab import apt
 from tests import parts
+from tools import leftovers
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -44,9 +44,8 @@ def test_the_longest_prefix_decides():
 
 @pytest.mark.integration
 def test_a_run_stops_its_daemons_and_no_other_process():
-    stopped_afterwards = runpy.run_path(str(ROOT / "tools/leftovers.py"))["stopped_afterwards"]
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
-        with stopped_afterwards():
+        with leftovers.stopped_afterwards():
             daemon = ["setsid", "--fork", "sh", "-c", "echo started; read line; echo survived"]
             own = subprocess.Popen(daemon, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
             assert own.stdout.readline() == b"started\n"

@@ -13,8 +13,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import commands
-import wheels
+from tools import commands
+from tools.artifacts import wheels
 
 DEFAULT_BASE_IMAGE = "python:3.13-slim"
 LAB_BASE_IMAGE = "localhost/python:base"
@@ -130,7 +130,5 @@ def build() -> dict[str, str]:
     return names
 
 
-def main() -> None:
-    """Print the names, one a line."""
-    for name in build().values():
-        print(name)
+if __name__ == "__main__":
+    print(*build().values(), sep="\n")

@@ -1,7 +1,11 @@
-"""Debian packages: Python code with its dependencies, units, and the scripts of dpkg."""
+"""Builds Debian packages of oned, one for each Debian release.
+
+A package contains all locked dependencies, and needs only Debian's Python.
+"""
 
 from __future__ import annotations
 
+import argparse
 import re
 import shutil
 import sys
@@ -10,10 +14,9 @@ import tomllib
 from collections.abc import Sequence
 from pathlib import Path
 
-import commands
-import wheels
-
 from oned.config import default_text, for_member
+from tools import commands
+from tools.artifacts import wheels
 
 PYTHONS = {"12": "3.11", "13": "3.13"}
 """Debian's release -> its Python."""
@@ -169,3 +172,16 @@ def _describe(folder: Path, facts: dict[str, object]) -> None:
         text = (SOURCE / "debian" / name).read_text().replace("{python}", str(facts["python"]))
         (folder / name).write_text(text)
         (folder / name).chmod(0o755)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--only", choices=PYTHONS, help="one release of Debian")
+    parser.add_argument("--revision", type=int, default=1, help="of the package, 1 unless given")
+    given = parser.parse_args()
+    for debian in [given.only] if given.only else PYTHONS:
+        print(*build(debian, [given.revision]))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,7 +1,5 @@
 """Bills of materials: what the images are made of, as CycloneDX, and under which licences.
 
-    python tools/sbom.py [--output DIRECTORY]
-
 One file a distribution (oned, onezone-operator), from its locked requirements: name, version, the
 hashes that an installation is checked against, the licence and who needs it. Licences are those of
 the packages installed here, which are the locked ones.
@@ -19,7 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-import commands
+from tools import commands
 
 LOCKS = {"oned": "oned", "onezone-operator": "operator"}
 """Distribution -> its folder, and the name of its lock file."""

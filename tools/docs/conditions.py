@@ -5,12 +5,14 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
-import commands
 import yaml
 
-EXPLAINED = commands.ROOT / "tools" / "reasons.yaml"
+from tools import commands
+
+EXPLAINED = Path(__file__).with_name("reasons.yaml")
 SOURCE = commands.ROOT / "operator" / "src" / "onezone_operator" / "reconcile"
 _WORD = re.compile(r"[A-Z][a-z]+([A-Z][A-Za-z]*)*")
 

@@ -9,7 +9,6 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-import commands
 import yaml
 from prometheus_client import REGISTRY, CollectorRegistry
 
@@ -20,6 +19,7 @@ from oned.api.metrics import Metrics as ApiMetrics
 from oned.leader_hooks.metrics import Metrics as HookMetrics
 from oned.server import archiver
 from oned.telemetry.metrics import Metrics
+from tools import commands
 
 FILES = commands.ROOT / "charts" / "onezone-operator" / "files"
 RUNBOOKS = commands.ROOT / "docs" / "runbooks"

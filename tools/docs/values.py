@@ -7,8 +7,9 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-import commands
 import yaml
+
+from tools import commands
 
 VALUES = commands.ROOT / "charts" / "onezone-operator" / "values.yaml"
 _COMMENT = re.compile(r"\s*# ([\w.]+(?:, [\w.]+)*): (.*)")

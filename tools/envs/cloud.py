@@ -1,9 +1,8 @@
-#!/usr/bin/env python3
 """Two hypervisors on this machine for a zone, and a first VM.
 
-    tools/cloud hosts   start the hosts, and let them and the zone's servers trust each other
-    tools/cloud up      the same; then register them, start a VM and print its IP
-    tools/cloud down    remove the hosts, and their VMs, images and network from the zone
+    hosts   start the hosts, and let them and the zone's servers trust each other
+    up      the same; then register them, start a VM and print its IP
+    down    remove the hosts, and their VMs, images and network from the zone
 
 The zone is the local one in the directory ZONE. Without that variable it is the one that has the
 hosts already, else that of `make up`, else ./zone. HOSTLAB_DIR is where the hosts' disks are.
@@ -17,12 +16,6 @@ import os
 import sys
 from pathlib import Path
 
-import clusters
-import commands
-import zones
-
-sys.path.insert(0, str(commands.ROOT))
-
 from lab.cloudlab import servers
 from lab.cloudlab.cloud import NAME, Cloud, vm_template
 from lab.hostlab import guests, packages
@@ -32,6 +25,8 @@ from oned.cli.client import Client, ClientError
 from oned.cli.server.local_cloud import DemoCloud
 from oned.cli.server.local_zone import LocalZone
 from oned.model.vm_states import State
+from tools import commands
+from tools.envs import clusters, zones
 
 LAB = Lab(DEFAULT_FOLDER)
 OWNER = LAB.folder / "zone"

@@ -1,14 +1,13 @@
-#!/usr/bin/env python3
 """A Kubernetes with a running zone, for people and for tests.
 
-    tools/cluster up          cluster, images, operator, a zone of three servers; waits for it
-    tools/cluster build       compile and fetch all that `prepare` and the tests need; starts none
-    tools/cluster prepare     like `up`, without a zone and the connection cleaner
-    tools/cluster metallb     MetalLB on a cluster of ours
-    tools/cluster policies    a cluster of ours enforces NetworkPolicies; no-policies: no more
-    tools/cluster load        build the images and give them to the nodes
-    tools/cluster kubeconfig  print what a shell must export: eval "$(tools/cluster kubeconfig)"
-    tools/cluster down        take it all away
+    up          cluster, images, operator, a zone of three servers; waits for it
+    build       compile and fetch all that `prepare` and the tests need; starts none
+    prepare     like `up`, without a zone and the connection cleaner
+    metallb     MetalLB on a cluster of ours
+    policies    a cluster of ours enforces NetworkPolicies; no-policies: no more
+    load        build the images and give them to the nodes
+    kubeconfig  print what a shell must export: pass it to eval
+    down        take it all away
 
 Environment: KUBECONFIG (use that cluster), IMAGE_REGISTRY (push images there), BASE_IMAGE.
 """
@@ -17,10 +16,9 @@ from __future__ import annotations
 
 import argparse
 
-import clusters
-import commands
-import images
-import zones
+from tools import commands
+from tools.artifacts import images
+from tools.envs import clusters, zones
 
 EXAMPLE = commands.ROOT / "examples" / "three-servers.yaml"
 VERBS = (
@@ -71,6 +69,8 @@ def main() -> None:
             commands.say(exports(found))
         case "down":
             clusters.down(EXAMPLE)
+        case verb:
+            raise AssertionError(verb)
 
 
 if __name__ == "__main__":

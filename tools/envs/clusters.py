@@ -19,8 +19,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import commands
-import images
+from tools import commands
+from tools.artifacts import images
 
 NAME = "onezone"
 """kind's name for a cluster of ours."""

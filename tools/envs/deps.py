@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Creates .venv from the locked, hashed requirements, with the repository's packages editable.
 
 It needs no root and installs no system package.
@@ -16,8 +15,8 @@ import venv
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-import commands
-import pip_wheel
+from tools import commands
+from tools.envs import pip_wheel
 
 VENV = commands.ROOT / ".venv"
 PYTHON = VENV / "bin" / "python"
@@ -101,7 +100,7 @@ def main() -> None:
         return
     python = interpreter()
     if python != sys.executable:
-        os.execv(python, [python, *sys.argv])  # noqa: S606 - our own file
+        os.execv(python, [python, "-m", "tools.envs.deps", *sys.argv[1:]])  # noqa: S606
     install = install_runtime if runtime_only else install_everything
     try:
         create_venv()

@@ -11,7 +11,7 @@ import urllib.request
 from pathlib import Path
 from urllib.parse import urljoin, urlsplit
 
-import commands
+from tools import commands
 
 WHEEL = "pip-26.3.1-py3-none-any.whl"
 SHA256 = "5a08f47025d7d2502ca1434017098ba9ad26ab253cbfde8065aa4accc0d22afb"

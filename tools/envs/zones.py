@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-import commands
+from tools import commands
 
 NAME = "zone"
 """Of the zone of `make up`."""

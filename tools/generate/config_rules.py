@@ -11,12 +11,11 @@ from collections.abc import Iterator
 from dataclasses import fields
 from typing import Any
 
-import commands
-
 from oned.config import declarations, guards, kinds, names, settings
 from oned.template import types
 from oned.template.ranks import RANK
 from onezone_operator.models.config_rules import Rule, find_owner
+from tools import commands
 
 PATH = commands.ROOT / "operator" / "src" / "onezone_operator" / "models" / "config_rules.json"
 
@@ -111,7 +110,7 @@ def _rule(name: str, kind: kinds.Kind) -> Rule:
             pass
     if kind not in _FIXED:
         commands.fail(
-            f"tools/config_rules.py has no rule for the type of {name}. If servers connect to what"
+            f"{__name__} has no rule for the type of {name}. If servers connect to what"
             " it names, it also needs an egress rule in the operator's resources/policies.py"
         )
     return _FIXED[kind]

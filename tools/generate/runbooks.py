@@ -1,4 +1,4 @@
-"""Copies the runbooks that the console links to into it: tools/runbooks.py [--check].
+"""Generates the console's copy of the runbooks that it links to.
 
 The wheel has no docs/, and the console loads nothing from other sites.
 """
@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import json
 import re
-import sys
 from collections.abc import Iterator
+from pathlib import Path
 
-import commands
+from tools import commands
 
 CONSOLE = commands.ROOT / "oned" / "src" / "oned" / "console"
 TARGET = CONSOLE / "static" / "runbooks.json"
@@ -45,15 +45,8 @@ def _blocks(page: str) -> Iterator[tuple[str, str | list[str]]]:
             yield "text", _sentence(text)
 
 
-def build() -> str:
+def files() -> Iterator[tuple[Path, str]]:
     sources = [CONSOLE / "problems.py", *CONSOLE.rglob("*.js")]
     names = {it for path in sources for it in re.findall(r"OneZone[A-Z]\w+", path.read_text())}
     books = {name: list(_blocks((RUNBOOKS / f"{name}.md").read_text())) for name in sorted(names)}
-    return json.dumps(books, indent=1, ensure_ascii=False) + "\n"
-
-
-if __name__ == "__main__":
-    if "--check" not in sys.argv:
-        TARGET.write_text(build())
-    elif TARGET.read_text() != build():
-        commands.fail("the console's runbooks are out of date", next_command="make docs")
+    yield TARGET, json.dumps(books, indent=1, ensure_ascii=False) + "\n"

@@ -1,4 +1,4 @@
-"""Records the names that users depend on: .venv/bin/python tools/public_names.py.
+"""Records the names that users depend on.
 
 tests/releases/names has one file for each release, with the names that it added. Running this
 appends new names to the file of the current version; it never removes one. A line is a group, a
@@ -18,8 +18,6 @@ from pathlib import Path
 from typing import Any
 
 import click
-import commands
-import monitoring
 import yaml
 
 from oned import __version__
@@ -32,6 +30,8 @@ from onezone_operator import cli, naming
 from onezone_operator.config import Settings
 from onezone_operator.plugin import main as plugin
 from onezone_operator.reconcile.steps import Step
+from tools import commands
+from tools.docs import conditions, monitoring
 
 ROOT = commands.ROOT
 RECORDS = ROOT / "tests" / "releases" / "names"
@@ -165,7 +165,7 @@ def _monitoring() -> Groups:
 
 def _kubernetes() -> Groups:
     # `make docs` fails unless this file matches the operator's source.
-    reasons = yaml.safe_load((ROOT / "tools" / "reasons.yaml").read_text())
+    reasons = yaml.safe_load(conditions.EXPLAINED.read_text())
     for section in ("conditions", "reasons", "events"):
         yield section, reasons[section]
     yield "steps", _subclasses(Step)

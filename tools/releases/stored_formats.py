@@ -1,4 +1,4 @@
-"""Records what the newest zone level stores: .venv/bin/python tools/stored_formats.py.
+"""Records what the newest zone level stores.
 
 tests/releases/levels has one file for each level since release 0.2. A line is a group, a colon, and
 its names. The file of a released level is never rewritten.
@@ -9,8 +9,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import fields
-
-import commands
 
 from oned.agent.actions import declared as host_actions
 from oned.model.tables.levels import FIRST, LATEST
@@ -23,6 +21,7 @@ from oned.resources.vms import lifecycle
 from oned.resources.vms.methods import actions
 from oned.resources.vms.model import HistoryRecord
 from oned.storage import tables
+from tools import commands
 
 RECORDS = commands.ROOT / "tests" / "releases" / "levels"
 VERSIONS = commands.ROOT / "docs" / "reference" / "versions.md"

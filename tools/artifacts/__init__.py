@@ -1,0 +1,1 @@
+"""Builds what is distributed: images, Debian packages and bills of materials."""

@@ -1,0 +1,1 @@
+"""Builders of the generated reference pages. ``pages.PAGES`` lists them."""

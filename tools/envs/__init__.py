@@ -1,0 +1,1 @@
+"""Sets up environments: .venv, a Kubernetes cluster with a zone, and hypervisors."""

@@ -1,0 +1,1 @@
+"""Records the public names and stored formats that tests/releases protects."""
