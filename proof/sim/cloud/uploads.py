@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from oned.agent.system import MB
+from oned.agent.protocol.disks import MB
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.world import CloudWorld
 

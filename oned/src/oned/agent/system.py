@@ -10,8 +10,6 @@ from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
 
 from oned.agent.protocol import Location, Reading, Report, Space
 
-MB = 1 << 20
-
 Signal = Literal["shutdown", "destroy", "reboot", "reset"]
 
 IO_ERROR, ASLEEP, CRASHED = "paused (I/O error)", "pmsuspended", "crashed"

@@ -9,8 +9,9 @@ from functools import partial
 from typing import TypeVar
 
 from oned.agent.formats import s3
-from oned.agent.formats.image_headers import megabytes
 from oned.agent.protocol import Measure, Space
+from oned.agent.protocol.bucket import signed_url
+from oned.agent.protocol.disks import megabytes
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model.access.callers import SERVER
@@ -133,7 +134,7 @@ class Markets:
             raise FetchError(failure.text) from None
         used, query = 0, {"list-type": "2"}
         for _ in range(_PAGES_MAX):
-            url = s3.signed_url(bucket, "GET", query=query, now=self._changes.services.now())
+            url = signed_url(bucket, "GET", query=query, now=self._changes.services.now())
             page = await fetch(url, listing.BYTES_MAX, REQUEST_SECONDS, explain=s3.error_code)
             if b"<ListBucketResult" not in page:
                 raise FetchError("ENDPOINT does not answer like S3")

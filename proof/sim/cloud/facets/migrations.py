@@ -11,7 +11,8 @@ from posixpath import dirname
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
 from oned.agent.protocol import Location
-from oned.agent.system import MB, Lock
+from oned.agent.protocol.disks import MB
+from oned.agent.system import Lock
 from proof.sim.cloud.domain import Domain, Mirror, attribute, target_of
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.hypervisor import Hypervisor

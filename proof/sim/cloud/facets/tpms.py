@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from posixpath import basename
 
-from oned.agent.facets.tpms import TPM_STATE, Tpms
+from oned.agent.facets.tpms import Tpms
+from oned.agent.protocol.devices import TPM_STATE
 from proof.sim.cloud.system import COMMAND_SECONDS, SimSystem
 
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from oned.agent.facets.transfers import Transfers
-from oned.agent.system import MB
+from oned.agent.protocol.disks import MB
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.system import SimSystem
 

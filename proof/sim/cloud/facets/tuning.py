@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
-from oned.agent.facets.tuning import Bandwidth, Tuning
+from oned.agent.facets.tuning import Tuning
+from oned.agent.protocol.devices import Bandwidth
 from oned.agent.system import Lock
 from proof.sim.cloud.domain import Domain, attribute
 from proof.sim.cloud.system import SimSystem

@@ -8,6 +8,7 @@ import pytest
 from oned.agent.errors import Failed
 from oned.agent.formats import iso
 from oned.agent.guests import context
+from oned.agent.protocol import context_cd
 
 
 @pytest.mark.integration
@@ -32,7 +33,8 @@ def test_a_name_cannot_be_a_command() -> None:
 @pytest.mark.parametrize("tree", ["-R", "-J"])
 def test_a_directory_of_long_names_spans_sectors(tmp_path: Path, tree: str) -> None:
     files = {
-        f"{n} File.tar.".ljust(iso.NAME_BYTES_MAX, "x"): bytes([n]) * 512 * n for n in range(33)
+        f"{n} File.tar.".ljust(context_cd.NAME_BYTES_MAX, "x"): bytes([n]) * 512 * n
+        for n in range(33)
     }
     header = iso.header("CD", {name: len(data) for name, data in files.items()})
     content = b"".join(data + iso.padding(len(data)) for data in files.values())
@@ -48,7 +50,7 @@ TREE = {
     "Some Dir/": b"",
     "Some Dir/sub/": b"",
     "Some Dir/sub/a.tar.gz": b"two" * 1000,
-    **{f"Some Dir/{n}".ljust(iso.NAME_BYTES_MAX, "x") + "/": b"" for n in range(40)},
+    **{f"Some Dir/{n}".ljust(context_cd.NAME_BYTES_MAX, "x") + "/": b"" for n in range(40)},
 }
 
 

@@ -9,7 +9,7 @@ import obstore
 import pytest
 from obstore.store import S3Store
 
-from oned.agent.formats import s3
+from oned.agent.protocol.bucket import signed_url
 from oned.resources.markets import attributes
 from oned.template import Template
 
@@ -28,7 +28,7 @@ def test_the_signature_is_that_of_obstore(key):
     expected = parse_qs(urlsplit(obstore.sign(store, "GET", key, timedelta(seconds=900))).query)
     now = calendar.timegm(time.strptime(expected["X-Amz-Date"][0], "%Y%m%dT%H%M%SZ"))
     text = f"{KEYS} BUCKET=apps ENDPOINT=http://127.0.0.1:9/"
-    url = s3.signed_url(attributes.bucket(Template.parse(text)), "GET", key, now=now)
+    url = signed_url(attributes.bucket(Template.parse(text)), "GET", key, now=now)
     assert parse_qs(urlsplit(url).query) == expected
 
 

@@ -5,11 +5,9 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from posixpath import dirname
-from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
 from oned.agent import files, network, storage
-from oned.agent.actions.system_snapshots import description_file
 from oned.agent.adoption import fetching, links, pooled
 from oned.agent.adoption.layers import Chain
 from oned.agent.errors import Failed
@@ -20,75 +18,21 @@ from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.facets.snapshots import SNAPSHOTS
-from oned.agent.facets.tpms import TPM_STATE
 from oned.agent.formats import snapshot_xml
-from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result, Work
+from oned.agent.protocol import CHECKPOINT, Machine, Result, Work
+from oned.agent.protocol.adoption import (
+    AdoptImage,
+    AdoptVm,
+    Findings,
+)
+from oned.agent.protocol.devices import TPM_STATE
+from oned.agent.protocol.system_snapshots import description_file
 from oned.agent.storage import directories
 from oned.agent.storage.file_volume import data_path
 from oned.agent.storage.guest import Guest
 
 _DEPLOYMENT = "deployment."
 _FREE_TEXTS = ("title", "description", "metadata")
-
-
-class _AdoptVmOptions(TypedDict, total=False):
-    as_defined: list[str]
-    checkpoint: Location
-
-
-class AdoptVm(_AdoptVmOptions):
-    """Take over a VM's directory, disks, snapshots and NICs. The details are ``Findings``.
-
-    Attributes:
-        disks: by device, each with the IDs of its snapshots.
-        has_directory: False for an undeployed VM that has only RBD disks.
-        former_directory: where the ``front_ends`` have the files of a stored VM; or empty.
-        memory: the VM's MEMORY, for its system snapshots.
-        as_defined: the devices that get their format from the domain's definition even if the
-            guest is not running. Without this item, the leader would not record another format.
-        checkpoint: the RBD image that may hold the guest's memory.
-    """
-
-    action: Literal["adopt-vm"]
-    machine: Machine
-    disks: dict[str, Disk]
-    has_directory: bool
-    former_directory: str
-    front_ends: list[str]
-    system_snapshots: list[str]
-    memory: str
-
-
-class _FindingsOptions(TypedDict, total=False):
-    formats: dict[str, str]
-
-
-class Findings(_FindingsOptions):
-    """What the database of OpenNebula does not tell.
-
-    Attributes:
-        definition: the domain's XML as the guest last saw it, without passwords; may be empty.
-            Each tag is an item, because the leader shortens long texts.
-        thin: the devices whose disk has its image as backing file.
-        reserved: by device, the snapshot ID whose file name the running domain uses.
-        formats: by device, the format in which the guest uses a file.
-    """
-
-    definition: list[str]
-    thin: list[str]
-    reserved: dict[str, int]
-
-
-class AdoptImage(TypedDict):
-    """Take over an image. If this host lacks it, it comes from one of the ``front_ends``.
-
-    ``snapshots`` is None if the file must stay as it is: it is raw, or the base of thin clones.
-    """
-
-    action: Literal["adopt-image"]
-    image: Location
-    snapshots: list[int] | None
-    front_ends: list[str]
 
 
 def may_copy(work: Work) -> bool:

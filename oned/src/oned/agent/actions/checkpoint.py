@@ -6,8 +6,6 @@ after its checkpoint is durably deleted.
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
-
 from oned.agent import files, network, storage
 from oned.agent.errors import Failed
 from oned.agent.execution.action import Action
@@ -15,20 +13,8 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.checkpoints import CHECKPOINTS
 from oned.agent.guests import machines, tpm
 from oned.agent.protocol import CHECKPOINT, Machine, Result
+from oned.agent.protocol.guests import Checkpoint
 from oned.agent.storage import disks, vm_files
-
-Verb = Literal["save", "restore", "inspect"]
-
-
-class Checkpoint(TypedDict):
-    """``inspect`` only completes an interrupted save or restore.
-
-    In the result's details, ``saved`` says whether the VM has a checkpoint.
-    """
-
-    action: Literal["checkpoint"]
-    verb: Verb
-    machine: Machine
 
 
 async def run(attempt: Attempt, work: Checkpoint) -> Result:

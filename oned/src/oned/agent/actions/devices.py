@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from posixpath import basename
-from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
 from oned.agent import network, storage
@@ -13,42 +12,13 @@ from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt, clock
 from oned.agent.facets.devices import DEVICES
 from oned.agent.guests import context, machines
-from oned.agent.protocol import Machine, Nic, Result, layer_names
+from oned.agent.protocol import Machine, Result, layer_names
+from oned.agent.protocol.devices import ChangeContext, Hotplug
 from oned.agent.storage import vm_files
 
 _POLL_SECONDS = 1
 _REQUEST_SECONDS = 6
 """Between requests to unplug. On PCI Express, a second one within 5 seconds cancels the first."""
-
-
-class Hotplug(TypedDict):
-    """Act on one disk or NIC.
-
-    plug    add it to the domain
-    unplug  ask the guest to release it, and wait for that until the order's time is over
-    find    report it as ``attached`` or not in ``details``, if the domain runs
-
-    Attributes:
-        device: its XML.
-        controllers: the XML of those that it needs, and that the domain may lack.
-        nics: the device again, if it is a NIC.
-    """
-
-    action: Literal["plug", "unplug", "find"]
-    machine: Machine
-    device: str
-    controllers: list[str]
-    nics: list[Nic]
-
-
-class ChangeContext(TypedDict):
-    """Replace the CD in the drive ``device``. The other keys are those of ``Boot``."""
-
-    action: Literal["context"]
-    machine: Machine
-    device: str
-    context_disk: str
-    context: dict[str, str]
 
 
 async def plug(attempt: Attempt, work: Hotplug) -> Result:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict, get_args
+from typing import get_args
 
 from oned.agent import storage
 from oned.agent.errors import Failed
@@ -10,48 +10,12 @@ from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.guests import machines
-from oned.agent.protocol import Disk, Location, Machine, Result
+from oned.agent.protocol import Result
+from oned.agent.protocol.disks import ChangeDisk, ChangeImage, Verb
 from oned.agent.storage import allocation, disks
 from oned.agent.storage.content import Content
 from oned.agent.storage.guest import Guest
 from oned.agent.storage.rbd import RbdImage
-
-Verb = Literal[
-    "resize-disk",
-    "create-disk-snapshot",
-    "revert-disk-snapshot",
-    "delete-disk-snapshot",
-    "export-disk",
-    "settle-disk",
-]
-
-
-class _ChangeOptions(TypedDict, total=False):
-    snapshot: int
-    image: Location
-
-
-class ChangeDisk(_ChangeOptions):
-    """Act on one disk. ``device`` is its name in the domain, or empty if it is read-only.
-
-    resize-disk  grow it to its ``size_mb``
-    export-disk  copy it or its ``snapshot`` to a new ``image``
-    settle-disk  clean up after another action, and report ``size_mb`` and the ``snapshots``
-    """
-
-    action: Verb
-    machine: Machine
-    disk: Disk
-    device: str
-
-
-class ChangeImage(TypedDict):
-    """Revert an image that no VM uses to its one listed snapshot, or delete the listed ones."""
-
-    action: Literal["revert-image", "delete-image-snapshots"]
-    image: Location
-    format: str
-    snapshots: list[int]
 
 
 async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:

@@ -6,7 +6,7 @@ import json
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, Literal, TypedDict
+from typing import Any
 
 from oned.agent.errors import Failed, Unavailable, Uncertain
 from oned.agent.execution import journal
@@ -15,11 +15,9 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import Mounts
 from oned.agent.facets.guest_agent import GUEST_AGENT, REFUSED
 from oned.agent.guests import machines
-from oned.agent.protocol import CommandStatus, Machine, Result
+from oned.agent.protocol import CommandStatus, Result
+from oned.agent.protocol.guests import OUTPUT_BYTES, Ending, KillCommand, StartCommand
 from oned.agent.protocol.wire import TEXT_MAX, pieces
-
-OUTPUT_BYTES = 32 * 1024
-"""Of standard output, and of standard error: both are stored in the VM."""
 
 _RESULT_FILE = ".exec-"
 _NUMBER_MAX = 2**32
@@ -34,32 +32,6 @@ _LOST = (
     "The guest agent no longer knows the command. It or the guest has restarted, or the output was"
     " too large for libvirt"
 )
-
-
-class StartCommand(TypedDict):
-    """Start a program with ``stdin`` in base64. The result's details have its ``pid``."""
-
-    action: Literal["exec"]
-    machine: Machine
-    arguments: list[str]
-    stdin: str
-
-
-class KillCommand(TypedDict):
-    """Kill a command unless it has ended. The result's details say whether it was ``killed``."""
-
-    action: Literal["exec-cancel"]
-    machine: Machine
-    command: CommandStatus
-
-
-class Ending(TypedDict):
-    """A command's result. Output is in base64, cut into pieces that fit into a reply."""
-
-    code: str
-    stdout: list[str]
-    stderr: list[str]
-    is_truncated: bool
 
 
 async def start(attempt: Attempt, work: StartCommand) -> Result:

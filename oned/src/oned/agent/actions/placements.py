@@ -2,49 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
-
 from oned.agent import storage
 from oned.agent.errors import Failed
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.guests import machines
 from oned.agent.migration import target
-from oned.agent.protocol import Disk, Machine, Result
+from oned.agent.protocol import Result
 from oned.agent.protocol.migration import Adopt
+from oned.agent.protocol.placements import Handover, TakeOver
 from oned.agent.storage import directories, internal_snapshots, pooled
-
-
-class _HandoverOptions(TypedDict, total=False):
-    with_volumes: bool
-
-
-class Handover(_HandoverOptions):
-    """Take or give up a VM.
-
-    activate  take over its volumes, so that orders of earlier epochs are rejected on every host
-    release   destroy its domain and clean up its network; no volume is touched
-    delete    delete its directory, and ``with_volumes`` its RBD disks, unless a guest uses them
-    """
-
-    action: Literal["activate", "release", "delete"]
-    machine: Machine
-
-
-class TakeOver(TypedDict):
-    """Take over a VM whose former host is fenced.
-
-    Attributes:
-        disks: the CD-ROMs for a new directory on this host; None if the directory is shared.
-        port: the console's new port; 0 if it stays the same.
-        former_epoch: that of the fenced host, which may have been creating or deleting the VM.
-    """
-
-    action: Literal["take-over"]
-    machine: Machine
-    disks: list[Disk] | None
-    port: int
-    former_epoch: int
 
 
 async def take_over(attempt: Attempt, work: TakeOver) -> Result:

@@ -2,23 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
-
 from oned.agent import network
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.guests import machines
-from oned.agent.protocol import Machine, Nic, Result
-from oned.agent.protocol.links import Uplink
-
-
-class Relink(TypedDict):
-    """``former`` has the uplink that each tap had before."""
-
-    action: Literal["relink"]
-    machine: Machine
-    nics: list[Nic]
-    former: dict[str, Uplink | None]
+from oned.agent.protocol import Result
+from oned.agent.protocol.devices import Relink
 
 
 async def relink(attempt: Attempt, work: Relink) -> Result:

@@ -2,23 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
-
 from oned.agent import storage
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.guests import machines
-from oned.agent.protocol import Disk, Machine, Result
+from oned.agent.protocol import Result
+from oned.agent.protocol.disks import DiskWork
 from oned.agent.storage import allocation, internal_snapshots
 from oned.agent.storage.file_content import require_closed
-
-
-class DiskWork(TypedDict):
-    """Create a disk, copy it back to its ``source``, or delete it."""
-
-    action: Literal["create-disk", "save-disk", "delete-disk"]
-    machine: Machine
-    disk: Disk
 
 
 async def create(attempt: Attempt, work: DiskWork) -> Result:

@@ -6,7 +6,6 @@ The hypervisor runs both copies, so a storage host needs no login on other hosts
 from __future__ import annotations
 
 from posixpath import dirname
-from typing import Literal, TypedDict
 
 from oned.agent import storage
 from oned.agent.errors import Failed
@@ -14,32 +13,10 @@ from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.guests import machines
 from oned.agent.migration import target
-from oned.agent.protocol import SNAPSHOTS_SUFFIX, Location, Machine, Result
+from oned.agent.protocol import SNAPSHOTS_SUFFIX, Result
 from oned.agent.protocol.migration import Receive
+from oned.agent.protocol.placements import Reserve, Transfer
 from oned.agent.storage import directories, disks, snapshot_files, trees
-
-
-class Reserve(TypedDict):
-    """Create the VM's directory on a storage host, or on a datastore that ``is_mounted``."""
-
-    action: Literal["reserve"]
-    machine: Machine
-    is_mounted: bool
-    size_mb: int
-
-
-class Transfer(TypedDict):
-    """Copy the VM's files to the directory ``stored``, or from it.
-
-    There is none if its own directory ``is_shared``, or has nothing that must be kept.
-    ``migration`` marks a fetched directory as incomplete, until ``adopt`` or ``discard``.
-    """
-
-    action: Literal["store", "fetch"]
-    machine: Machine
-    stored: Location | None
-    is_shared: bool
-    migration: str
 
 
 async def reserve(attempt: Attempt, work: Reserve) -> Result:

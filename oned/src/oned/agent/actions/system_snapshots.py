@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
-
 from oned.agent import files, network, storage
 from oned.agent.backups import tracking
 from oned.agent.errors import Failed
@@ -13,25 +11,10 @@ from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.formats import snapshot_xml
 from oned.agent.guests import machines
-from oned.agent.protocol import Disk, Machine, Result
+from oned.agent.protocol import Result
+from oned.agent.protocol.system_snapshots import SystemSnapshot, description_file
 from oned.agent.storage import disks
 from oned.agent.storage.file_volume import data_path
-
-Verb = Literal["create-snapshot", "revert-snapshot", "delete-snapshot", "settle-snapshot"]
-
-
-class SystemSnapshot(TypedDict):
-    """Act on the snapshot ``name``. ``disks`` are the VM's writable qcow2 files."""
-
-    action: Verb
-    machine: Machine
-    name: str
-    memory: str
-    disks: list[Disk]
-
-
-def description_file(name: str) -> str:
-    return f"{name}.xml"
 
 
 async def create(attempt: Attempt, work: SystemSnapshot) -> Result:

@@ -4,42 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.devices import DEVICES
-from oned.agent.facets.tuning import TUNING, Bandwidth
+from oned.agent.facets.tuning import TUNING
 from oned.agent.guests import machines
 from oned.agent.protocol import Machine, Result
+from oned.agent.protocol.devices import LimitNic
+from oned.agent.protocol.guests import Resize
 
 _POLL_SECONDS = 1
 _DIMM = "<memory model='dimm'><target><size unit='MiB'>{}</size><node>0</node></target></memory>"
-
-
-class Resize(TypedDict):
-    """Set the guest's capacity. A value of 0 stays as it is.
-
-    With ``plugs_memory``, a domain without slots for modules does not fall back on its balloon.
-    """
-
-    action: Literal["resize"]
-    machine: Machine
-    vcpus: int
-    memory_mb: int
-    shares: int
-    plugs_memory: bool
-
-
-class LimitNic(TypedDict):
-    """Replace the bandwidth limits of one NIC."""
-
-    action: Literal["limit-nic"]
-    machine: Machine
-    mac: str
-    limits: Bandwidth
 
 
 async def resize(attempt: Attempt, work: Resize) -> Result:

@@ -16,9 +16,9 @@ from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.disks import MB
 from oned.agent.protocol.uploads import AwaitUpload, EndUpload
 from oned.agent.storage import images
-from oned.agent.system import MB
 
 _VERIFY_SECONDS = 3600
 

@@ -24,9 +24,9 @@ from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import layer_names
+from oned.agent.protocol.disks import MB
 from oned.agent.storage import disks, snapshot_files
 from oned.agent.storage.guest import Guest
-from oned.agent.system import MB
 
 _CURRENT = ".current"
 _DEPTH_MAX = 256

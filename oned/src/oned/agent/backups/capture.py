@@ -15,10 +15,10 @@ from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.facets.backups import BACKUPS
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.formats import image_headers
 from oned.agent.guests import machines
 from oned.agent.protocol import Result, backups
 from oned.agent.protocol.backups import DESCRIPTION, Await, Capture
+from oned.agent.protocol.disks import megabytes
 
 _PAUSED = "paused (user)"
 
@@ -152,7 +152,7 @@ class _Capture:
             await self._system.sync(path)
             size += await self._system.facet(TRANSFERS).size(path)
         await self._system.sync(self._directory)
-        return max(image_headers.megabytes(size), 1)
+        return max(megabytes(size), 1)
 
     async def _disks(self) -> list[Tracked]:
         work = self._work

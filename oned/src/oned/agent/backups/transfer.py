@@ -15,9 +15,9 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.backups import BACKUPS
 from oned.agent.facets.repositories import REPOSITORIES, Archive
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.formats import image_headers
 from oned.agent.protocol import Result, backups, wire
 from oned.agent.protocol.backups import DESCRIPTION, Delete, Link, Merge, Store
+from oned.agent.protocol.disks import megabytes
 from oned.agent.protocol.repositories import Describe, Repository
 from oned.agent.system import System
 
@@ -84,7 +84,7 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
         await system.write(f"{directory}/{DESCRIPTION}", description.encode())
         await system.sync(f"{directory}/{DESCRIPTION}")
         await system.sync(directory)
-        return image_headers.megabytes(size)
+        return megabytes(size)
 
     try:
         source = _find(await attempt.interruptible(archive.labels()), work["label"])

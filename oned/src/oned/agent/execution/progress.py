@@ -8,8 +8,8 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.formats.image_headers import megabytes
 from oned.agent.protocol import Location
+from oned.agent.protocol.disks import megabytes
 
 SECONDS = 1.0
 

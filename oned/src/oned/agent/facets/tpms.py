@@ -4,16 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from oned.agent.protocol import Machine
 from oned.agent.system import Facet
-
-TPM_STATE = "tpm2-00.permall"
-"""swtpm's file in a VM's directory."""
-
-
-def tpm_socket(machine: Machine) -> str:
-    """The same on every host and datastore, since a migrating domain keeps it."""
-    return f"/var/lib/one/.tpm/{machine['uuid']}"
 
 
 class Tpms(Protocol):

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Protocol
 
+from oned.agent.protocol.devices import Bandwidth
 from oned.agent.system import Facet, Lock
-
-Bandwidth = Mapping[str, Mapping[str, int]]
-"""For ``inbound`` and ``outbound``, if limited: libvirt's ``average``, ``peak`` and ``burst``."""
 
 
 class Tuning(Protocol):

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import struct
 
-from oned.agent.system import MB, ImageInfo
+from oned.agent.protocol.disks import megabytes
+from oned.agent.system import ImageInfo
 
 SUPPORTED = ("raw", "qcow2")
 HEADER_BYTES = 512
@@ -43,7 +44,3 @@ def identify(header: bytes) -> ImageInfo | None:
 def snapshots(header: bytes) -> int:
     """The number of internal snapshots of a qcow2 image."""
     return int.from_bytes(header[60:64], "big")
-
-
-def megabytes(size: int) -> int:
-    return -(-size // MB)

@@ -10,16 +10,14 @@ import struct
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+from oned.agent.protocol.context_cd import fits
+
 _SECTOR = 2048
 _DATE = bytes([100, 1, 1, 0, 0, 0, 0])  # 2000-01-01, UTC
 _NO_DATE = b"0" * 16 + b"\0"
 
 TRAILER = bytes(32 * _SECTOR)
 """Ends an image. Some readers read ahead, and fail at the end of the disc."""
-NAME_BYTES_MAX = 100
-"""Of a file's name in UTF-8. A directory record has at most 255 bytes, and Joliet uses UTF-16."""
-DEPTH_MAX = 7
-"""Of the names in a path."""
 
 _FIRST_FREE = 19
 """Sectors 0 to 15 are unused, and 16 to 18 have the volume descriptors."""
@@ -42,14 +40,6 @@ class Extent(NamedTuple):
     def end(self) -> int:
         """The start of the next sector."""
         return self.offset + _sectors(self.size) * _SECTOR
-
-
-def fits(path: str) -> bool:
-    """Whether an image can have a file with this relative path."""
-    names = path.split("/")
-    return len(names) <= DEPTH_MAX and all(
-        it not in ("", ".", "..") and len(it.encode()) <= NAME_BYTES_MAX for it in names
-    )
 
 
 def build(label: str, name: str, content: bytes) -> bytes:

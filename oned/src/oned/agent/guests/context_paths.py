@@ -17,9 +17,10 @@ from oned.agent.facets.context_sources import CONTEXT_SOURCES, Entry
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.formats import iso
 from oned.agent.protocol import CONTEXT_FILE, ContextPath, Location, Machine
+from oned.agent.protocol.context_cd import DEPTH_MAX, NAME_BYTES_MAX, fits
+from oned.agent.protocol.disks import MB
 from oned.agent.protocol.path_rules import PRIVATE_DIRECTORIES, refusal
 from oned.agent.storage import disks
-from oned.agent.system import MB
 
 ENTRIES_MAX = 256
 """Files and directories of all paths together."""
@@ -126,6 +127,6 @@ def _join(root: str, name: str) -> str:
 def _fault(entry: Entry, name: str) -> str:
     if entry.kind not in ("f", "d"):
         return "it is neither a file nor a directory"
-    if not iso.fits(name):
-        return f"a CD has {iso.DEPTH_MAX} levels, and names of {iso.NAME_BYTES_MAX} bytes at most"
+    if not fits(name):
+        return f"a CD has {DEPTH_MAX} levels, and names of {NAME_BYTES_MAX} bytes at most"
     return ""

@@ -10,8 +10,9 @@ from contextlib import asynccontextmanager
 
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
-from oned.agent.facets.tpms import TPM_STATE, TPMS, tpm_socket
+from oned.agent.facets.tpms import TPMS
 from oned.agent.protocol import Machine
+from oned.agent.protocol.devices import TPM_STATE, tpm_socket
 
 
 async def start(attempt: Attempt, machine: Machine) -> None:

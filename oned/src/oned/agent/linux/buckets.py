@@ -11,8 +11,9 @@ from urllib.parse import urlsplit
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.formats import s3
+from oned.agent.protocol.bucket import signed_url
+from oned.agent.protocol.disks import MB
 from oned.agent.protocol.repositories import ObjectStore
-from oned.agent.system import MB
 
 _SILENCE_SECONDS = 30
 _KEYS_MAX = 100
@@ -32,7 +33,7 @@ async def delete(store: ObjectStore, key: str) -> None:
 
 
 def _request(store: ObjectStore, method: str, key: str, query: Mapping[str, str]) -> bytes:
-    url = urlsplit(s3.signed_url(store["bucket"], method, key, query, now=time.time()))
+    url = urlsplit(signed_url(store["bucket"], method, key, query, now=time.time()))
     connection = (
         HTTPSConnection(url.netloc, timeout=_SILENCE_SECONDS, context=_trust(store))
         if url.scheme == "https"

@@ -11,11 +11,11 @@ from typing import Any
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.ceph import Clusters
-from oned.agent.formats import image_headers
 from oned.agent.linux import ceph_secrets, programs
 from oned.agent.linux.programs import ProgramFailed
 from oned.agent.protocol import Ceph, Space
-from oned.agent.system import MB, Lock
+from oned.agent.protocol.disks import MB, megabytes
+from oned.agent.system import Lock
 
 _CONNECT_SECONDS = 10
 _ANSWER_SECONDS = 60
@@ -82,7 +82,7 @@ class Cluster:
         return set(re.findall(r"watcher=(\S+)", output))
 
     async def size_mb(self, image: str) -> int:
-        return image_headers.megabytes((await self._query("rbd", "info", image))["size"])
+        return megabytes((await self._query("rbd", "info", image))["size"])
 
     async def create(self, image: str, size_mb: int) -> None:
         await self._rbd("create", f"--size={size_mb}M", image)

@@ -8,8 +8,8 @@ from typing import Any
 
 from oned.agent.errors import Failed
 from oned.agent.facets.disk_files import DiskFiles, FileInfo
-from oned.agent.formats import image_headers
 from oned.agent.linux import files, programs
+from oned.agent.protocol.disks import megabytes
 from oned.agent.system import Lock
 
 
@@ -20,9 +20,7 @@ class _DiskFiles:
         internal = {it["name"]: it["date-sec"] for it in snapshots}
         with_memory = tuple(it["name"] for it in snapshots if it["vm-state-size"])
         backing = info.get("full-backing-filename", "")
-        return FileInfo(
-            image_headers.megabytes(info["virtual-size"]), backing, internal, with_memory
-        )
+        return FileInfo(megabytes(info["virtual-size"]), backing, internal, with_memory)
 
     async def create_like(self, source: str, path: str, disk_format: str, lock: Lock) -> None:
         info, options = await image_info(source, disk_format), ["-f", disk_format]
@@ -49,7 +47,7 @@ class _DiskFiles:
         await programs.run("fallocate", *mode, "--length", str(full), path, lock=lock)
         # Some versions of fallocate(1) do not report the errors of --posix.
         if (await files.in_thread(os.stat, path)).st_size < full:
-            raise Failed(f"Cannot allocate {image_headers.megabytes(full)} MB for {path}")
+            raise Failed(f"Cannot allocate {megabytes(full)} MB for {path}")
 
     async def delete_internal(self, path: str, name: str, lock: Lock) -> None:
         file = f"driver=qcow2,file.filename={path.replace(',', ',,')}"

@@ -14,6 +14,7 @@ from oned.agent.errors import Failed
 from oned.agent.formats import image_headers
 from oned.agent.linux import files, programs, remote
 from oned.agent.protocol import Location, Reading
+from oned.agent.protocol.disks import megabytes
 from oned.agent.system import ImageInfo, Lock
 
 _CHECK_LIMITS = (f"--data={1 << 30}", "--cpu=300", "--core=0")
@@ -135,7 +136,7 @@ async def _check_qcow2(path: str) -> None:
 
 def virtual_mb(path: str, disk_format: str) -> int:
     if disk_format == "raw":
-        return image_headers.megabytes(os.path.getsize(path))
+        return megabytes(os.path.getsize(path))
     with open(path, "rb") as file:
         info = image_headers.identify(file.read(image_headers.HEADER_BYTES))
     if info is None or info.format != disk_format or info.external:

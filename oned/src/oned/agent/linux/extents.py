@@ -10,7 +10,8 @@ from collections.abc import Sequence
 
 from oned.agent.errors import Failed
 from oned.agent.linux import programs
-from oned.agent.system import MB, Lock
+from oned.agent.protocol.disks import MB
+from oned.agent.system import Lock
 
 Extent = tuple[int, int]
 """Offset and length, in bytes."""

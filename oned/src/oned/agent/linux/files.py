@@ -16,7 +16,7 @@ from oned.agent.errors import Failed
 from oned.agent.linux import programs, remote
 from oned.agent.linux.programs import FileLock
 from oned.agent.protocol import Space
-from oned.agent.system import MB
+from oned.agent.protocol.disks import MB
 
 _MISSING = (FileNotFoundError, NotADirectoryError)
 _THREADS = ThreadPoolExecutor(512)

@@ -12,7 +12,7 @@ from typing import BinaryIO
 
 from oned.agent.errors import Failed
 from oned.agent.linux import files
-from oned.agent.system import MB
+from oned.agent.protocol.disks import MB
 
 _IMAGE, _DIFFS = b"rbd image v2\n", b"rbd image diffs v2\n"
 _DIFF_V1, _DIFF_V2 = b"rbd diff v1\n", b"rbd diff v2\n"

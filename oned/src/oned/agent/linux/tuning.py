@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from oned.agent.facets.tuning import Bandwidth, Tuning
+from oned.agent.facets.tuning import Tuning
 from oned.agent.linux import libvirt
+from oned.agent.protocol.devices import Bandwidth
 from oned.agent.system import Lock
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.agent.errors import Failed
 from oned.agent.facets.migrations import Progress
-from oned.agent.system import MB
+from oned.agent.protocol.disks import MB
 
 POLL_SECONDS = 1.0
 SILENCE_SECONDS = 30

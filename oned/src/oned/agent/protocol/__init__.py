@@ -324,7 +324,7 @@ class Remove(TypedDict):
 
 
 Work = Mapping[str, Any]
-"""One of the types above, or of a module in ``oned.agent.actions``: its ``action`` tells which."""
+"""One of the types above, or of a module in this package: its ``action`` tells which."""
 
 
 class Order(TypedDict):

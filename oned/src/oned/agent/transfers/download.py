@@ -24,7 +24,8 @@ from oned.agent.errors import Failed
 from oned.agent.execution import progress
 from oned.agent.formats import contents, image_headers
 from oned.agent.protocol import Reading
-from oned.agent.system import MB, ImageInfo
+from oned.agent.protocol.disks import MB, megabytes
+from oned.agent.system import ImageInfo
 from oned.agent.transfers import urls
 from oned.agent.transfers.unpacking import archives, conversion
 from oned.agent.transfers.unpacking.archives import Entry
@@ -176,11 +177,11 @@ def _too_large(start: bytes, info: ImageInfo | None, limit_mb: int) -> str:
 
 def _raw(source: _Source, start: bytes, size: int) -> ImageInfo:
     if source.is_verbatim:
-        return ImageInfo("raw", max(image_headers.megabytes(size), 1))
+        return ImageInfo("raw", max(megabytes(size), 1))
     if not size:
         raise Failed("The image is empty")
     contents.check_length(start, size)
-    return ImageInfo("raw", image_headers.megabytes(size))
+    return ImageInfo("raw", megabytes(size))
 
 
 def _open_file(path: str) -> tuple[Any, int | None]:

@@ -22,8 +22,8 @@ from urllib.error import HTTPError
 
 from oned.agent.errors import Failed
 from oned.agent.formats import s3
-from oned.agent.protocol.bucket import Bucket
-from oned.agent.system import MB
+from oned.agent.protocol.bucket import Bucket, signed_url
+from oned.agent.protocol.disks import MB
 
 _PARTS_MAX = 10_000
 _PAUSES_SECONDS = (0.5, 1, 2, 4, 8)
@@ -131,7 +131,7 @@ class _Object:
             headers["Content-MD5"] = base64.b64encode(digest).decode()
         key = self._key if key is None else key
         for pause in (*_PAUSES_SECONDS, 0):
-            url = s3.signed_url(self._bucket, method, key, query, now=time.time())
+            url = signed_url(self._bucket, method, key, query, now=time.time())
             try:
                 return _send(urllib.Request(url, body, headers, method=method))  # noqa: S310
             except _Refused as error:

@@ -9,9 +9,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
-from oned.agent.actions.guest_commands import Ending
 from oned.agent.protocol import Order, Query, Report, Result, Space, Token
 from oned.agent.protocol.backups import DUMMY_SOURCE
+from oned.agent.protocol.guests import Ending
 from oned.agent.protocol.inventory import Device, Inventory, Node
 from oned.agent.protocol.marketplaces import PRETENDED_MD5
 from oned.agent.protocol.usage import Usage

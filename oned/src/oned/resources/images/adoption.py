@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from oned.agent.actions.adoption import AdoptImage
 from oned.agent.protocol import Result
+from oned.agent.protocol.adoption import AdoptImage
 from oned.model.calls.draft import Draft
 from oned.model.tables.orders import OpenOrder
 from oned.resources import datastores

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from oned.agent.formats.image_headers import megabytes
 from oned.agent.protocol import Create, Disk, Import, Location, Origin, Stat
+from oned.agent.protocol.disks import megabytes
 from oned.model.access.permissions import Right
 from oned.model.accounts import preferences
 from oned.model.accounts.groups import Group

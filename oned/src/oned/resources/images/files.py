@@ -6,8 +6,8 @@ import re
 from pathlib import PurePosixPath
 
 from oned.agent.protocol import Remove, Result, Work
+from oned.agent.protocol.disks import MB
 from oned.agent.protocol.uploads import EndUpload
-from oned.agent.system import MB
 from oned.model import activation
 from oned.model.access.permissions import Right
 from oned.model.calls import ordering

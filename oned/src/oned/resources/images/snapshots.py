@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from oned.agent.actions.disk_contents import ChangeImage
 from oned.agent.protocol import Result
+from oned.agent.protocol.disks import ChangeImage
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.formats import s3
 from oned.agent.protocol import Work
+from oned.agent.protocol import bucket as s3
 from oned.agent.protocol.bucket import Bucket
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

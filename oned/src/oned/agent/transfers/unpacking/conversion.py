@@ -16,9 +16,8 @@ from typing import NamedTuple
 from uuid import UUID
 
 from oned.agent.errors import Failed
-from oned.agent.formats import image_headers
 from oned.agent.linux import programs
-from oned.agent.system import MB
+from oned.agent.protocol.disks import MB, megabytes
 from oned.agent.transfers.unpacking.readers import BLOCK, Lookahead
 
 MEMORY = 1024 * MB
@@ -98,7 +97,7 @@ def size_mb(name: str, stream: Lookahead) -> int:
             f"The {name} file is a snapshot, or one part of a split disk. Merge it with its other"
             " files: qemu-img convert -O qcow2 FILE NEW_FILE"
         )
-    return image_headers.megabytes(size)
+    return megabytes(size)
 
 
 def convert(name: str, path: str, target: str, limit: int, say: Callable[[str], None]) -> None:

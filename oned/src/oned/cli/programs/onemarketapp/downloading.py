@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from oned.agent.errors import Failed
-from oned.agent.formats import s3
+from oned.agent.protocol.bucket import signed_url
 from oned.agent.transfers.unpacking.readers import Meter
 from oned.cli.declare.values import number
 from oned.cli.programs.onemarketapp import STATE, TYPE
@@ -76,4 +76,4 @@ def _url(session: Session, app: _Element) -> str:
             " To use the app here: onemarketapp export"
         )
     name, _, key = source.removeprefix("s3://").partition("/")
-    return s3.signed_url(attributes.bucket(template, name), "GET", key, now=time.time())
+    return signed_url(attributes.bucket(template, name), "GET", key, now=time.time())

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Protocol, TypeVar
 
-from oned.agent.actions.adoption import Findings
+from oned.agent.protocol.adoption import Findings
 from oned.model.calls.draft import Draft
 from oned.model.common import checks
 from oned.model.pools.objects import PoolObject

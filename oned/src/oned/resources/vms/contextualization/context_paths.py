@@ -9,8 +9,7 @@ from __future__ import annotations
 import re
 from posixpath import basename, normpath
 
-from oned.agent.formats import iso
-from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, ContextPath, path_rules
+from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, ContextPath, context_cd, path_rules
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.tables import rows
@@ -115,9 +114,9 @@ def _source(entry: str, datastores: list[Datastore]) -> tuple[ContextPath, Datas
     )
     if not path.startswith("/") or re.search(r"[*?[\0]", path):
         source["refusal"] = "it must be an absolute path without wildcards. For a URL, use FILES_DS"
-    elif "/" in name or not iso.fits(name):
+    elif "/" in name or not context_cd.fits(name):
         source["refusal"] = (
-            f"its name on the CD must have 1 to {iso.NAME_BYTES_MAX} bytes, and no /"
+            f"its name on the CD must have 1 to {context_cd.NAME_BYTES_MAX} bytes, and no /"
         )
     else:
         for datastore in sorted(datastores, key=lambda it: not (it.bridge or it.backend.is_shared)):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.agent.facets.tpms import tpm_socket
+from oned.agent.protocol.devices import tpm_socket
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks

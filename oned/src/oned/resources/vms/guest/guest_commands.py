@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from oned.agent.actions.guest_commands import OUTPUT_BYTES, Ending
 from oned.agent.protocol import CommandStatus, Result
+from oned.agent.protocol.guests import OUTPUT_BYTES, Ending
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables.levels import Level

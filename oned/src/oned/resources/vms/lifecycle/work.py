@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from oned.agent.actions.placements import TakeOver
 from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
+from oned.agent.protocol.placements import TakeOver
 from oned.model.calls.call import Call
 from oned.model.tables.levels import Level
 from oned.resources import images

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from posixpath import basename
 
-from oned.agent.facets.tpms import TPM_STATE
+from oned.agent.protocol.devices import TPM_STATE
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import cast
 
-from oned.agent.actions.adoption import AdoptVm, Findings
 from oned.agent.protocol import Disk, Location, Result, Work
+from oned.agent.protocol.adoption import AdoptVm, Findings
 from oned.model import activation
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure

@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 from base64 import b64decode
 
-from oned.agent.actions.guest_commands import KillCommand, StartCommand
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.guests import KillCommand, StartCommand
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

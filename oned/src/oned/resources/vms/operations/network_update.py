@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.actions.relinking import Relink
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.devices import Relink
 from oned.agent.protocol.links import Uplink
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.actions.tuning import LimitNic
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.devices import LimitNic
 from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call

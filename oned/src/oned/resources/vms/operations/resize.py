@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 
-from oned.agent.actions import tuning
-from oned.agent.protocol import Result, Work
+from oned.agent.protocol import Result, Work, guests
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -119,9 +118,9 @@ def _settle(run: Run, size: Size) -> None:
         run.split_record(_HISTORY_ACTION)
 
 
-def _work(run: Run, old: Size, new: Size) -> tuning.Resize:
+def _work(run: Run, old: Size, new: Size) -> guests.Resize:
     host = run.call.view(Host, run.vm.current_history.hid)
-    return tuning.Resize(
+    return guests.Resize(
         action="resize",
         machine=work.machine(run.call, run.vm),
         vcpus=0 if new.vcpus == old.vcpus else new.vcpus,

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.actions.checkpoint import Checkpoint, Verb
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.guests import Checkpoint, CheckpointVerb
 from oned.model.calls.call import Call
 from oned.model.vm_states import State
 from oned.resources.vms.capacity.dedicated import pci
@@ -23,7 +23,7 @@ _SUSPEND, _RESUME = 10, 11
 """Values of ACTION in a history record."""
 
 
-def checkpoint(call: Call, vm: Vm, verb: Verb) -> Checkpoint:
+def checkpoint(call: Call, vm: Vm, verb: CheckpointVerb) -> Checkpoint:
     return Checkpoint(action="checkpoint", verb=verb, machine=work.machine(call, vm))
 
 

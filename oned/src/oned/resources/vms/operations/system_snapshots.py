@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from oned.agent.actions.system_snapshots import SystemSnapshot, Verb
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.system_snapshots import SystemSnapshot, Verb
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string

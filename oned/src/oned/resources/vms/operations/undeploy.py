@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.actions.stored_files import Reserve
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.placements import Reserve
 from oned.model.vm_states import State
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.lifecycle import (

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Literal
 
-from oned.agent.actions.stored_files import Transfer
 from oned.agent.protocol import Location
+from oned.agent.protocol.placements import Transfer
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import Datastore, is_checked
 from oned.resources.vms.capacity import demand, vnc_ports

@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
-from oned.agent.formats.iso import NAME_BYTES_MAX
 from oned.agent.protocol import CONTEXT_FILE, CONTEXT_SCRIPT, VmFile
+from oned.agent.protocol.context_cd import NAME_BYTES_MAX
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, unauthorized

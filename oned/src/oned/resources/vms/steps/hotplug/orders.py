@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Literal, TypeAlias
 
-from oned.agent.actions.devices import ChangeContext, Hotplug
-from oned.agent.actions.single_disks import DiskWork
 from oned.agent.protocol import Result
+from oned.agent.protocol.devices import ChangeContext, Hotplug
+from oned.agent.protocol.disks import DiskWork
 from oned.resources.vms import bus_addresses
 from oned.resources.vms.domain import device_xml
 from oned.resources.vms.domain.device_xml import to_text

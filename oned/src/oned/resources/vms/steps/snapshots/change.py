@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.agent.actions.disk_contents import ChangeDisk, Verb
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.disks import ChangeDisk, Verb
 from oned.model.calls.failures import action_error
 from oned.resources.images.snapshot_tree import Tree
 from oned.resources.vms.lifecycle import (

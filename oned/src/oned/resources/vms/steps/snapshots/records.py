@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from oned.agent.actions.system_snapshots import description_file
 from oned.agent.protocol import SNAPSHOTS_SUFFIX, Work
+from oned.agent.protocol.system_snapshots import description_file
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import checks

@@ -1,0 +1,67 @@
+"""The work that takes over a VM or an image of OpenNebula."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+from oned.agent.protocol import Disk, Location, Machine
+
+
+class _AdoptVmOptions(TypedDict, total=False):
+    as_defined: list[str]
+    checkpoint: Location
+
+
+class AdoptVm(_AdoptVmOptions):
+    """Take over a VM's directory, disks, snapshots and NICs. The details are ``Findings``.
+
+    Attributes:
+        disks: by device, each with the IDs of its snapshots.
+        has_directory: False for an undeployed VM that has only RBD disks.
+        former_directory: where the ``front_ends`` have the files of a stored VM; or empty.
+        memory: the VM's MEMORY, for its system snapshots.
+        as_defined: the devices that get their format from the domain's definition even if the
+            guest is not running. Without this item, the leader would not record another format.
+        checkpoint: the RBD image that may hold the guest's memory.
+    """
+
+    action: Literal["adopt-vm"]
+    machine: Machine
+    disks: dict[str, Disk]
+    has_directory: bool
+    former_directory: str
+    front_ends: list[str]
+    system_snapshots: list[str]
+    memory: str
+
+
+class _FindingsOptions(TypedDict, total=False):
+    formats: dict[str, str]
+
+
+class Findings(_FindingsOptions):
+    """What the database of OpenNebula does not tell.
+
+    Attributes:
+        definition: the domain's XML as the guest last saw it, without passwords; may be empty.
+            Each tag is an item, because the leader shortens long texts.
+        thin: the devices whose disk has its image as backing file.
+        reserved: by device, the snapshot ID whose file name the running domain uses.
+        formats: by device, the format in which the guest uses a file.
+    """
+
+    definition: list[str]
+    thin: list[str]
+    reserved: dict[str, int]
+
+
+class AdoptImage(TypedDict):
+    """Take over an image. If this host lacks it, it comes from one of the ``front_ends``.
+
+    ``snapshots`` is None if the file must stay as it is: it is raw, or the base of thin clones.
+    """
+
+    action: Literal["adopt-image"]
+    image: Location
+    snapshots: list[int] | None
+    front_ends: list[str]

@@ -1,0 +1,59 @@
+"""The work on one disk or image, and the unit of their sizes."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+from oned.agent.protocol import Disk, Location, Machine
+
+MB = 1 << 20
+
+
+def megabytes(size: int) -> int:
+    return -(-size // MB)
+
+
+class DiskWork(TypedDict):
+    """Create a disk, copy it back to its ``source``, or delete it."""
+
+    action: Literal["create-disk", "save-disk", "delete-disk"]
+    machine: Machine
+    disk: Disk
+
+
+Verb = Literal[
+    "resize-disk",
+    "create-disk-snapshot",
+    "revert-disk-snapshot",
+    "delete-disk-snapshot",
+    "export-disk",
+    "settle-disk",
+]
+
+
+class _ChangeOptions(TypedDict, total=False):
+    snapshot: int
+    image: Location
+
+
+class ChangeDisk(_ChangeOptions):
+    """Act on one disk. ``device`` is its name in the domain, or empty if it is read-only.
+
+    resize-disk  grow it to its ``size_mb``
+    export-disk  copy it or its ``snapshot`` to a new ``image``
+    settle-disk  clean up after another action, and report ``size_mb`` and the ``snapshots``
+    """
+
+    action: Verb
+    machine: Machine
+    disk: Disk
+    device: str
+
+
+class ChangeImage(TypedDict):
+    """Revert an image that no VM uses to its one listed snapshot, or delete the listed ones."""
+
+    action: Literal["revert-image", "delete-image-snapshots"]
+    image: Location
+    format: str
+    snapshots: list[int]

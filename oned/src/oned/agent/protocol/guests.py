@@ -1,0 +1,63 @@
+"""The work on a running guest: commands in it, its capacity, and its checkpoint."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+from oned.agent.protocol import CommandStatus, Machine
+
+CheckpointVerb = Literal["save", "restore", "inspect"]
+
+OUTPUT_BYTES = 32 * 1024
+"""Of standard output, and of standard error: both are stored in the VM."""
+
+
+class StartCommand(TypedDict):
+    """Start a program with ``stdin`` in base64. The result's details have its ``pid``."""
+
+    action: Literal["exec"]
+    machine: Machine
+    arguments: list[str]
+    stdin: str
+
+
+class KillCommand(TypedDict):
+    """Kill a command unless it has ended. The result's details say whether it was ``killed``."""
+
+    action: Literal["exec-cancel"]
+    machine: Machine
+    command: CommandStatus
+
+
+class Ending(TypedDict):
+    """A command's result. Output is in base64, cut into pieces that fit into a reply."""
+
+    code: str
+    stdout: list[str]
+    stderr: list[str]
+    is_truncated: bool
+
+
+class Resize(TypedDict):
+    """Set the guest's capacity. A value of 0 stays as it is.
+
+    With ``plugs_memory``, a domain without slots for modules does not fall back on its balloon.
+    """
+
+    action: Literal["resize"]
+    machine: Machine
+    vcpus: int
+    memory_mb: int
+    shares: int
+    plugs_memory: bool
+
+
+class Checkpoint(TypedDict):
+    """``inspect`` only completes an interrupted save or restore.
+
+    In the result's details, ``saved`` says whether the VM has a checkpoint.
+    """
+
+    action: Literal["checkpoint"]
+    verb: CheckpointVerb
+    machine: Machine
