@@ -1,5 +1,5 @@
 """What `oned` costs and how fast it is, beside its peers on the same machine in the same run."""
 
-from lab import aliases
+from lab import compat
 
-aliases.install(__name__)
+compat.install(__name__)

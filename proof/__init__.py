@@ -6,6 +6,6 @@
 `python -m proof.chaos`    real processes under kills, partitions and full disks, histories judged
 """
 
-from lab import aliases
+from lab import compat
 
-aliases.install(__name__)
+compat.install(__name__)

@@ -10,9 +10,9 @@ from importlib import import_module
 
 import pytest
 
-from lab import aliases as lab_aliases
+from lab import compat as lab_aliases
 from lab import history
-from oned.aliases import ALIASES
+from oned.compat import ALIASES
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.vms.model import Vm
@@ -72,7 +72,7 @@ def test_every_public_name_of_a_release_is_still_there(commit, source, tmp_path)
         for each in defined_names(path)
         if not each.startswith("_") and not hasattr(import_module(name), each)
     ]
-    assert not lost, "keep them, or add them to oned.aliases"
+    assert not lost, "keep them, or add them to oned.compat.moved_names"
 
 
 def test_helpers_without_a_successor_still_work():
@@ -119,7 +119,7 @@ print(oned.lifecycle.states.__name__)
 print("oned.resources" in sys.modules)
 """
     assert python("-c", code).splitlines() == [
-        "oned.alias_finder oned.aliases",
+        "oned.compat oned.compat.finder oned.compat.moved_modules oned.compat.moved_names",
         "oned.model.tables.zone_history oned.leader_hooks.interfaces not_supported",
         "oned.model.vm_states",
         "False",

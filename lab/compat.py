@@ -1,10 +1,6 @@
-"""The former names of the lab's modules: like ``oned.aliases``, for code that is not shipped."""
+"""The former names of the lab's modules: like ``oned.compat``, for code that is not shipped."""
 
-from importlib.machinery import SourceFileLoader
-from pathlib import Path
-from types import ModuleType
-
-_FINDER = Path(__file__).resolve().parents[1] / "oned/src/oned/alias_finder.py"
+from contextlib import suppress
 
 ALIASES = {
     "benchmarks.apt": "lab.apt",
@@ -31,8 +27,7 @@ ALIASES = {
 
 def install(package: str) -> None:
     """Serve the names that were in a top-level package."""
-    # Loaded by path: the importable oned may be an earlier release, or there may be none.
-    finder = ModuleType("alias_finder")
-    SourceFileLoader(finder.__name__, str(_FINDER)).exec_module(finder)
-    own = {old: new for old, new in ALIASES.items() if old.startswith(package)}
-    finder.AliasFinder(own).install()
+    with suppress(ImportError):  # Benchmarks also run with an earlier oned, or with none.
+        from oned.compat.finder import AliasFinder  # noqa: PLC0415
+
+        AliasFinder({old: new for old, new in ALIASES.items() if old.startswith(package)}).install()

@@ -1,4 +1,4 @@
-"""An import hook that serves former names from a table such as ``oned.aliases``.
+"""An import hook that serves former names from a table.
 
 A former module name gives the same object as the current one. Nothing is imported until it is used.
 """
@@ -64,15 +64,15 @@ class AliasFinder:
         attributes = self._attributes[module.__name__]
 
         def look_up(name: str) -> object:
-            if name not in attributes and "*" in attributes and not name.startswith("_"):
-                # An import of a submodule asks for the attribute first.
+            if name in attributes:
+                owner, _, attribute = attributes[name].partition(":")
+                found = import_module(owner)
+                return getattr(found, attribute) if attribute else found
+            if "*" in attributes and not name.startswith("__"):
+                # `from package import submodule` asks for the attribute before it imports.
                 if not PathFinder.find_spec(name, module.__path__):
                     return getattr(import_module(attributes["*"]), name)
-            if name not in attributes:
-                raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
-            owner, _, attribute = attributes[name].partition(":")
-            found = import_module(owner)
-            return getattr(found, attribute) if attribute else found
+            raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
 
         vars(module)["__getattr__"] = look_up
         for former, current in attributes.items():

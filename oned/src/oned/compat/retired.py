@@ -1,4 +1,4 @@
-"""Names of earlier releases that have no successor. Only ``oned.aliases`` uses them."""
+"""Released names that have no successor. Only ``moved_names`` refers to them."""
 
 from __future__ import annotations
 
