@@ -6,7 +6,6 @@ Run it after ``git mv``, before or after the commit. It needs the whole history.
 from __future__ import annotations
 
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -16,6 +15,7 @@ TABLE = ROOT / SOURCE / "oned/compat/moved_modules.py"
 RELEASES = ("451b6f1", "e20b589", "87c7525e")
 
 SUCCESSORS = {
+    "oned.aliases": "oned.compat",
     "oned.api.calls": "oned.model.calls.call",
     "oned.api.ids": "oned.model.tables.counters",
     "oned.api.locks": "oned.transactions.holds",

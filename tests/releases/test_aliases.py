@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import pkgutil
+import re
 import subprocess
 import sys
 from importlib import import_module
@@ -101,6 +102,30 @@ def test_each_alias_is_the_current_object():
         elif current and name != "*":
             found = pkgutil.resolve_name(former) if name else import_module(module)
             assert found is pkgutil.resolve_name(current), former
+
+
+def used_paths(path):
+    """What a file imports, and the dotted names in its strings and prose."""
+    text = path.read_text()
+    for dotted in re.findall(r"(?<![\w./-])(?:oned|proof|benchmarks)(?:\.\w+)+", text):
+        yield from (dotted.rsplit(".", cut)[0] for cut in range(dotted.count(".")))
+    for module, names in re.findall(r"^ *from ([\w.]+) import (\([^)]*\)|.*)", text, re.MULTILINE):
+        for name in re.findall(r"(?:^|[(,])\s*(\w+)", names):
+            yield from (f"{module}.{name}", f"{module}:{name}")
+
+
+def test_the_project_uses_no_former_path():
+    former = (ALIASES | lab_aliases.ALIASES).keys()
+    about_them = ("compat", "tests/releases/test_aliases.py", "moved_modules.py")
+    files = subprocess.check_output(
+        ["git", "ls-files", "*.py", "*.md", "*.toml", "Makefile"], cwd=history.ROOT, text=True
+    )
+    assert not [
+        (file, used)
+        for file in files.splitlines()
+        if not any(part in file for part in about_them)
+        for used in former & set(used_paths(history.ROOT / file))
+    ]
 
 
 def test_renamed_attribute_has_the_same_value():
