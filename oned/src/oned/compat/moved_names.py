@@ -4,7 +4,15 @@
 """
 
 NAMES = {
+    "oned.agent.actions.checkpoint:Verb": "oned.agent.protocol.guests:CheckpointVerb",
+    "oned.agent.actions.system_snapshots:Verb": "oned.agent.protocol.system_snapshots:Verb",
+    "oned.agent.facets.tpms:TPM_STATE": "oned.agent.protocol.devices:TPM_STATE",
+    "oned.agent.facets.tpms:tpm_socket": "oned.agent.protocol.devices:tpm_socket",
+    "oned.agent.formats.iso:DEPTH_MAX": "oned.agent.protocol.context_cd:DEPTH_MAX",
+    "oned.agent.formats.iso:NAME_BYTES_MAX": "oned.agent.protocol.context_cd:NAME_BYTES_MAX",
+    "oned.agent.formats.s3:signed_url": "oned.agent.protocol.bucket:signed_url",
     "oned.agent.linux.bridges:ensure": "oned.compat.retired:ensure",
+    "oned.agent.system:MB": "oned.agent.protocol.disks:MB",
     "oned.api.dispatcher:Flow": "oned.api.dispatcher:Dispatcher",
     "oned.api.methods:all_methods": "oned.resources.catalogue:all_methods",
     "oned.api.services:Followed": "oned.transactions.services:Followed",
