@@ -116,7 +116,7 @@ def used_paths(path):
 
 def test_the_project_uses_no_former_path():
     former = (ALIASES | lab_aliases.ALIASES).keys()
-    about_them = ("compat", "tests/releases/test_aliases.py", "moved_modules.py")
+    about_them = ("compat", "test_aliases.py", "moved_modules.py", "test_upgrade_", "versions.md")
     files = subprocess.check_output(
         ["git", "ls-files", "*.py", "*.md", "*.toml", "Makefile"], cwd=history.ROOT, text=True
     )

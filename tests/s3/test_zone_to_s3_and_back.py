@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 SECONDS = 90
 DOCUMENT_TYPE = 7
 REPORT_BYTES = 3 * 1024
-PROGRAM = (sys.executable, "-c", "from oned.cli.onedb import main; main()")
+PROGRAM = (sys.executable, "-c", "from oned.cli.server.onedb import main; main()")
 
 
 def onedb(*arguments: object, environment: dict[str, str], code: int = 0) -> str:

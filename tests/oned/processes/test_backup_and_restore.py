@@ -27,7 +27,12 @@ def run(
     *arguments: object, environment: dict[str, str] | None = None
 ) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-c", "from oned.cli.onedb import main; main()", *map(str, arguments)],
+        [
+            sys.executable,
+            "-c",
+            "from oned.cli.server.onedb import main; main()",
+            *map(str, arguments),
+        ],
         capture_output=True,
         text=True,
         timeout=SECONDS,

@@ -16,7 +16,7 @@ import pytest
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(120)]
 
 SECONDS = 60
-PROGRAM = (sys.executable, "-c", "from oned.cli.onedb import main; main()")
+PROGRAM = (sys.executable, "-c", "from oned.cli.server.onedb import main; main()")
 
 
 @pytest.fixture
@@ -122,7 +122,7 @@ def test_a_stop_leaves_no_server_and_no_file(environment, made, scratch):
 
 STOPPED_AT_ONCE = """
 import os, signal, subprocess
-from oned.cli.onedb import main
+from oned.cli.server.onedb import main
 start = subprocess.Popen
 
 def stopped(*words, **options):

@@ -108,7 +108,7 @@ def test_a_member_neither_starts_alone_nor_comes_back_with_other_data(tmp_path):
         # Alone: with its own database, with a copy of it, and with a backup.
         copy, restored = tmp_path / "copy", tmp_path / "restored"
         shutil.copytree(member.var, copy)
-        onedb = ("-c", "from oned.cli.onedb import main; main()")
+        onedb = ("-c", "from oned.cli.server.onedb import main; main()")
         database = str(member.var / "one.db")
         made = member.run(*onedb, "backup", str(backup), "-s", database, "--config", var=copy)
         assert made.returncode == 0, made.stderr

@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
 SECONDS = 30
 ONED = ("-m", "oned")
-ONEDB = ("-c", "from oned.cli.onedb import main; main()")
+ONEDB = ("-c", "from oned.cli.server.onedb import main; main()")
 
 
 class Server:

@@ -46,7 +46,7 @@ def prepare(zone: LocalZone, name: str, request: dict | None, *options: str) -> 
         environment["ONED_FOUNDING"] = json.dumps(request)
     done = subprocess.run(
         [
-            *(sys.executable, "-c", "from oned.cli.onedb import main; main()", "prepare"),
+            *(sys.executable, "-c", "from oned.cli.server.onedb import main; main()", "prepare"),
             *("--config", str(server.config.path), *options),
         ],
         capture_output=True,
