@@ -1,5 +1,5 @@
 # A zone that starts from an existing OpenNebula's database. It stops after a dry run, until you approve the result:
-# see docs/how-to/import-on-kubernetes.md.
+# see docs/how-to/move-from-opennebula.md.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
 metadata:

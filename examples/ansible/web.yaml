@@ -1,4 +1,4 @@
-# Two VMs with their image, network and template. See docs/how-to/terraform-and-ansible.md.
+# Two VMs with their image, network and template. See docs/how-to/clients.md.
 - name: Run two web servers
   hosts: localhost
   gather_facts: false

@@ -1,4 +1,4 @@
-"""Three hosts fail in turn, as in docs/how-to/rehearse-host-failures.md. Run it with -s."""
+"""Three hosts fail in turn, as in docs/how-to/survive-host-failures.md. Run it with -s."""
 
 from __future__ import annotations
 

@@ -15,15 +15,16 @@ from tests.e2e import kube, onezones, timeouts
 pytestmark = timeouts.limit(900)
 
 BLOCK = re.compile(r"^<!-- runs on a cluster -->\n```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
-PAGES = {
-    path.stem: blocks
+SECTIONS = {
+    f"{path.stem}: {section.splitlines()[0]}": blocks
     for path in sorted((kube.ROOT / "docs" / "how-to").glob("*.md"))
-    if (blocks := BLOCK.findall(path.read_text()))
+    for section in path.read_text().split("\n## ")
+    if (blocks := BLOCK.findall(section))
 }
 
 
-@pytest.mark.parametrize("page", PAGES)
-def test_commands_of_a_page_run(zone: onezones.Zone, tmp_path: Path, page: str) -> None:
+@pytest.mark.parametrize("section", SECTIONS)
+def test_commands_of_a_section_run(zone: onezones.Zone, tmp_path: Path, section: str) -> None:
     """In the zone's namespace, with the plugin on the PATH. The zone is Ready afterwards, and its
     pods have oneadmin's password: the kubelet takes a while to bring a new one.
     """
@@ -35,7 +36,7 @@ def test_commands_of_a_page_run(zone: onezones.Zone, tmp_path: Path, page: str) 
     )  # fmt: skip
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     done = subprocess.run(
-        ["bash", "-euxo", "pipefail", "-c", "".join(PAGES[page])],
+        ["bash", "-euxo", "pipefail", "-c", "".join(SECTIONS[section])],
         cwd=tmp_path, env=os.environ | {"KUBECONFIG": str(config), "PATH": path},
         text=True, capture_output=True, timeout=timeouts.STEP * 3, check=False,
     )  # fmt: skip

@@ -1,4 +1,4 @@
-"""The page on OpenNebula's front-end HA guide: its commands, in their order, on three machines.
+"""Run the commands of the bare-metal installation page, in their order, on three machines.
 
 Each has systemd, sshd and the Debian package. Tests of ``onezone serversync`` use them afterwards.
 """
@@ -19,7 +19,7 @@ from tests.hosts.writers import FLOATING
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "how-to" / "front-end-ha-guide.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "how-to" / "install-bare-metal.md"
 PART = re.compile(
     r"^#+ (?P<heading>[^\n]*)$|On `(?P<host>server-\d)`|^```(?P<kind>sh|ini)\n(?P<text>.*?)^```",
     re.DOTALL | re.MULTILINE,
@@ -53,11 +53,11 @@ class Block(NamedTuple):
 
 
 def blocks() -> Iterator[Block]:
-    """Those of the page, each on the host that was named last."""
+    """Yield the blocks of the page, each for the host that was named last, once one is named."""
     heading = host = ""
     for part in PART.finditer(PAGE.read_text()):
         heading, host = part["heading"] or heading, part["host"] or host
-        if part["kind"]:
+        if part["kind"] and host:
             yield Block(heading, host, part["kind"], part["text"])
 
 
@@ -93,7 +93,7 @@ def zone(installed_lab: InstalledLab, machines: dict[str, Computer]) -> dict[str
         if block.kind == "ini":
             write(own, "oned.conf", block.text)
             continue
-        if block.heading == "Checking cluster health":
+        if block.heading == "Check its health":
             at_once(followers, "systemctl stop opennebula")
             log = "grep -c '.E.: no leader' /var/log/one/oned.log || true"
             wait_until(lambda: int(own.shell(log)), "the log tells")  # noqa: B023
@@ -111,11 +111,11 @@ def zone(installed_lab: InstalledLab, machines: dict[str, Computer]) -> dict[str
             said += answer
         if found := INVITATION.search(said):
             invitation = found.group()
-        if block.heading == "Checking cluster health":
+        if block.heading == "Check its health":
             assert "missing=server-1,server-2" in said
             at_once(followers, "systemctl start opennebula")
             wait_until(lambda: "leader" in states(first), "there is a leader again")
-        if block.heading == "Adding more servers" and "show" in block.text:
+        if block.heading == "Add servers" and "show" in block.text:
             wait_until(lambda: states(first) == WHOLE, "all take part")
         if block.heading.startswith("Synchronize"):
             assert '+LOG = [ SYSTEM = "file", DEBUG_LEVEL = 3 ]' in said

@@ -116,7 +116,7 @@ reasons:
     do: See [OneZoneBackupFailing](../runbooks/OneZoneBackupFailing.md).
   FenceRefused:
     means: Without this server the quorum would be lost.
-    do: 'Restore other servers first: [Fence a server](../how-to/fence-a-server.md).'
+    do: 'Restore other servers first: [Fence a server](../how-to/replace-a-server.md#fence-a-server).'
   Founding:
     means: The zone is being rebuilt from one server or a backup.
     do: If the message names trouble of the pod, correct that.
@@ -188,7 +188,7 @@ reasons:
     do: Set `spec.storage` of the backup, or `spec.backup.storage` of the zone.
   NotActivated:
     means: The imported or restored zone contacts no host, and runs no hook or scheduled action.
-    do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/import-on-kubernetes.md) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
+    do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/move-from-opennebula.md#on-kubernetes) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
   NotAllowed:
     means: The spec names something that the chart's value `allowed` does not list.
     do: 'Let an administrator add the entry in the message, or remove it from the spec: [Install](../how-to/install.md#what-a-onezone-may-name).'

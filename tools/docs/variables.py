@@ -24,7 +24,7 @@ SECTIONS = {
         ("ONE_BACKUPS", "`/var/lib/one/backups`", "Directory for the package's nightly backups."),
         ("ONE_BACKUPS_KEPT", "7", "Number of nightly backups to keep."),
         ("ONE_REACH_SECONDS", "0", "How long `onedb backup` retries a refused connection."),
-        ("AWS_*", "", "[Access to S3](../how-to/backup-onedb.md#backups-in-s3)."),
+        ("AWS_*", "", "[Access to S3](../how-to/back-up-a-zone.md#backups-in-s3)."),
         (
             "ONED_REBUILD",
             "",
