@@ -2,16 +2,26 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 from pathlib import Path
 
 from lab.processes import BenchmarkError
 
 ROOT = Path(__file__).resolve().parents[1]
+RELEASES = {"0.1": "451b6f1", "0.2": "e20b589", "0.3": "87c7525e"}
 
 
 class UnknownCommit(BenchmarkError):
     """A shallow clone or a source archive lacks the history."""
+
+
+def is_available() -> bool:
+    """Whether git is installed and this checkout has the commits of all releases."""
+    command = ["git", "cat-file", "-e", RELEASES["0.1"]]
+    return bool(shutil.which("git")) and not (
+        subprocess.run(command, cwd=ROOT, capture_output=True, check=False).returncode
+    )
 
 
 def extract(commit: str, folder: Path, *paths: str) -> None:

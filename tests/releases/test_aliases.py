@@ -47,7 +47,7 @@ def defined_names(path):
                 yield from (it.id for it in getattr(target, "elts", [target]) if hasattr(it, "id"))
 
 
-@pytest.mark.parametrize("commit", ["451b6f1", "e20b589", "87c7525e"])
+@pytest.mark.parametrize("commit", history.RELEASES.values())
 @pytest.mark.parametrize("source", ["oned/src", "operator/src"])
 def test_every_module_of_a_release_imports_and_is_loaded_once(commit, source, tmp_path):
     by_file = {}
@@ -64,7 +64,7 @@ def test_every_module_of_a_release_imports_and_is_loaded_once(commit, source, tm
         )
 
 
-@pytest.mark.parametrize("commit", ["e20b589", "87c7525e"])
+@pytest.mark.parametrize("commit", list(history.RELEASES.values())[1:])
 @pytest.mark.parametrize("source", ["oned/src", "operator/src"])
 def test_every_public_name_of_a_release_is_still_there(commit, source, tmp_path):
     lost = [
@@ -114,6 +114,7 @@ def used_paths(path):
             yield from (f"{module}.{name}", f"{module}:{name}")
 
 
+@pytest.mark.skipif(not history.is_available(), reason="needs a clone")
 def test_the_project_uses_no_former_path():
     former = (ALIASES | lab_aliases.ALIASES).keys()
     about_them = ("compat", "test_aliases.py", "moved_modules.py", "test_upgrade_", "versions.md")

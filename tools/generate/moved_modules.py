@@ -1,6 +1,6 @@
-"""Writes ``oned.compat.moved_modules`` by following git's renames; ``--check`` only compares.
+"""Writes ``oned.compat.moved_modules`` by following git's renames.
 
-Run it after ``git mv``, before or after the commit. It needs the whole history.
+Run it after ``git mv``, before or after the commit. Without the history it leaves the table alone.
 """
 
 from __future__ import annotations
@@ -9,10 +9,11 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+from lab import history
+from tools.commands import ROOT
+
 SOURCE = "oned/src"
 TABLE = ROOT / SOURCE / "oned/compat/moved_modules.py"
-RELEASES = ("451b6f1", "e20b589", "87c7525e")
 
 SUCCESSORS = {
     "oned.aliases": "oned.compat",
@@ -66,7 +67,7 @@ def _renames() -> dict[str, str]:
 
 def _released() -> Iterator[str]:
     """The modules of each release, and the recorded paths, which include its own aliases."""
-    for commit in RELEASES:
+    for commit in history.RELEASES.values():
         paths = _git("ls-tree", "-r", "--name-only", commit, SOURCE)
         yield from (_module(path) for path in paths if path.endswith(".py"))
     for record in (ROOT / "tests/releases/names").glob("*.txt"):
@@ -90,14 +91,11 @@ def _entries() -> Iterator[tuple[str, str]]:
             yield old, new
 
 
-def render() -> str:
-    """The text of the table's module."""
+def files() -> Iterator[tuple[Path, str]]:
+    if not history.is_available():
+        return
     lines = []
     for old, new in _entries():
         line = f'    "{old}": "{new}",'
         lines.append(line if len(line) <= _LINE_MAX else f'    "{old}": (\n        "{new}"\n    ),')
-    return _HEAD + "\n".join(lines) + "\n}\n"
-
-
-if __name__ == "__main__":
-    TABLE.write_text(render())
+    yield TABLE, _HEAD + "\n".join(lines) + "\n}\n"
