@@ -12,17 +12,20 @@ from oned.resources.catalogue import all_methods
 _HEAD = """\
 # XML-RPC methods
 
-The {count} methods of OpenNebula's API that `oned` answers. Those for raw SQL, and those between
-servers or zones, only say why they are refused ([Compatibility](../reference/compatibility.md)).
-The first parameter is always the session, `user:password`. Parameters in brackets are optional,
-with their default.
+`oned` has all {theirs} methods of OpenNebula's API, and {ours} more that end in "{mark}".
+Those for raw SQL, and those between servers or zones, only say why they are refused
+([Compatibility](compatibility.md)). The first parameter is always the session, `user:password`.
+Parameters in brackets are optional, with their default.
 
-- **right**: what a caller outside of group oneadmin needs, by permissions or
-  [access rules](../explanation/users-and-rights.md).
-- **server**: *leader*, a follower forwards the call to it; *any*, each server answers from its own
+- **right**: what a caller outside the group oneadmin needs, by permissions or
+  [ACL rules](../explanation/users-and-rights.md).
+- **server**: *leader* if a follower forwards the call; *any* if each server answers from its own
   data.
-- **level**: of the zone, where it must be higher than 1. It rises when all servers run a release
-  that knows the method; `one.zone.level` returns it."""
+- **level**: the lowest [zone level](glossary.md) that has the method. It matters only during an
+  upgrade."""
+
+OWN = "(not in OpenNebula)"
+"""Ends the summary of each method that OpenNebula lacks."""
 
 
 def _resource(method: Method) -> str:
@@ -41,7 +44,8 @@ def build_calls() -> str:
     """Every method with its parameters."""
     registry = all_methods()
     methods = [registry.get(name) for name in registry.names() if name.startswith("one.")]
-    parts = [_HEAD.format(count=len(methods))]
+    ours = sum(method.help.endswith(OWN) for method in methods)
+    parts = [_HEAD.format(theirs=len(methods) - ours, ours=ours, mark=OWN)]
     for resource, group in groupby(methods, key=_resource):
         parts.append(
             f"\n## {resource}\n\n| method | parameters | right | server | level | |"

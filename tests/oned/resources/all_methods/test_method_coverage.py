@@ -1,6 +1,7 @@
 """Every XML-RPC method of OpenNebula exists. ``test_method_effects`` calls them."""
 
 from oned.resources.catalogue import all_methods
+from tools.docs.calls import OWN
 
 # The names that src/rm/xml-rpc/RequestManagerXRPC.cc of OpenNebula registers.
 VERBS = {
@@ -80,3 +81,9 @@ OPENNEBULA = {f"one.{noun}.{verb}" for noun, verbs in VERBS.items() for verb in 
 
 def test_all_methods_are_registered():
     assert OPENNEBULA - set(all_methods().names()) == set()
+
+
+def test_exactly_the_methods_that_opennebula_lacks_are_marked():
+    registry = all_methods()
+    names = {name for name in registry.names() if name.startswith("one.")}
+    assert {name for name in names if registry.get(name).help.endswith(OWN)} == names - OPENNEBULA

@@ -134,7 +134,7 @@ def register(registry: Registry) -> None:
         template("template", secret=True),
         Parameter("app_id", Type.INT, default=NO_OID),
         rights=verbs.needed(Right.CREATE, KIND),
-        summary="Create a VM template; app_id is the app that its text is from (not in OpenNebula)",
+        summary="Create a VM template; app_id, which OpenNebula lacks, is the app it is from",
     )
     registry.write(
         "one.template.instantiate",

@@ -40,7 +40,7 @@ def register(registry: Registry) -> None:
         *(integer("id"), integer("server_id")),
         when_disabled=True,
         rights=_NEEDED,
-        summary="Transfer leadership of this zone to a server, or to the best one (-1)",
+        summary="Transfer leadership to a server, or to the best one with -1 (not in OpenNebula)",
     )
     registry.write(
         "one.zone.restartserver",
@@ -48,13 +48,13 @@ def register(registry: Registry) -> None:
         *(integer("id"), integer("server_id")),
         when_disabled=True,
         rights=_NEEDED,
-        summary="Let a server stop for a restart; refused while the zone needs it",
+        summary="Let a server stop for a restart, unless the zone needs it (not in OpenNebula)",
     )
     registry.read(
         "one.zone.level",
         lambda call: levels.of(call.reader),
         where=Where.LEADER,
-        summary="What all servers of this zone know: it grows with their releases",
+        summary="The zone level, which all servers support (not in OpenNebula)",
     )
     registry.read(
         "one.zone.migrations",
@@ -62,7 +62,7 @@ def register(registry: Registry) -> None:
         integer("id"),
         where=Where.LEADER,
         rights=_NEEDED,
-        summary="The unfinished data migrations of this zone and their progress, as XML",
+        summary="The unfinished data migrations and their progress, as XML (not in OpenNebula)",
     )
     registry.write(
         "one.zone.holdlevel",
@@ -70,7 +70,7 @@ def register(registry: Registry) -> None:
         *(integer("id"), boolean("hold")),
         when_disabled=True,
         rights=_NEEDED,
-        summary="Keep the zone as the former release knows it, or no longer; answers its level",
+        summary="Hold or release the zone level, and answer it (not in OpenNebula)",
     )
 
 

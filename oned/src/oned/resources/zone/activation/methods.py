@@ -71,7 +71,7 @@ def register(registry: Registry) -> None:
         *(integer("id"), boolean("check_only"), Parameter("options", Type.STRING, default="")),
         when_disabled=True,
         rights=verbs.needed(Right.ADMIN, Zone.KIND),
-        summary="Let an imported or restored zone take its hosts, or only check; answers with XML",
+        summary="Activate an imported or restored zone, or only check, as XML (not in OpenNebula)",
     )
 
 
