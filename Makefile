@@ -1,160 +1,112 @@
-# The verbs that one types. `make help` lists them; each is one line, and what it does is in tools/.
-# The distribution's Python if it will do (3.11 with venv): version managers build without optimisation, and tests take 1.5 times as long.
+# `make help` lists the verbs marked with ##, and `make help ALL=1` also those marked with #.
+# A verb that depends on `deps` always runs, so it needs no .PHONY.
+
+# Prefer the distribution's Python (3.11 or later, with venv): version managers build without
+# optimisation, and tests then take 1.5 times as long.
 PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib; print("/usr/bin/python3")' 2>/dev/null || echo python3)
 BIN := .venv/bin
-# pytest's own options, for example: make unit PYTEST_ARGS="-k quorum -x"
-PYTEST_ARGS ?=
-# Processes that share one cluster. On two cores more than one misses promises in seconds; with eight, try four.
-E2E_WORKERS ?= 0
-SUITES := proof/tests tests
-# Processes that run tests: one a CPU; twice as many where tests mostly wait.
+RUN := $(BIN)/python -m
 CPUS := $(shell nproc)
-# Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
+# Servers and tests start hundreds of times, and faster with cached bytecode.
 unexport PYTHONDONTWRITEBYTECODE
-.DEFAULT_GOAL := help
-.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-system test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-import bench-console bench-firewall bench-scale bench-operator image package sbom lock crds tables docs generate check-generated failover soak
+.PHONY: help run stop deps
 
-help:             ## list the verbs
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.* #+ ' '/^[a-z0-9-]+:.* $(if $(ALL),#+,##) /{printf "  make %-16s %s\n", $$1, $$2}' Makefile
+	@$(if $(ALL),,echo; echo "For all verbs: make help ALL=1")
 
-run:              ## a cloud to try, in ./zone: three servers, simulated hosts and running VMs; needs no root
+# Trying it
+run: ## start a simulated cloud of three servers in ./zone; needs no root
 	@$(PYTHON) -m tools.envs.deps --runtime
 	@$(BIN)/oned demo --dir zone
-
-stop:             ## stop the servers of `make run`; their data stays
+stop: ## stop the servers of `make run`, and keep their data
 	@$(BIN)/oned zone down --dir zone
+up: deps ## start a zone of three servers on kind, or on the cluster of KUBECONFIG
+	$(RUN) tools.envs.cluster up
+cloud: deps ## add two hypervisors and a VM to that zone, or to a local one (ZONE=./zone)
+	$(RUN) tools.envs.cloud up
+down: deps ## remove what `make up` and `make cloud` created
+	-$(RUN) tools.envs.cloud down
+	$(RUN) tools.envs.cluster down
+hosts: deps # start only the two hypervisors, to register them yourself
+	$(RUN) tools.envs.cloud hosts
+cloud-down: deps # remove the hypervisors and their VMs, and keep the zone
+	$(RUN) tools.envs.cloud down
 
-deps: .venv/.installed  ## create .venv with the locked development requirements; installs no system package
-.venv/.installed: requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
-	$(PYTHON) -m tools.envs.deps
-
-up: deps          ## a running three-server zone: cluster (or KUBECONFIG's), images, operator, OneZone
-	$(BIN)/python -m tools.envs.cluster up
-
-cloud: deps       ## two hypervisors on this machine and a first VM, after `make up` or for a local zone (ZONE=./zone)
-	$(BIN)/python -m tools.envs.cloud up
-
-hosts: deps       ## only the two hypervisors, to register them yourself
-	$(BIN)/python -m tools.envs.cloud hosts
-
-cloud-down: deps  ## take away the hypervisors and their VMs; the zone stays
-	$(BIN)/python -m tools.envs.cloud down
-
-down: deps        ## take away what `make up` and `make cloud` made
-	-$(BIN)/python -m tools.envs.cloud down
-	$(BIN)/python -m tools.envs.cluster down
-
-test: deps        ## ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python
-	$(BIN)/python -m tools.test $(or $(PARTS),quick)
-
-test-system: deps ## real processes and hosts, the chart and kind; needs root and Go (PARTS=processes for some of it)
-	$(BIN)/python -m tools.test $(or $(PARTS),system)
-
-test-all: deps    ## the other tests, the sweep and the mutants, in parts of under 30 minutes (PARTS="guests sweep")
-	$(BIN)/python -m tools.test $(or $(PARTS),slow)
-
-prepare: deps     ## install and build what tests need, to run pytest yourself (PARTS=apiserver)
-	$(BIN)/python -m tools.test --prepare $(or $(PARTS),system slow)
-
-lint: deps        ## format, lint, types, import contracts, generated files
-	$(BIN)/python -m tools.lint
-
-unit: deps        ## tests that only compute
-	$(BIN)/pytest $(SUITES) -m "not integration and not e2e" -q -n $(CPUS) --hypothesis-profile=ci $(PYTEST_ARGS)
-
-integration: prepare  ## tests on real servers, network namespaces and clients
-	$(BIN)/pytest $(SUITES) -m "integration and not e2e" -q -n $(shell expr 2 \* $(CPUS)) $(PYTEST_ARGS)
-
-test-databases: deps  ## tests with MariaDB, and those of real zones and chaos again with it
-	$(BIN)/python -m lab.apt ip mariadbd mariadb-dump
+# Testing. tests/parts.py lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
+test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python
+	$(RUN) tools.test $(or $(PARTS),quick)
+lint: deps ## check format, lint, types, import contracts and generated files
+	$(RUN) tools.lint
+test-system: deps ## test real processes and hosts, the chart and kind; needs root and Go (PARTS=processes)
+	$(RUN) tools.test $(or $(PARTS),system)
+test-all: deps ## run all other tests, in parts of under 30 minutes (PARTS="guests sweep")
+	$(RUN) tools.test $(or $(PARTS),slow)
+prepare: deps # install and build what tests need, to run pytest yourself (PARTS=apiserver)
+	$(RUN) tools.test --prepare $(or $(PARTS),system slow)
+unit: deps # run the tests that only compute
+	$(BIN)/pytest proof/tests tests -m "not integration and not e2e" -q -n $(CPUS) --hypothesis-profile=ci $(PYTEST_ARGS)
+integration: prepare # run the tests of real servers, network namespaces and clients
+	$(BIN)/pytest proof/tests tests -m "integration and not e2e" -q -n $(shell expr 2 \* $(CPUS)) $(PYTEST_ARGS)
+e2e: prepare # run the tests on Kubernetes (E2E_WORKERS=4 with eight cores; on two, workers miss deadlines)
+	$(BIN)/pytest tests/e2e -m e2e -v -s -n $(or $(E2E_WORKERS),0) $(PYTEST_ARGS)
+failover: deps # kill the leader 20 times, and measure through MetalLB's address (KILLS=n)
+	$(BIN)/pytest tests/e2e/test_failover_time.py -m e2e -s --kills $(or $(KILLS),20) $(PYTEST_ARGS)
+soak: deps # scale, roll and kill at random under a writing client (SOAK_STEPS=30, SOAK_SEED=1)
+	$(BIN)/pytest tests/e2e/test_soak.py -m e2e -s --soak-steps $(or $(SOAK_STEPS),30) --soak-seed $(or $(SOAK_SEED),1) $(PYTEST_ARGS)
+test-databases: deps # run the tests of MariaDB, and repeat those of real zones and chaos with it
+	$(RUN) lab.apt ip mariadbd mariadb-dump
 	ONEZONE_RANDOM_CALLS=10000 $(BIN)/pytest tests/oned/storage/test_mysql.py tests/oned/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
 	ONEZONE_BACKEND=mysql $(BIN)/pytest $(shell grep -l "import LocalZone" tests/oned/processes/test_*.py) -q -n $(CPUS) $(PYTEST_ARGS)
-	$(BIN)/python -m proof.chaos --mariadb --servers 3 --seconds $(or $(SECONDS_OF_CHAOS),240)
+	$(RUN) proof.chaos --mariadb --servers 3 --seconds $(or $(SECONDS_OF_CHAOS),240)
+sim: deps # simulate 2,000 seeds without VMs and with them, then the sweep (SEEDS=A:B)
+	$(RUN) proof.sim --seeds $(or $(SEEDS),0:2000)
+	$(RUN) proof.sim --cloud --seeds $(or $(SEEDS),0:2000)
+	$(RUN) proof.sim --series --seeds $(or $(SEEDS),0:500)
+	$(RUN) proof.sim.cloud.sweep
+mutants: deps # put each named fault into the source, and check that it is found
+	$(RUN) proof.mutants
+exhaust: deps # visit every reachable state of a small zone
+	$(RUN) proof.exhaust
+chaos: deps # run real servers under kills, partitions and full disks (SECONDS_OF_CHAOS=600)
+	$(RUN) proof.chaos --seconds $(or $(SECONDS_OF_CHAOS),600)
+chaos-cloud: deps # run every operation under every fault of the leader, on real hypervisors (SEED=n)
+	$(RUN) lab.hostlab prepare
+	$(RUN) proof.cloud --seed $(or $(SEED),1)
 
-e2e: prepare      ## tests on a real Kubernetes; skipped loudly where none can be had, a failure with CI=true
-	$(BIN)/pytest tests/e2e -m e2e -v -s -n $(E2E_WORKERS) $(PYTEST_ARGS)
+# Measuring. Options go into BENCH_ARGS; --write-table saves the result in benchmarks/results.
+WHAT := throughput
+bench.throughput = $(RUN) benchmarks
+bench.compare    = $(RUN) benchmarks.compare $(or $(AGAINST),HEAD)
+bench.scale      = $(RUN) benchmarks.large_zone
+bench.cloud      = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.cloud
+bench.migration  = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.migration
+bench.firewall   = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.firewall
+bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.importing
+bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
+bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
+bench: deps ## measure WHAT=throughput (default), compare, scale, cloud, migration, firewall, import, console or operator
+	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
+bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
+	$(bench.$*) $(BENCH_ARGS)
 
-sim: deps         ## the simulator: 2,000 seeds without VMs and with them, then the sweep (SEEDS=A:B)
-	$(BIN)/python -m proof.sim --seeds $(or $(SEEDS),0:2000)
-	$(BIN)/python -m proof.sim --cloud --seeds $(or $(SEEDS),0:2000)
-	$(BIN)/python -m proof.sim --series --seeds $(or $(SEEDS),0:500)
-	$(BIN)/python -m proof.sim.cloud.sweep
-
-mutants: deps     ## every named fault put into the source, each of which the simulator must find
-	$(BIN)/python -m proof.mutants
-
-exhaust: deps     ## every reachable state of a small zone
-	$(BIN)/python -m proof.exhaust
-
-chaos: deps       ## ten minutes of real processes under kills, partitions and full disks (SECONDS_OF_CHAOS=n)
-	$(BIN)/python -m proof.chaos --seconds $(or $(SECONDS_OF_CHAOS),600)
-
-chaos-cloud: deps ## every operation on VMs and images under every fault of the leader, on real hypervisors (SEED=n)
-	$(BIN)/python -m lab.hostlab prepare
-	$(BIN)/python -m proof.cloud --seed $(or $(SEED),1)
-
-failover: deps    ## 20 kills of the leader, measured through MetalLB's address (KILLS=n)
-	$(BIN)/pytest tests/e2e/test_failover_time.py -m e2e -s --kills $(or $(KILLS),20) $(PYTEST_ARGS)
-
-soak: deps        ## 30 random steps of size, roll and kill under a writing client (SOAK_STEPS=n, SOAK_SEED=n)
-	$(BIN)/pytest tests/e2e/test_soak.py -m e2e -s --soak-steps $(or $(SOAK_STEPS),30) --soak-seed $(or $(SOAK_SEED),1) $(PYTEST_ARGS)
-
-bench: deps       ## speed and cost beside etcd, dqlite and PySyncObj on this machine
-	$(BIN)/python -m benchmarks
-
-bench-compare: deps ## is oned slower than at an earlier commit? Five runs of each, in turns (AGAINST=commit)
-	$(BIN)/python -m benchmarks.compare $(or $(AGAINST),HEAD) $(BENCH_ARGS)
-
-bench-cloud: deps ## how soon an order continues after a failover, and a VM answers (BENCH_ARGS=--write-table)
-	$(BIN)/python -m lab.hostlab prepare
-	$(BIN)/python -m benchmarks.cloud $(BENCH_ARGS)
-
-bench-migration: deps ## how long a guest is silent in a live migration, beside virsh (BENCH_ARGS=--write-table)
-	$(BIN)/python -m lab.hostlab prepare
-	$(BIN)/python -m benchmarks.migration $(BENCH_ARGS)
-
-bench-import: deps ## the time and memory of onedb import for 20,000 VMs
-	$(BIN)/python -m lab.apt mariadbd mariadb-dump
-	$(BIN)/python -m benchmarks.importing
-
-bench-console: deps ## how soon the console's pages appear with 20,000 VMs, and what 50 open ones cost
-	$(BIN)/python -m lab.apt chromium
-	$(BIN)/python -m benchmarks.console $(BENCH_ARGS)
-
-bench-firewall: deps ## how soon a rule change is in force on 1,000 taps
-	$(BIN)/python -m lab.hostlab prepare
-	$(BIN)/python -m benchmarks.firewall
-
-bench-scale: deps ## 20,000 VMs on 1,250 dummy hosts, beside release 0.2 (BENCH_ARGS=--write-table)
-	$(BIN)/python -m benchmarks.large_zone $(BENCH_ARGS)
-
-bench-operator: deps ## 300 zones on one operator: a real API server, simulated servers (BENCH_ARGS=--write-table)
-	$(BIN)/python -m lab.goprograms kube helm
-	$(BIN)/python -m benchmarks.scale $(BENCH_ARGS)
-
-image: deps       ## build the images whose sources changed
-	$(BIN)/python -m tools.artifacts.images
-
-crds: deps        ## write the CRDs again from the operator's models, and the chart's copy
-	$(BIN)/python -m tools.generate crds
-
-tables: deps      ## write oned.storage.tables again from the schema
-	$(BIN)/python -m tools.generate tables
-
-docs: deps        ## write docs/reference again from the programs and the CRDs
-	$(BIN)/python -m tools.generate docs runbooks
-
-generate: deps    ## write every generated file again
-	$(BIN)/python -m tools.generate
-
-check-generated: deps  ## fail when CRDs or reference pages are not what their sources say
-	$(BIN)/python -m tools.generate --check
-
-package: deps     ## Debian packages of oned in dist/, for Debian 12 and 13 (PACKAGE_ARGS="--only 12")
-	$(BIN)/python -m tools.artifacts.packages $(PACKAGE_ARGS)
-
-sbom: deps        ## bills of materials of both programs (CycloneDX) and a list of licences, in dist/sbom
-	$(BIN)/python -m tools.artifacts.sbom
-
-lock: deps        ## resolve the dependencies again (LOCK_ARGS=--upgrade)
+# Generating and building
+docs: deps ## write the generated pages of docs/reference, and the console's runbooks
+	$(RUN) tools.generate docs runbooks
+generate: deps ## write every generated file: SQL tables, CRDs and those of `make docs`
+	$(RUN) tools.generate
+crds tables: deps
+	$(RUN) tools.generate $@
+check-generated: deps # fail if a generated file is out of date
+	$(RUN) tools.generate --check
+image: deps # build the images whose sources have changed
+	$(RUN) tools.artifacts.images
+package: deps # build packages of oned for Debian 12 and 13, in dist/ (PACKAGE_ARGS="--only 12")
+	$(RUN) tools.artifacts.packages $(PACKAGE_ARGS)
+sbom: deps # write bills of materials (CycloneDX) and a list of licences to dist/sbom
+	$(RUN) tools.artifacts.sbom
+lock: deps # resolve the dependencies again (LOCK_ARGS=--upgrade)
 	requirements/lock $(LOCK_ARGS)
+deps: .venv/.installed # create .venv with the locked development requirements; installs no system package
+.venv/.installed: requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
+	$(PYTHON) -m tools.envs.deps

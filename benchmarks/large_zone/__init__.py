@@ -1,1 +1,1 @@
-"""`make bench-scale`: a zone with 1,250 dummy hosts and 20,000 VMs, beside an earlier release."""
+"""`make bench WHAT=scale`: 1,250 dummy hosts and 20,000 VMs, compared with an earlier commit."""

@@ -1,4 +1,4 @@
-"""``make bench-operator``: prints the table, and which goals are missed."""
+"""``make bench WHAT=operator``: prints the table, and which goals are missed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The workload of `make bench-scale` runs; its speed is not tested."""
+"""The workload of `make bench WHAT=scale` runs; its speed is not tested."""
 
 import pytest
 

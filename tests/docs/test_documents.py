@@ -21,6 +21,7 @@ from onezone_operator.resources.services import (
     build_servers_service,
 )
 from tools.docs import pages
+from tools.releases import public_names
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -31,7 +32,7 @@ BLOCK = re.compile(
 SETTINGS = re.compile(r"^```ini\n(.*?)^```", re.DOTALL | re.MULTILINE)
 HERE_DOCUMENT = re.compile(r"<<'?(\w+)'?\n.*?^\1$", re.DOTALL | re.MULTILINE)
 LINK = re.compile(r"\]\(([^)#\s]+)(#[^)]*)?\)")
-VERBS = set(re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
+VERBS = set(public_names.make_verbs())
 ELSEWHERE = {"kubectl", "helm", "export", "eval", "kill", "docker", "cmctl"}
 ELSEWHERE |= {"arping", "cat", "curl", "echo", "install", "grep", "ip", "mkdir", "rm", "umask"}
 ELSEWHERE |= {"dpkg", "journalctl", "openssl", "pytest", "python3", "ruff", "scp", "systemctl"}

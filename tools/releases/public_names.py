@@ -208,8 +208,13 @@ def _keys(path: str, values: dict[str, Any]) -> Groups:
 
 
 def _targets() -> Groups:
+    yield "make", make_verbs()
+
+
+def make_verbs() -> list[str]:
+    """Return the Makefile's verbs, including those that `make help` leaves out."""
     rules = re.findall(r"^([a-z][\w -]*):(?!=)", (ROOT / "Makefile").read_text(), re.MULTILINE)
-    yield "make", " ".join(rules).split()
+    return " ".join(rules).split()
 
 
 def record() -> None:
