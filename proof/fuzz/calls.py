@@ -14,9 +14,9 @@ from random import Random
 from typing import Any
 from xml.parsers.expat import ExpatError
 
-from oned.api.answers import LongAnswer
 from oned.api.dispatcher import Dispatcher, Envelope
 from oned.api.forwarding import Forwarder
+from oned.api.long_answers import LongAnswer
 from oned.api.services import Services
 from oned.config import Config
 from oned.model.calls.registry import Parameter, Type

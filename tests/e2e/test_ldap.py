@@ -8,7 +8,7 @@ from pathlib import Path
 import yaml
 
 from lab import slapd
-from oned.api.ldap.client import ldap3
+from oned.api.logins.ldap.client import ldap3
 from tests.e2e import buckets, kube, onezones, timeouts
 
 pytestmark = timeouts.limit(600)

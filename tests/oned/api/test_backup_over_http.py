@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from oned.api import backups
+from oned.api.channels import backups
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.cli.client import Client, ClientError

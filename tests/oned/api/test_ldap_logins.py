@@ -15,8 +15,8 @@ from lab import slapd
 from lab.processes import free_ports
 from lab.slapd import BASE
 from lab.zonelab.zone import Zone
-from oned.api.ldap import logins
-from oned.api.ldap.client import ldap3
+from oned.api.logins.ldap import logins
+from oned.api.logins.ldap.client import ldap3
 from oned.clock_and_rng import SYSTEM
 
 pytestmark = [

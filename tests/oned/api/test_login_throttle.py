@@ -2,9 +2,9 @@
 
 import pytest
 
-from oned.api import login_throttle as guesses
-from oned.api.auth import Authenticator, NoUsers, TooManyGuesses
-from oned.api.login_throttle import FREE, MEMORY_SECONDS, PAUSE_MAX_SECONDS, Guesses
+from oned.api.logins import throttle as guesses
+from oned.api.logins.authenticator import Authenticator, NoUsers, TooManyGuesses
+from oned.api.logins.throttle import FREE, MEMORY_SECONDS, PAUSE_MAX_SECONDS, Guesses
 from oned.clock_and_rng import Sources
 from oned.model.accounts import users
 from oned.model.tables.entry import Change

@@ -8,7 +8,7 @@ import pyone
 import pytest
 
 from lab.processes import free_ports
-from oned.api.onegate.server import BODY_MAX
+from oned.api.channels.onegate.server import BODY_MAX
 from oned.api.server import ApiServer
 from oned.config.settings import OneGateSettings
 from oned.model.pools.encryption import AttributeCipher

@@ -8,7 +8,7 @@ import zmq
 import zmq.asyncio
 from structlog.testing import capture_logs
 
-from oned.api import publisher
+from oned.api.channels import publisher
 from oned.config.publisher import Options
 from oned.config.settings import EventSettings
 from oned.transactions.feed import Feed

@@ -15,8 +15,9 @@ from itertools import product
 
 import pytest
 
-from oned.api import listings, login_throttle
-from oned.api.auth import seal_cipher_token
+from oned.api import listings
+from oned.api.logins import throttle
+from oned.api.logins.authenticator import seal_cipher_token
 from oned.api.services import Services
 from oned.clock_and_rng import Sources
 from oned.config import Config
@@ -75,7 +76,7 @@ METHODS = tuple(
 @pytest.fixture(autouse=True)
 def guesses_cost_nothing(monkeypatch):
     """Every secret is tried under every name, in no time at all."""
-    monkeypatch.setattr(login_throttle, "FREE", 10**9)
+    monkeypatch.setattr(throttle, "FREE", 10**9)
 
 
 @cache

@@ -4,8 +4,8 @@ import hashlib
 
 import pytest
 
-from oned.api import auth
-from oned.api.auth import Authenticator
+from oned.api.logins import authenticator as auth
+from oned.api.logins.authenticator import Authenticator
 from oned.clock_and_rng import Sources
 from oned.model.accounts import users
 from oned.model.accounts.users import User

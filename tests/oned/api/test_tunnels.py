@@ -7,7 +7,7 @@ import aiohttp
 import pytest
 from aiohttp import WSCloseCode
 
-from oned.api import tunnels
+from oned.api.channels import tunnels
 from oned.cli.client import Client, ClientError
 from oned.cli.toolkit import tunnel
 

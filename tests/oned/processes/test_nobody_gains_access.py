@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from oned.api.auth import seal_cipher_token
+from oned.api.logins.authenticator import seal_cipher_token
 from tests.oned.processes.local_zone import LocalZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(120)]

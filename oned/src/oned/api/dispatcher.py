@@ -14,11 +14,11 @@ import structlog
 from msgspec import Struct
 
 from oned.api import listings
-from oned.api.answers import LongAnswer, LongAnswers, is_short
-from oned.api.auth import NoUsers, TooManyGuesses
 from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, Forwarder
 from oned.api.freshness import REMOVED, Tables
 from oned.api.leader import Leader
+from oned.api.logins.authenticator import NoUsers, TooManyGuesses
+from oned.api.long_answers import LongAnswer, LongAnswers, is_short
 from oned.api.services import Services
 from oned.api.xmlrpc import (
     PIECE,

@@ -13,9 +13,11 @@ from typing import Any, NamedTuple
 import structlog
 from aiohttp import HttpVersion11, web
 
-from oned.api import backups, multicall, tunnels, uploads
-from oned.api.answers import LongAnswer
+from oned.api import multicall
 from oned.api.bodies import SMALL, Bodies, Refused
+from oned.api.channels import backups, tunnels, uploads
+from oned.api.channels.onegate import routes
+from oned.api.channels.onegate.server import OneGate
 from oned.api.dispatcher import Dispatcher, Envelope
 from oned.api.forwarding import (
     CONSISTENCY_HEADER,
@@ -26,10 +28,9 @@ from oned.api.forwarding import (
     STALE,
     Forwarder,
 )
-from oned.api.ldap import logins
+from oned.api.logins.ldap import logins
+from oned.api.long_answers import LongAnswer
 from oned.api.metrics import Metrics
-from oned.api.onegate import routes
-from oned.api.onegate.server import OneGate
 from oned.api.services import Services
 from oned.api.short_response import ShortResponse
 from oned.api.xmlrpc import MethodCall, write_fault

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
-from oned.api.auth import Authenticator
 from oned.api.freshness import Freshness
+from oned.api.logins.authenticator import Authenticator
+from oned.api.logins.tickets import Tickets
 from oned.api.metrics import Metrics
-from oned.api.tickets import Tickets
 from oned.api.xmlrpc import write_success
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config

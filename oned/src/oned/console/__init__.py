@@ -3,7 +3,7 @@
 It has no rights of its own: each read and action passes the API's checks as the logged-in user.
 
 routes     the HTTP paths; ``guards`` has the checks and headers, and ``assets`` the files
-logins     logging in and out, with the tickets of ``oned.api.tickets``
+logins     logging in and out, with the tickets of ``oned.api.logins.tickets``
 live       the WebSocket of a page, which gets a view again whenever it changes
 views      what pages show, read by a ``viewer`` from this server's tables
 journal    which objects have changed, so that a ``selection`` need not read a long list again

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from aiohttp import web
 
-from oned.api.http_access import Refusal
+from oned.api.channels.http_access import Refusal
 from oned.console import bundle
 from oned.console.guards import HEADERS
 

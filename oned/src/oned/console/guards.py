@@ -8,7 +8,7 @@ import msgspec
 from aiohttp import web
 
 from oned.api.bodies import read_short
-from oned.api.http_access import Refusal
+from oned.api.channels.http_access import Refusal
 
 T = TypeVar("T")
 

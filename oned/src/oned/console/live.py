@@ -16,7 +16,7 @@ import msgspec
 import structlog
 from aiohttp import WSCloseCode, WSMsgType, web
 
-from oned.api.http_access import Refusal
+from oned.api.channels.http_access import Refusal
 from oned.api.services import Services
 from oned.console.ticks import TICK_SECONDS
 from oned.console.viewer import LoggedOut, Viewer

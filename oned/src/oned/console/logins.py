@@ -9,10 +9,10 @@ import structlog
 from aiohttp import web
 from msgspec import Struct
 
-from oned.api.auth import SERVER_CIPHER
-from oned.api.http_access import Refusal, authenticate
+from oned.api.channels.http_access import Refusal, authenticate
+from oned.api.logins.authenticator import SERVER_CIPHER
+from oned.api.logins.tickets import NO_KEY, Holder, Ticket
 from oned.api.server import Internals
-from oned.api.tickets import NO_KEY, Holder, Ticket
 from oned.console import guards
 from oned.console.viewer import LoggedOut, Viewer, catch_up
 from oned.errors import StorageError

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from aiohttp import web
 
-from oned.api.http_access import Refusal
+from oned.api.channels.http_access import Refusal
 from oned.api.server import ApiServer
 from oned.console import actions, guards, outcomes, peers
 from oned.console.assets import Assets

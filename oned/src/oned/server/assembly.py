@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from functools import partial
 
 from oned import controller
+from oned.api.channels.publisher import Publisher
 from oned.api.metrics import Metrics as ApiMetrics
-from oned.api.publisher import Publisher
 from oned.api.server import ApiServer
 from oned.config import Config, Environment
 from oned.console.routes import Console

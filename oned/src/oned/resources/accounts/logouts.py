@@ -1,6 +1,6 @@
 """Logins of the web console that were ended before they expired.
 
-A login is a signed ticket (``oned.api.tickets``): only its end is stored.
+A login is a signed ticket (``oned.api.logins.tickets``): only its end is stored.
 """
 
 from __future__ import annotations

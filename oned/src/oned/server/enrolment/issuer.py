@@ -17,7 +17,7 @@ import structlog
 from aiohttp import web
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from oned.api.login_throttle import Guesses
+from oned.api.logins.throttle import Guesses
 from oned.errors import ConfigError, OnedError, PeerError
 from oned.net import pki, tls
 from oned.net.listener import Listener

@@ -9,8 +9,8 @@ import structlog
 from aiohttp import web
 
 from oned.api.bodies import read_short
-from oned.api.onegate.messages import Reply, Request
-from oned.api.onegate.routes import Routes
+from oned.api.channels.onegate.messages import Reply, Request
+from oned.api.channels.onegate.routes import Routes
 from oned.api.services import Services
 from oned.net.listener import Listener
 from oned.transactions.fair_scheduling import Work

@@ -8,11 +8,11 @@ from dataclasses import replace
 
 import msgspec
 
+from oned.api.channels.onegate import updates
+from oned.api.channels.onegate.messages import Refusal, Reply, Request
+from oned.api.channels.onegate.views import Json, Views
 from oned.api.dispatcher import Dispatcher
 from oned.api.freshness import REMOVED, Tables
-from oned.api.onegate import updates
-from oned.api.onegate.messages import Refusal, Reply, Request
-from oned.api.onegate.views import Json, Views
 from oned.api.services import Services
 from oned.errors import ProposalError, StorageError, TemplateError
 from oned.model.access.callers import SERVER, Caller

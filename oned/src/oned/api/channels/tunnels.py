@@ -18,8 +18,8 @@ from urllib.parse import quote
 import structlog
 from aiohttp import WSCloseCode, WSMsgType, web
 
+from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.freshness import Tables
-from oned.api.http_access import Refusal, authenticate, session_of
 from oned.api.services import Services
 from oned.constants import TUNNEL_ERROR_HEADER
 from oned.errors import StorageError

@@ -17,9 +17,9 @@ from urllib.parse import unquote
 import structlog
 from aiohttp import web
 
-from oned.api.auth import TooManyGuesses
 from oned.api.bodies import read_short
 from oned.api.leader import Leader
+from oned.api.logins.authenticator import TooManyGuesses
 from oned.api.services import Services
 from oned.errors import ProposalError, StorageError
 from oned.model.access.callers import SERVER
@@ -137,7 +137,7 @@ class DirectoryLogins:
 def _verify(path: Path, session: str) -> Entry | Failure | None:
     name, _, password = session.partition(":")
     try:
-        from oned.api.ldap import client  # noqa: PLC0415 - most zones never need it
+        from oned.api.logins.ldap import client  # noqa: PLC0415 - most zones never need it
 
         return client.verify(path, unquote(name), password)
     except Exception as error:  # noqa: BLE001 - the root of a thread

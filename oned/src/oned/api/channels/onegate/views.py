@@ -8,7 +8,7 @@ from typing import Any, TypeAlias, cast
 
 from lxml import etree
 
-from oned.api.onegate.messages import Refusal
+from oned.api.channels.onegate.messages import Refusal
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Registry

@@ -14,7 +14,7 @@ from typing import BinaryIO
 import structlog
 from aiohttp import web
 
-from oned.api.http_access import Refusal, authenticate, session_of
+from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.services import Services
 from oned.errors import StorageError
 from oned.storage.export import Export

@@ -6,7 +6,7 @@ A session is ``user:secret``. The driver of the *first* name decides what the se
 as much as any user that it acts for. Login tokens count for every driver, and
 ``public`` never logs in with a password. Secrets are compared in constant time and never kept:
 the cache knows sessions by a keyed hash. Passwords of ``ldap`` users are verified beforehand, by
-``oned.api.ldap.logins``. A session may also be a ticket of the console: see ``oned.api.tickets``.
+``ldap.logins``. A session may also be a ticket of the console: see ``tickets``.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from dataclasses import dataclass, field
 import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
-from oned.api.ldap_cache import GRACE_SECONDS, Verdict, Verdicts, account_name
-from oned.api.login_throttle import FREE, Guesses
-from oned.api.tickets import PREFIX, Tickets
+from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account_name
+from oned.api.logins.throttle import FREE, Guesses
+from oned.api.logins.tickets import PREFIX, Tickets
 from oned.clock_and_rng import Sources
 from oned.errors import StorageError
 from oned.model.access.callers import ONEADMIN, Caller

@@ -15,8 +15,8 @@ from contextlib import contextmanager
 from aiohttp import web
 
 from oned.agent.streams.upload import FULL, GAP, NOT_OPEN, Part
+from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.freshness import Tables
-from oned.api.http_access import Refusal, authenticate, session_of
 from oned.api.services import Services
 from oned.errors import StorageError
 from oned.model import activation

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 
 from aiohttp import web
 
-from oned.api.auth import TooManyGuesses
 from oned.api.freshness import REMOVED
+from oned.api.logins.authenticator import TooManyGuesses
 from oned.api.services import Services
 from oned.errors import StorageError
 from oned.model.access.callers import Caller
