@@ -86,7 +86,7 @@ spec:
                       minLength: 1
                       type: string
               raft:
-                description: Timers and log of the consensus.
+                description: Raft timeouts and log retention.
                 type: object
                 x-kubernetes-validations:
                 - message: 'raft.electionTimeoutMs must be at least three times raft.heartbeatMs: one
@@ -325,7 +325,8 @@ spec:
                         - ClusterIssuer
                         type: string
                   dnsNames:
-                    description: Names in clients' URLs, beside those of the Services and servers.
+                    description: DNS names in clients' URLs, in addition to those of the Services and
+                      servers.
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
@@ -334,8 +335,8 @@ spec:
                       pattern: ^(\*\.)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                       type: string
                   ipAddresses:
-                    description: Addresses in clients' URLs, beside those of endpoint and of the load
-                      balancer.
+                    description: IP addresses in clients' URLs, in addition to those of endpoint and of
+                      the load balancer.
                     maxItems: 16
                     type: array
                     x-kubernetes-list-type: atomic
@@ -420,7 +421,7 @@ spec:
                     type: object
                     properties:
                       name:
-                        description: Its name.
+                        description: Name of the object.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -454,7 +455,7 @@ spec:
                     type: object
                     properties:
                       name:
-                        description: Its name.
+                        description: Name of the object.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -476,7 +477,7 @@ spec:
                 type: object
                 properties:
                   endpoint:
-                    description: The URL that guests call. It must lead to port 5030 of the zone's Service.
+                    description: The URL that guests call. It must reach port 5030 of the zone's Service.
                     maxLength: 255
                     pattern: ^https?://[-A-Za-z0-9._:/\[\]]+$
                     type: string
@@ -491,7 +492,7 @@ spec:
                 properties:
                   ports:
                     description: TCP ports of marketplaces that spec.networkPolicy lets the servers reach
-                      at any address, beside 443.
+                      at any address, in addition to 443.
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
@@ -506,7 +507,8 @@ spec:
                     description: URL of an HTTP proxy, without a password. The chart's allowed.proxies
                       must list it.
                   noProxy:
-                    description: Hosts and domains that are reached directly, beside the cluster's Services.
+                    description: Hosts and domains that are reached directly, in addition to the cluster's
+                      Services.
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: atomic
@@ -515,8 +517,8 @@ spec:
                       pattern: ^[A-Za-z0-9.:/-]+$
                       type: string
                   caSecretRef:
-                    description: Secret whose key ca.crt holds CAs to trust beside the image's. allowed.secrets
-                      must list it.
+                    description: Secret whose key ca.crt holds CAs to trust in addition to the image's.
+                      allowed.secrets must list it.
                     required:
                     - name
                     type: object
@@ -542,7 +544,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                     items:
-                      description: Pods by their labels and their namespaces', or addresses.
+                      description: Pods, selected by their labels and namespaces, or a block of addresses.
                       type: object
                       x-kubernetes-validations:
                       - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
@@ -563,7 +565,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -613,7 +615,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -662,7 +664,7 @@ spec:
                               maxLength: 43
                               type: string
                             except:
-                              description: Networks within it that are left out.
+                              description: Subnets that are excluded.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -671,13 +673,13 @@ spec:
                                 maxLength: 43
                                 type: string
                   consoleFrom:
-                    description: 'Who may reach the console beside clientsFrom: the ingress controller.
-                      The console shares the API''s port.'
+                    description: Who may reach the console in addition to clientsFrom, such as the ingress
+                      controller. The console shares the API's port.
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
                     items:
-                      description: Pods by their labels and their namespaces', or addresses.
+                      description: Pods, selected by their labels and namespaces, or a block of addresses.
                       type: object
                       x-kubernetes-validations:
                       - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
@@ -698,7 +700,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -748,7 +750,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -797,7 +799,7 @@ spec:
                               maxLength: 43
                               type: string
                             except:
-                              description: Networks within it that are left out.
+                              description: Subnets that are excluded.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -806,13 +808,13 @@ spec:
                                 maxLength: 43
                                 type: string
                   metricsFrom:
-                    description: 'Who may read metrics and status beside the operator: Prometheus. Empty:
-                      nobody.'
+                    description: 'Who may read metrics and status in addition to the operator, such as
+                      Prometheus. Empty: nobody.'
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
                     items:
-                      description: Pods by their labels and their namespaces', or addresses.
+                      description: Pods, selected by their labels and namespaces, or a block of addresses.
                       type: object
                       x-kubernetes-validations:
                       - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
@@ -833,7 +835,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -883,7 +885,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -932,7 +934,7 @@ spec:
                               maxLength: 43
                               type: string
                             except:
-                              description: Networks within it that are left out.
+                              description: Subnets that are excluded.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -946,7 +948,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                     items:
-                      description: Pods by their labels and their namespaces', or addresses.
+                      description: Pods, selected by their labels and namespaces, or a block of addresses.
                       type: object
                       x-kubernetes-validations:
                       - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
@@ -967,7 +969,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1017,7 +1019,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1066,7 +1068,7 @@ spec:
                               maxLength: 43
                               type: string
                             except:
-                              description: Networks within it that are left out.
+                              description: Subnets that are excluded.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1081,7 +1083,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                     items:
-                      description: Pods by their labels and their namespaces', or addresses.
+                      description: Pods, selected by their labels and namespaces, or a block of addresses.
                       type: object
                       x-kubernetes-validations:
                       - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
@@ -1102,7 +1104,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1152,7 +1154,7 @@ spec:
                                 pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                                 type: string
                             matchExpressions:
-                              description: Other conditions.
+                              description: Set-based conditions on labels.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1201,7 +1203,7 @@ spec:
                               maxLength: 43
                               type: string
                             except:
-                              description: Networks within it that are left out.
+                              description: Subnets that are excluded.
                               maxItems: 32
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1242,7 +1244,7 @@ spec:
                         x-kubernetes-validations:
                         - message: must be a quantity such as 500m, 1 or 10Gi
                           rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
-                        description: CPUs, 1 or 500m.
+                        description: CPUs, such as 1 or 500m.
                       memory:
                         anyOf:
                         - type: integer
@@ -1252,7 +1254,7 @@ spec:
                         x-kubernetes-validations:
                         - message: must be a quantity such as 500m, 1 or 10Gi
                           rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
-                        description: Bytes, 256Mi or 1Gi.
+                        description: Memory, such as 256Mi or 1Gi.
                       ephemeral-storage:
                         anyOf:
                         - type: integer
@@ -1277,7 +1279,7 @@ spec:
                         x-kubernetes-validations:
                         - message: must be a quantity such as 500m, 1 or 10Gi
                           rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
-                        description: CPUs, 1 or 500m.
+                        description: CPUs, such as 1 or 500m.
                       memory:
                         anyOf:
                         - type: integer
@@ -1287,7 +1289,7 @@ spec:
                         x-kubernetes-validations:
                         - message: must be a quantity such as 500m, 1 or 10Gi
                           rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
-                        description: Bytes, 256Mi or 1Gi.
+                        description: Memory, such as 256Mi or 1Gi.
                       ephemeral-storage:
                         anyOf:
                         - type: integer
@@ -1304,9 +1306,9 @@ spec:
                 properties:
                   spread:
                     default: Required
-                    description: 'How servers are kept on different nodes. Required: the numbers of servers
+                    description: 'How servers are spread over nodes. Required: the numbers of servers
                       on any two usable nodes differ by one at most (three servers on three nodes, five
-                      on three are 2, 2, 1). Preferred: where the scheduler can. Off: nothing is asked.'
+                      on three are 2, 2, 1). Preferred: the same if possible. Off: no constraint.'
                     enum:
                     - Required
                     - Preferred
@@ -1411,10 +1413,10 @@ spec:
                           type: string
                   holdLevel:
                     type: boolean
-                    description: 'true: after an upgrade the zone keeps the level of the former release,
-                      and its servers can go back to it; what the new release brings is not there yet.
-                      false: the level rises once all servers know the next one. Absent: the operator
-                      leaves it as it is.'
+                    description: 'true: after an upgrade the zone keeps its level, so that its servers
+                      can be downgraded; features of the new level are not available. false: the level
+                      rises once all servers support the next one. Absent: the operator does not change
+                      the hold.'
                 default:
                   leader: Auto
               backup:
@@ -1428,9 +1430,9 @@ spec:
                     maxLength: 100
                     pattern: ^\s*(\S+\s+){4}\S+\s*$
                     type: string
-                    description: 'When backups are taken: five fields of cron. After missed times one
-                      backup is taken at once, as in a zone without any. Absent: only OneZoneBackups that
-                      you create are taken.'
+                    description: 'When backups are taken, as a cron expression of five fields. If scheduled
+                      times were missed, or the zone has no scheduled backup yet, one is taken at once.
+                      Absent: only OneZoneBackups that you create are taken.'
                   timeZone:
                     default: UTC
                     description: Time zone of the schedule, such as Europe/Madrid.
@@ -1438,7 +1440,7 @@ spec:
                     minLength: 1
                     type: string
                   storage:
-                    description: Where they are stored.
+                    description: Where backups are stored.
                     type: object
                     x-kubernetes-validations:
                     - message: storage needs one of volume and s3
@@ -1457,7 +1459,7 @@ spec:
                             type: string
                           path:
                             default: ''
-                            description: Folder in it; each zone has a folder of its own below.
+                            description: Folder in the PVC; each zone gets a subfolder.
                             maxLength: 256
                             pattern: ^[A-Za-z0-9._~/-]*$
                             type: string
@@ -1476,8 +1478,7 @@ spec:
                             type: string
                           prefix:
                             default: ''
-                            description: Put before the names of objects; each zone has a folder of its
-                              own below.
+                            description: Prefix of the object names; each zone gets a subfolder.
                             maxLength: 256
                             pattern: ^[A-Za-z0-9._~/-]*$
                             type: string
@@ -1497,7 +1498,7 @@ spec:
                             type: object
                             properties:
                               name:
-                                description: Its name.
+                                description: Name of the object.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -1524,19 +1525,19 @@ spec:
                     properties:
                       last:
                         default: 7
-                        description: The newest so many.
+                        description: Number of most recent backups to keep.
                         maximum: 1000
                         minimum: 1
                         type: integer
                       daily:
                         default: 0
-                        description: The newest of each of so many days.
+                        description: Number of days for which the newest backup is kept.
                         maximum: 366
                         minimum: 0
                         type: integer
                       weekly:
                         default: 0
-                        description: The newest of each of so many weeks.
+                        description: Number of weeks for which the newest backup is kept.
                         maximum: 520
                         minimum: 0
                         type: integer
@@ -1582,7 +1583,7 @@ spec:
                             type: string
                           path:
                             default: ''
-                            description: Folder in it; each zone has a folder of its own below.
+                            description: Folder in the PVC; each zone gets a subfolder.
                             maxLength: 256
                             pattern: ^[A-Za-z0-9._~/-]*$
                             type: string
@@ -1601,8 +1602,7 @@ spec:
                             type: string
                           prefix:
                             default: ''
-                            description: Put before the names of objects; each zone has a folder of its
-                              own below.
+                            description: Prefix of the object names; each zone gets a subfolder.
                             maxLength: 256
                             pattern: ^[A-Za-z0-9._~/-]*$
                             type: string
@@ -1622,7 +1622,7 @@ spec:
                             type: object
                             properties:
                               name:
-                                description: Its name.
+                                description: Name of the object.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -1690,14 +1690,14 @@ spec:
                       rule: '!has(self.location) || has(self.storage)'
                     properties:
                       backupRef:
-                        description: A OneZoneBackup of the namespace that succeeded, of this zone or
+                        description: A successful OneZoneBackup in the same namespace, of this zone or
                           of another.
                         required:
                         - name
                         type: object
                         properties:
                           name:
-                            description: Its name.
+                            description: Name of the object.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -1744,7 +1744,7 @@ spec:
                             pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                             type: string
                       storage:
-                        description: Where the location or the archive is; a backupRef brings its own.
+                        description: Storage of the location or the archive; not needed with backupRef.
                         type: object
                         x-kubernetes-validations:
                         - message: storage needs one of volume and s3
@@ -1763,7 +1763,7 @@ spec:
                                 type: string
                               path:
                                 default: ''
-                                description: Folder in it; each zone has a folder of its own below.
+                                description: Folder in the PVC; each zone gets a subfolder.
                                 maxLength: 256
                                 pattern: ^[A-Za-z0-9._~/-]*$
                                 type: string
@@ -1782,8 +1782,7 @@ spec:
                                 type: string
                               prefix:
                                 default: ''
-                                description: Put before the names of objects; each zone has a folder of
-                                  its own below.
+                                description: Prefix of the object names; each zone gets a subfolder.
                                 maxLength: 256
                                 pattern: ^[A-Za-z0-9._~/-]*$
                                 type: string
@@ -1803,7 +1802,7 @@ spec:
                                 type: object
                                 properties:
                                   name:
-                                    description: Its name.
+                                    description: Name of the object.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1863,7 +1862,7 @@ spec:
                                 type: string
                               path:
                                 default: ''
-                                description: Folder in it; each zone has a folder of its own below.
+                                description: Folder in the PVC; each zone gets a subfolder.
                                 maxLength: 256
                                 pattern: ^[A-Za-z0-9._~/-]*$
                                 type: string
@@ -1882,8 +1881,7 @@ spec:
                                 type: string
                               prefix:
                                 default: ''
-                                description: Put before the names of objects; each zone has a folder of
-                                  its own below.
+                                description: Prefix of the object names; each zone gets a subfolder.
                                 maxLength: 256
                                 pattern: ^[A-Za-z0-9._~/-]*$
                                 type: string
@@ -1903,7 +1901,7 @@ spec:
                                 type: object
                                 properties:
                                   name:
-                                    description: Its name.
+                                    description: Name of the object.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2027,7 +2025,7 @@ spec:
                     type: string
               logLevel:
                 default: info
-                description: How much the servers log.
+                description: Log level of the servers.
                 enum:
                 - error
                 - warning
@@ -2045,8 +2043,8 @@ spec:
                   nullable: true
                   x-kubernetes-preserve-unknown-fields: true
               fencedServers:
-                description: Servers, such as zone-1, that take no part in the zone while their pods keep
-                  running for inspection. No more than the quorum can spare.
+                description: Servers, such as zone-1, that are cut off from the zone while their pods
+                  keep running for inspection. Only as many are fenced as the quorum can spare.
                 maxItems: 9
                 type: array
                 x-kubernetes-list-type: set
@@ -2154,7 +2152,7 @@ spec:
                       type: boolean
                     term:
                       type: integer
-                      description: The term it is in.
+                      description: Its current Raft term.
                     lag:
                       type: integer
                       description: Entries that it is behind, rounded up to a power of two; 0 below 64.
@@ -2163,7 +2161,7 @@ spec:
                       description: Node that its pod runs on.
                     lastContact:
                       type: string
-                      description: When the leader last had contact with it; absent while it has.
+                      description: When the leader last had contact with it; absent while it is in contact.
               leader:
                 type: string
                 description: Name of the leader.
@@ -2184,7 +2182,7 @@ spec:
                     type: string
                     description: Name of the Ingress, from before it is created until it is deleted.
               diagnosis:
-                description: The zone in one word, and why.
+                description: The zone's health, and the reason.
                 type: object
                 properties:
                   health:
@@ -2207,8 +2205,7 @@ spec:
                     type: string
                   waitingFor:
                     type: string
-                    description: What must happen before the operator goes on, in one word; absent when
-                      it does not wait.
+                    description: What the operator waits for, in one word; absent when it does not wait.
               history:
                 description: The last twenty steps that changed something, the latest last.
                 type: array
@@ -2234,7 +2231,7 @@ spec:
                       maxLength: 1024
                       type: string
               level:
-                description: The zone's level; absent while a release without levels leads it.
+                description: The zone's level; absent while the leader does not support levels.
                 required:
                 - current
                 - latest
@@ -2244,13 +2241,14 @@ spec:
                     description: The zone's level.
                     type: integer
                   latest:
-                    description: The highest level that one of its servers knows.
+                    description: The highest level that any of its servers supports.
                     type: integer
                   held:
                     description: Whether it is kept from rising.
                     type: boolean
                   lagging:
-                    description: 'Servers that do not know the latest level: they run a former release.'
+                    description: Servers that do not support the latest level, because they run an older
+                      version.
                     type: array
                     x-kubernetes-list-type: atomic
                     items:
@@ -2324,7 +2322,7 @@ spec:
                           description: The kind, such as VM.
                           type: string
                         count:
-                          description: Their number.
+                          description: Number of objects.
                           type: integer
                   findings:
                     description: The most severe findings.
@@ -2339,7 +2337,7 @@ spec:
                       type: object
                       properties:
                         severity:
-                          description: error always refuses the import, unsupported does so without keepUnsupported,
+                          description: error always blocks the import, unsupported blocks it without keepUnsupported,
                             and note never does.
                           type: string
                         object:
@@ -2385,7 +2383,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
                 items:
-                  description: One aspect of the zone, as other tools wait for it.
+                  description: A Kubernetes status condition.
                   required:
                   - type
                   - status
@@ -2394,7 +2392,7 @@ spec:
                   type: object
                   properties:
                     type:
-                      description: The aspect.
+                      description: Type of the condition.
                       maxLength: 316
                       type: string
                     status:

@@ -173,13 +173,13 @@ spec:
                 maxLength: 1024
                 type: string
               conditions:
-                description: Succeeded.
+                description: The condition Succeeded, which is Unknown until the request has finished.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
-                  description: One aspect of the zone, as other tools wait for it.
+                  description: A Kubernetes status condition.
                   required:
                   - type
                   - status
@@ -188,7 +188,7 @@ spec:
                   type: object
                   properties:
                     type:
-                      description: The aspect.
+                      description: Type of the condition.
                       maxLength: 316
                       type: string
                     status:

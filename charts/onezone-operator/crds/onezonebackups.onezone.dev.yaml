@@ -79,7 +79,7 @@ spec:
                         type: string
                       path:
                         default: ''
-                        description: Folder in it; each zone has a folder of its own below.
+                        description: Folder in the PVC; each zone gets a subfolder.
                         maxLength: 256
                         pattern: ^[A-Za-z0-9._~/-]*$
                         type: string
@@ -98,8 +98,7 @@ spec:
                         type: string
                       prefix:
                         default: ''
-                        description: Put before the names of objects; each zone has a folder of its own
-                          below.
+                        description: Prefix of the object names; each zone gets a subfolder.
                         maxLength: 256
                         pattern: ^[A-Za-z0-9._~/-]*$
                         type: string
@@ -119,7 +118,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Its name.
+                            description: Name of the object.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -153,9 +152,9 @@ spec:
                 type: integer
               deletionPolicy:
                 default: Retain
-                description: 'What the operator does with the file when it deletes the backup by the zone''s
-                  retention. Delete: the file goes first. Retain: it stays. If you delete the OneZoneBackup
-                  yourself, the file stays.'
+                description: 'What happens to the file when the zone''s retention policy deletes the backup.
+                  Delete: the file is deleted first. Retain: it is kept. If you delete the OneZoneBackup
+                  yourself, the file is kept.'
                 enum:
                 - Retain
                 - Delete
@@ -180,13 +179,13 @@ spec:
                 maxLength: 1024
                 type: string
               conditions:
-                description: Succeeded.
+                description: The condition Succeeded, which is Unknown until the request has finished.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
-                  description: One aspect of the zone, as other tools wait for it.
+                  description: A Kubernetes status condition.
                   required:
                   - type
                   - status
@@ -195,7 +194,7 @@ spec:
                   type: object
                   properties:
                     type:
-                      description: The aspect.
+                      description: Type of the condition.
                       maxLength: 316
                       type: string
                     status:
@@ -255,7 +254,7 @@ spec:
                         minLength: 1
                         type: string
                       path:
-                        description: Folder in it; each zone has a folder of its own below.
+                        description: Folder in the PVC; each zone gets a subfolder.
                         maxLength: 256
                         pattern: ^[A-Za-z0-9._~/-]*$
                         type: string
@@ -273,8 +272,7 @@ spec:
                         pattern: ^[a-z0-9.-]+$
                         type: string
                       prefix:
-                        description: Put before the names of objects; each zone has a folder of its own
-                          below.
+                        description: Prefix of the object names; each zone gets a subfolder.
                         maxLength: 256
                         pattern: ^[A-Za-z0-9._~/-]*$
                         type: string
@@ -294,7 +292,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Its name.
+                            description: Name of the object.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -321,19 +319,19 @@ spec:
               zoneUUID:
                 maxLength: 253
                 type: string
-                description: uuid of the zone.
+                description: UUID of the zone.
               index:
                 type: integer
                 description: The last log entry in it.
               size:
                 type: integer
-                description: Bytes.
+                description: Size of the file, in bytes.
               sha256:
                 maxLength: 64
                 type: string
                 description: Checksum of the file.
               verified:
-                description: Whether a server was started on it and worked.
+                description: Whether a server started successfully on the backup.
                 type: boolean
         required:
         - spec

@@ -1,4 +1,4 @@
-"""Command line: ``onezone-operator run`` and ``onezone-operator crds``."""
+"""The ``onezone-operator`` command: ``run``, ``clean-connections`` and ``crds``."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def clean_connections(ports: tuple[int, ...], metrics_port: int) -> None:
     help="Directory of the CRDs.",
 )
 def crds(directory: Path, *, check: bool) -> None:
-    """Write the CustomResourceDefinitions, made from the operator's models."""
+    """Generate the CustomResourceDefinitions from the operator's models."""
     for definition in DEFINITIONS:
         path = directory / definition.file_name
         text = render_crd(definition)
@@ -117,7 +117,7 @@ def crds(directory: Path, *, check: bool) -> None:
 
 
 def configure_logging(level: str) -> None:
-    """JSON lines off a terminal, for structlog's and for the framework's records alike."""
+    """Configure structlog and the standard library alike: JSON lines, unless on a terminal."""
     shared: list[structlog.typing.Processor] = [
         structlog.contextvars.merge_contextvars,
         structlog.stdlib.add_log_level,
@@ -149,7 +149,7 @@ def configure_logging(level: str) -> None:
     root = logging.getLogger()
     root.handlers[:] = [handler]
     root.setLevel(level)
-    # The framework tells at INFO of every event it hands on.
+    # kopf logs every event at INFO.
     logging.getLogger("kopf").setLevel(max(logging.WARNING, logging.getLevelName(level)))
     logging.getLogger("aiohttp.access").setLevel(logging.WARNING)
 

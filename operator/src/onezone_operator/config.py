@@ -16,11 +16,11 @@ Patterns = tuple[str, ...]
 
 
 class Allowed(BaseModel):
-    """What OneZones, OneZoneBackups and OneZoneTasks may name; each entry may hold ``*``.
+    """What OneZones, OneZoneBackups and OneZoneTasks may refer to; each entry may contain ``*``.
 
-    The operator has more rights than those who may only create these objects: without this list
-    it would mount any Secret, run any image and ask for any address in their name. The chart's
-    value ``allowed`` has the same fields and defaults.
+    The operator has more rights than the users who create these objects. Without this allowlist it
+    would mount any Secret, run any image and request any address on their behalf. The chart's value
+    ``allowed`` has the same fields and defaults.
     """
 
     model_config = ConfigDict(
@@ -32,7 +32,7 @@ class Allowed(BaseModel):
     )
 
     images: Patterns = ()
-    """Images of servers, beside every version of the default image."""
+    """Images of servers, in addition to every version of the default image."""
 
     secrets: Patterns = ("onezone-*",)
     """Secrets of the same namespace, for certificates, passwords, S3 keys and pulling images."""
@@ -57,8 +57,9 @@ class Allowed(BaseModel):
     """Issuers of cert-manager, as Issuer/name or ClusterIssuer/name."""
 
     certificate_names: Patterns = ()
-    """DNS names and IP addresses in certificates of these issuers, beside those of the zone's own
-    Services."""
+    """DNS names and IP addresses in certificates of these issuers, in addition to those of the
+    zone's own Services.
+    """
 
     addresses: Patterns = ()
     """Addresses and MetalLB pools that a zone asks for by name. One that the cluster chooses needs
@@ -93,14 +94,14 @@ class Allowed(BaseModel):
 
 
 class Settings(BaseSettings):
-    """What the operator's Deployment decides; everything about one zone is in its OneZone."""
+    """Settings of the operator's Deployment. Settings of a zone are in its OneZone."""
 
     model_config = SettingsConfigDict(
         env_prefix="ONEZONE_", extra="forbid", frozen=True, use_attribute_docstrings=True
     )
 
     oned_image: str = "localhost/onezone/oned:0.4.0-dev"
-    """Image of a zone that names none."""
+    """Image for zones that do not specify one."""
 
     namespaces: Annotated[tuple[str, ...], NoDecode] = ()
     """Namespaces to manage, separated by commas. Empty: all of them, which needs a ClusterRole."""
@@ -116,8 +117,11 @@ class Settings(BaseSettings):
     ``ONEZONE_POD_IP`` unless it is set."""
 
     steady_seconds: Annotated[float, Field(ge=1, le=60)] = 5.0
-    """Seconds between two reconciliations of a zone where nothing changes. The state of the servers
-    cannot be watched: this bounds how late the operator notices a change of it."""
+    """Seconds between reconciliations of a stable zone.
+
+    The servers' state cannot be watched, so this is the longest delay before the operator notices a
+    change in it.
+    """
 
     progress_seconds: Annotated[float, Field(ge=0.1, le=10)] = 1.0
     """Seconds between two reconciliations while a step waits for something."""

@@ -1,34 +1,18 @@
-"""The exception tree of the operator.
+"""The operator's exceptions.
 
-    OperatorError
-    ├── KubeError           the API server refused or did not answer
-    │   ├── NotFound        no such object
-    │   │   └── KindUnknown …nor can there be one: its kind is not installed
-    │   ├── Conflict        someone else wrote first: observe again
-    │   ├── Gone            a version is too old to watch from: list again
-    │   ├── Invalid         the object is refused as it is; its text says which field
-    │   ├── Forbidden       the operator's role lacks a verb
-    │   └── Unavailable     no answer in time, or the server is overloaded
-    ├── ZoneError           a server of the zone refused or did not answer
-    │   ├── ZoneUnreachable no answer in time; a change may have been made
-    │   └── ZoneRefused     certainly not made, the text is the server's own
-    ├── VolumeRefused       Kubernetes does not let a volume grow
-    ├── NotLeading          another replica of the operator is, or may be, at work
-    └── FactsChanged        what a step was planned on no longer holds: observe again
-
-Each ends a reconciliation, never the operator; the next one starts from facts.
+Each ends a reconciliation, never the operator: the next one observes the facts again.
 """
 
 
 class OperatorError(Exception):
-    """Base of all expected trouble."""
+    """Base class of all expected errors."""
 
 
 class KubeError(OperatorError):
     """The API server refused a call or did not answer it.
 
     Attributes:
-        said: the API server's own words, which name the object; the whole text when it said none.
+        said: the API server's own message, which names the object; else the whole text.
     """
 
     def __init__(self, text: str, said: str = "") -> None:
@@ -41,15 +25,15 @@ class NotFound(KubeError):
 
 
 class KindUnknown(NotFound):
-    """The object does not exist, and cannot: the cluster does not know its kind."""
+    """The object's kind is not installed in the cluster."""
 
 
 class Conflict(KubeError):
-    """Another writer was first, or the object exists already."""
+    """The object was changed concurrently, or already exists."""
 
 
 class Gone(KubeError):
-    """The API server remembers nothing so old."""
+    """The resource version is too old to watch from."""
 
 
 class Invalid(KubeError):
@@ -69,7 +53,7 @@ class ZoneError(OperatorError):
 
 
 class ZoneUnreachable(ZoneError):
-    """No answer in time. A change may have been made: only the next reconciliation can tell."""
+    """No answer in time. The change may have been applied; the next reconciliation finds out."""
 
 
 class ZoneRefused(ZoneError):
@@ -77,7 +61,7 @@ class ZoneRefused(ZoneError):
 
 
 class VolumeRefused(OperatorError):
-    """Kubernetes does not let a volume grow; the text is its own. Asking again hardly helps."""
+    """Kubernetes refuses to expand a volume, with its own message. A retry is unlikely to help."""
 
 
 class FactsChanged(OperatorError):
@@ -85,7 +69,7 @@ class FactsChanged(OperatorError):
 
 
 class NotLeading(OperatorError):
-    """This process may not write: it does not hold the Lease, or may not hold it any more."""
+    """This process must not write, because it does not hold the Lease or may have lost it."""
 
 
 class BadConfig(OperatorError):

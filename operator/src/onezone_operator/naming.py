@@ -1,7 +1,6 @@
-"""Every label, annotation and object name, and the access that the operator needs.
+"""All labels, annotations and object names, and the RBAC rules that the operator needs.
 
-Nothing else in the operator spells a name. What the pods rely on is the contract "a server's
-pod" in ARCHITECTURE.md.
+No other module of the operator spells out a name. Servers rely on some of them.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ FIELD_MANAGER: Final = OPERATOR
 """Owner of every field that server-side apply writes."""
 
 ROUTE_FIELD_MANAGER: Final = f"{OPERATOR}-route"
-"""Owner of a repaired route: apart from the rest, so that applying the slice leaves it alone."""
+"""Owner of a repaired route. It is separate, so that applying the slice keeps the endpoints."""
 
 SECRET_FIELD_MANAGER: Final = f"{OPERATOR}-secrets"
 """Owner of generated secrets, which are written once and not re-rendered."""
@@ -49,10 +48,10 @@ SERVICE_NAME_LABEL: Final = "kubernetes.io/service-name"
 SLICE_MANAGED_BY_LABEL: Final = "endpointslice.kubernetes.io/managed-by"
 
 DESIRED_ANNOTATION: Final = f"{GROUP}/desired"
-"""Hash of the manifest as it was applied: a removed field shows here, and only here."""
+"""Hash of the applied manifest. Only this reveals that a field was removed from it."""
 
 CONFIG_ANNOTATION: Final = f"{GROUP}/config"
-"""On the pod template: hash of oned.conf, so that a change of it is a change of the template."""
+"""On the pod template: hash of oned.conf, so that changing it changes the template."""
 
 UUID_ANNOTATION: Final = f"{GROUP}/zone-uuid"
 """On the CA's Secret (the source of truth) and on every volume: the zone's uuid."""
@@ -82,7 +81,7 @@ FENCE_ANY_ANNOTATION: Final = f"{GROUP}/fence-beyond-quorum"
 """On the OneZone, set by users: true fences servers even if the quorum is lost by that."""
 
 BACKUP_ZONE_LABEL: Final = f"{GROUP}/backup-of"
-"""On the pods of backup and import Jobs, in place of the zone's own label: they are no servers."""
+"""On the pods of backup and import Jobs, instead of the zone's label, which selects servers."""
 
 BACKUP_LABEL: Final = f"{GROUP}/backup"
 """On a backup's Jobs and their pods: its uid."""
@@ -101,7 +100,7 @@ SSH_VERSION_ANNOTATION: Final = f"{GROUP}/ssh-version"
 
 CONTAINER: Final = "oned"
 PREPARATION: Final = "prepare"
-"""The container that runs before the server: it carries out a rebuild."""
+"""The init container that rebuilds the database in a forced bootstrap."""
 
 IMPORT_CONTAINER: Final = "import"
 BACKUP_CONTAINER: Final = "onedb"
@@ -111,14 +110,17 @@ BOOTSTRAP_KEY: Final = "bootstrap"
 FORCED_BOOTSTRAP_KEY: Final = "founding"
 AUTH_KEY: Final = "one_auth"
 ONE_KEY: Final = "one_key"
-"""Key of the attributes that servers store encrypted: beside the credentials, which stay as long as
-the volumes, and beside the peers' certificates, where the pods read it."""
+"""The key that encrypts attributes.
+
+It is stored with the credentials, which are kept as long as the volumes, and in the peers' Secret,
+from which the pods read it.
+"""
 
 AUTHORITY_KEY: Final = "ca.crt"
 TLS_CERTIFICATE_KEY: Final = "tls.crt"
 TLS_PRIVATE_KEY: Final = "tls.key"
 TLS_KEYS: Final = (TLS_CERTIFICATE_KEY, TLS_PRIVATE_KEY, AUTHORITY_KEY)
-"""What a server reads of the Secret of its API's certificate."""
+"""The keys that a server reads from the Secret of the API's certificate."""
 
 LDAP_DIRECTORY: Final = "/etc/one/ldap"
 TLS_DIRECTORY: Final = "/etc/one/tls"
@@ -220,7 +222,7 @@ def scheduled_backup_name(zone: str, stamp: str) -> str:
 
 
 def backup_job_name(backup: str, attempt: int) -> str:
-    """The Job that takes a backup: another one for each attempt."""
+    """Each attempt of a backup has its own Job."""
     return f"{backup}-take-{attempt}"
 
 
@@ -230,12 +232,11 @@ def delete_job_name(backup: str) -> str:
 
 
 def import_job_name(zone: str, digest: str) -> str:
-    """The Job of an import's dry run: another one for each spec."""
+    """Each version of an import's spec has its own dry run Job."""
     return f"{zone}-import-{digest}"
 
 
 def servers_policy_name(zone: str) -> str:
-    """The NetworkPolicy of the servers' pods."""
     return zone
 
 
@@ -245,7 +246,7 @@ def backups_policy_name(zone: str) -> str:
 
 
 def volume_name(zone: str, ordinal: int) -> str:
-    """The PVC that the StatefulSet makes for one server."""
+    """The PVC that the StatefulSet creates for a server."""
     return f"{DATA_VOLUME}-{server_name(zone, ordinal)}"
 
 
@@ -270,7 +271,7 @@ def zone_endpoint(zone: str, namespace: str, *, scheme: str = "http") -> str:
 
 
 def selector_labels(zone: str) -> dict[str, str]:
-    """What selects the servers' pods; immutable in the StatefulSet."""
+    """The labels that select the servers' pods; immutable in the StatefulSet."""
     return {
         "app.kubernetes.io/name": "opennebula",
         "app.kubernetes.io/instance": zone,
@@ -279,7 +280,7 @@ def selector_labels(zone: str) -> dict[str, str]:
 
 
 def object_labels(zone: str) -> dict[str, str]:
-    """What every object of a zone carries."""
+    """The labels of every object of a zone."""
     return {
         **selector_labels(zone),
         "app.kubernetes.io/part-of": "opennebula",
@@ -289,22 +290,22 @@ def object_labels(zone: str) -> dict[str, str]:
 
 
 def label_selector(zone: str) -> str:
-    """The servers' pods, as the scale subresource wants it."""
+    """The selector of the servers' pods as text, for the scale subresource."""
     return ",".join(f"{key}={value}" for key, value in sorted(selector_labels(zone).items()))
 
 
 _CHILD: Final = ["get", "list", "watch", "create", "patch"]
-"""Watched; asked for by name where the watch knows of none; applied, which may create."""
+"""Child objects are watched, read on a cache miss, and applied, which may create them."""
 
 RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {"apiGroups": [GROUP], "resources": [PLURAL], "verbs": ["list", "watch"]},
     {"apiGroups": [GROUP], "resources": [f"{PLURAL}/status"], "verbs": ["patch"]},
     {"apiGroups": [GROUP], "resources": [TASK_PLURAL], "verbs": ["list", "watch", "delete"]},
     {"apiGroups": [GROUP], "resources": [f"{TASK_PLURAL}/status"], "verbs": ["patch"]},
-    # Deleted only to be made again around the same pods: see reconcile.volumes.
+    # Deleted only to be recreated for the same pods: see reconcile.volumes.
     {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": [*_CHILD, "delete"]},
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch", "patch", "delete"]},
-    # Patched to let volumes grow. Deleted only for a task that replaces the server: see
+    # Patched to expand volumes. Deleted only by a task that replaces the server: see
     # reconcile.tasks.
     {
         "apiGroups": [""],
@@ -325,7 +326,7 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     },
     # Deleted when a zone's console is switched off.
     {"apiGroups": [""], "resources": ["services"], "verbs": [*_CHILD, "delete"]},
-    # "update" is not the operator's own: it may grant to the pods only what it holds itself.
+    # The operator does not use "update", but can grant the pods only verbs that it has itself.
     {
         "apiGroups": ["discovery.k8s.io"],
         "resources": ["endpointslices"],
@@ -369,4 +370,4 @@ LEASE_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "verbs": ["get", "watch", "patch"],
     },
 )
-"""The rules of the operator's Role in its own namespace. What is created has no name yet."""
+"""The rules of the operator's Role in its own namespace. RBAC cannot restrict "create" by name."""

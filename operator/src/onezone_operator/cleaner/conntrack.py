@@ -1,9 +1,9 @@
-"""The kernel's table of connections: read, and changed so that clients notice what is gone.
+"""Reads the kernel's conntrack table, deletes entries and resets connections.
 
-How a connection is reset without knowing its sequence numbers: we open one to the client's own
-port, and an entry in the table has it look as if it came from the service. The client's kernel
-finds a connection there already, and answers with an acknowledgement that carries the numbers; ours
-expects nothing of the kind, and replies with a reset that fits (RFC 9293, 3.5.1).
+To reset a connection without knowing its sequence numbers, we connect to the client's own port,
+with a NAT entry that makes the SYN appear to come from the service. The client's kernel already has
+that connection, and replies with an ACK that carries the numbers. Our kernel does not expect it,
+and answers with a valid reset (RFC 9293, 3.5.1).
 """
 
 from __future__ import annotations
@@ -32,18 +32,18 @@ from onezone_operator.cleaner.entries import ANSWERED, SYN_SENT, Entry
 __all__ = ["Conntrack"]
 
 RESET_SECONDS = 0.5
-"""The client's kernel answers at once, or is gone."""
+"""Timeout of a reset. A live client's kernel answers at once."""
 
 _ENTRY_SECONDS = 5
 
 
 class Conntrack:
-    """The connections of one address family to servers on some ports; an async context manager.
+    """Async context manager for the conntrack entries of one address family and some server ports.
 
-    The kernel gives a socket one listing at a time.
+    Do not list concurrently: the kernel allows one dump per socket at a time.
 
     Raises:
-        OSError: this process may not read or change it.
+        OSError: this process may not read or change the table.
     """
 
     def __init__(self, family: socket.AddressFamily, ports: Collection[int]) -> None:
@@ -66,19 +66,18 @@ class Conntrack:
         self._socket.close()
 
     async def flows(self) -> set[Flow]:
-        """All connections: with closed ones, thousands on a node with busy clients."""
+        """List all connections. This includes closed ones, so a busy node has thousands."""
         return await self._list()
 
     async def attempts(self) -> set[Flow]:
-        """Connections without an answer; a kernel before 5.15 lists the others too."""
+        """List unanswered connections. Kernels before 5.15 return the others too."""
         return await self._list(status=0, status_mask=ANSWERED)
 
     async def _list(self, **filters: int) -> set[Flow]:
-        """The kernel filters, since a busy node knows of a hundred thousand other connections.
+        """Dump the table with a filter in the kernel: a busy node has 100,000 other entries.
 
-        A pass through its table still takes some milliseconds. It is asked by the port that clients
-        name and by the server's: they differ behind a NodePort, and older kernels do not filter by
-        the latter.
+        A dump still takes some milliseconds. We filter once by the service's port and once by the
+        server's: they differ behind a NodePort, and older kernels cannot filter by the latter.
         """
         found = set()
         for port in self._ports:
@@ -96,12 +95,12 @@ class Conntrack:
         return found
 
     async def forget(self, flow: Flow) -> None:
-        """Remove a connection from the table; harmless when it is gone."""
+        """Delete a connection's entry, if it still exists."""
         with contextlib.suppress(NetlinkError):
             await self._socket.entry("del", tuple_orig=self._original(flow))
 
     async def reset(self, flow: Flow) -> None:
-        """Give the client an error. Of a client that is gone, too, nothing remains."""
+        """Reset the connection at the client, and delete its entry even if the client is gone."""
         await self.forget(flow)
         with socket.socket(self._family, socket.SOCK_STREAM) as probe:
             probe.setblocking(False)
@@ -111,12 +110,13 @@ class Conntrack:
                 async with asyncio.timeout(RESET_SECONDS):
                     await asyncio.get_running_loop().sock_connect(probe, flow.client)
             except (NetlinkError, OSError):
-                # Refused is how it succeeds. An entry that is there is the client's own: it sent
-                # something meanwhile, to a server that knows no such connection and resets it.
+                # "Connection refused" means success. If the entry already exists, the client has
+                # sent a packet in the meantime; it reaches a server that does not know the
+                # connection, and that server resets it.
                 return
 
     async def _disguise(self, own: Address, flow: Flow) -> None:
-        """Let the connection that we are about to open look as if it came from the service."""
+        """Add a NAT entry, so that our next connection appears to come from the service."""
         client, service = flow.client, flow.service
         ports = {
             "attrs": [
@@ -154,7 +154,7 @@ class Conntrack:
             pass
 
     def _address_towards(self, client: Address) -> str:
-        """Our own address on the way to the client; nothing is sent."""
+        """Return the local address of the route to the client. No packet is sent."""
         with socket.socket(self._family, socket.SOCK_DGRAM) as probe:
             probe.connect(client)
             return str(probe.getsockname()[0])

@@ -1,4 +1,4 @@
-"""Which connections lead nowhere: decided from the table of connections and from probes."""
+"""Decides which connections are dead, from conntrack entries and probe results. Pure."""
 
 from __future__ import annotations
 
@@ -10,15 +10,19 @@ from typing import NamedTuple
 __all__ = ["Address", "Changes", "Cleaner", "Flow", "State"]
 
 UNANSWERED_SECONDS = 0.7
-"""A connection attempt that had no answer for so long has met nobody: an answer takes milliseconds,
-and clients retransmit after a second."""
+"""An attempt that is unanswered for this long is stuck.
+
+A response takes milliseconds, and clients retransmit after a second.
+"""
 
 SILENT_PROBES = 3
-"""A server that answered before, and missed so many probes in a row, is gone. A paused one still
-answers: its kernel does."""
+"""Missed probes in a row after which a server is considered gone.
+
+A paused server still answers, because its kernel does.
+"""
 
 FORGET_SECONDS = 600.0
-"""A server with no connections through this node is remembered for so long."""
+"""How long a server without connections through this node is still probed."""
 
 
 class Address(NamedTuple):
@@ -29,21 +33,21 @@ class Address(NamedTuple):
 
 
 class State(Enum):
-    """How far a connection has come."""
+    """The state of a connection."""
 
     ATTEMPT = auto()
     """The client has had no answer."""
     OPEN = auto()
     CLOSED = auto()
-    """The kernel keeps it for two minutes: it reveals a server that gets only short calls."""
+    """Kept by the kernel for two minutes, which reveals servers that only get short calls."""
 
 
 class Flow(NamedTuple):
-    """A connection as this node knows it.
+    """A connection in this node's conntrack table.
 
     Attributes:
-        service: where the client thinks that it is connected to.
-        server: where its packets go.
+        service: the address that the client connected to.
+        server: the address that its packets are forwarded to.
     """
 
     client: Address
@@ -53,22 +57,22 @@ class Flow(NamedTuple):
 
 
 class Changes(NamedTuple):
-    """What a round of probes found."""
+    """The result of one round of probes."""
 
     watched: set[Address]
-    """Servers that have begun to answer: from now on their silence means something."""
+    """Servers that have started to answer, so that missed probes count from now on."""
     gone: set[Address]
     """Servers whose open connections are to be reset."""
 
 
 @dataclass(slots=True)
 class _Server:
-    """What is known of one server.
+    """The probe state of one server.
 
     Attributes:
         seen: when the table last had a connection to it, in the caller's monotonic seconds.
-        missed: probes since its last answer. None until it answers: a NetworkPolicy may let
-            clients in, and not this node.
+        missed: probes missed since its last answer. None until it first answers, because a
+            NetworkPolicy may admit clients but not this node.
     """
 
     seen: float
@@ -83,7 +87,7 @@ class Cleaner:
     _servers: dict[Address, _Server] = field(default_factory=dict)
 
     def stuck(self, flows: Iterable[Flow], now: float) -> list[Flow]:
-        """The attempts to remove from the table, so that their next packet is routed again."""
+        """Return the attempts to delete, so that their next packet is routed again."""
         self._attempts = {
             flow: self._attempts.get(flow, now)
             for flow in flows
@@ -92,20 +96,20 @@ class Cleaner:
         return [flow for flow, since in self._attempts.items() if now - since >= UNANSWERED_SECONDS]
 
     def _is_direct(self, flow: Flow) -> bool:
-        """Whether the client names the server itself, as probes do: no other route exists.
+        """Whether the client connects to the server's own address, so that no other route exists.
 
-        An untranslated address does not prove it: an attempt at a floating IP that arrives before
-        kube-proxy's rule is untranslated too, and so are its retransmissions.
+        Probes do that. An untranslated address is not proof: an attempt to reach a floating IP
+        before kube-proxy's rule exists is untranslated too, as are its retransmissions.
         """
         return flow.service in self._servers
 
     @property
     def has_attempts(self) -> bool:
-        """Whether somebody waits for an answer: time to read the table more often."""
+        """Whether any attempt is unanswered, in which case the table is read more often."""
         return bool(self._attempts)
 
     def learn(self, flows: Iterable[Flow], now: float) -> None:
-        """Take note of the servers that have answered clients, and forget those long unused."""
+        """Record the servers that have answered clients, and drop those that are long unused."""
         for address in {flow.server for flow in flows if flow.state is not State.ATTEMPT}:
             self._servers.setdefault(address, _Server(now)).seen = now
         self._servers = {
@@ -116,14 +120,14 @@ class Cleaner:
 
     @property
     def servers(self) -> Collection[Address]:
-        """Those to probe."""
+        """The servers to probe."""
         return tuple(self._servers)
 
     def probed(self, answers: Mapping[Address, bool]) -> Changes:
-        """Take in which of ``servers`` answered.
+        """Record which of ``servers`` answered the probe.
 
-        A server is gone once, until it answers again: its address may be given to a pod that this
-        node cannot probe, or a NetworkPolicy may be new.
+        A server is reported as gone only once, until it answers again: its address may be reused by
+        a pod that this node cannot probe, or a NetworkPolicy may have been added.
         """
         changes = Changes(set(), set())
         for address, has_answered in answers.items():

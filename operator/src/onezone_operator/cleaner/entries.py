@@ -1,7 +1,7 @@
-"""An entry of the kernel's table of connections, as netlink carries it.
+"""Parses conntrack entries from netlink messages.
 
-pyroute2 can parse these, but takes six times as long, and the table keeps every closed connection
-for two minutes: at 40 calls a second one listing took two seconds. The numbers are those of
+pyroute2's parser is six times slower, and the table keeps closed connections for two minutes: at 40
+calls a second, it needs two seconds for one dump. The constants are from
 ``linux/netfilter/nfnetlink_conntrack.h``.
 """
 
@@ -36,7 +36,7 @@ _TYPE_BITS = 0x3FFF
 
 
 class Entry(dict[str, Any]):
-    """In the place of pyroute2's class for these messages, of which its socket needs the header."""
+    """Replaces pyroute2's message class. Its socket only needs the header."""
 
     def __init__(self, data: bytes, offset: int) -> None:
         length, kind, flags = _MESSAGE.unpack_from(data, offset)
@@ -44,10 +44,10 @@ class Entry(dict[str, Any]):
         self._body = data[offset + _MESSAGE.size : offset + length]
 
     def decode(self) -> None:
-        """Called by the socket, also for a request that an error quotes; ``flow`` does the work."""
+        """Do nothing. The socket calls this even for requests quoted in errors; ``flow`` parses."""
 
     def flow(self, family: socket.AddressFamily) -> Flow | None:
-        """None for another protocol, and for a connection that was reset."""
+        """Parse the entry. Return None if it is not TCP, or if the connection was reset."""
         found = _attributes(self._body)
         tcp = _attributes(found.get(_PROTOCOL_INFO, b"")).get(_TCP)
         if tcp is None or (stage := _attributes(tcp)[_TCP_STATE][0]) == _RESET:
@@ -75,7 +75,7 @@ def _ends(data: bytes, family: socket.AddressFamily) -> list[Address]:
 
 
 def _attributes(data: bytes) -> dict[int, bytes]:
-    """By type. Each has a length and a type, then its value, padded to four bytes."""
+    """Parse netlink attributes by type: length, type and value, padded to four bytes."""
     found, at = {}, 0
     while at < len(data):
         length, kind = _ATTRIBUTE.unpack_from(data, at)

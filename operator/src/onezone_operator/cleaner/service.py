@@ -21,15 +21,18 @@ __all__ = ["clean"]
 
 ATTEMPTS_SECONDS = 1.0
 URGENT_SECONDS = 0.25
-"""Between two reads of the unanswered attempts, and while there are any. A stuck one must be gone
-before its client's third packet, which comes after two seconds at the earliest."""
+"""Polling intervals for unanswered attempts: normally, and while there are any.
+
+A stuck attempt must be deleted before the client's third packet, which comes after two seconds at
+the earliest.
+"""
 
 PROBES_SECONDS = 1.0
 PROBE_TIMEOUT_SECONDS = 0.5
 
 LEARN_SECONDS = 2.0
 LEARN_SHARE = 0.05
-"""All connections are read so often, or more rarely to stay within this share of a core."""
+"""The whole table is read at this interval, or less often to stay within this share of a core."""
 
 RESETS_MAX = 256
 """Connections that are reset at once: each takes a socket."""
@@ -109,7 +112,7 @@ def listen_address() -> str:
 
 
 def _families() -> list[socket.AddressFamily]:
-    """IPv6 only where the node has an address that others can reach."""
+    """Return the address families to clean: IPv6 only if the node has a global address."""
     with contextlib.suppress(OSError):
         lines = Path("/proc/net/if_inet6").read_text().splitlines()
         if any(line.split()[3] == _GLOBAL for line in lines):
@@ -118,10 +121,10 @@ def _families() -> list[socket.AddressFamily]:
 
 
 async def _answers(server: Address) -> bool:
-    """Whether anything at the address answers: that nobody listens is an answer, too."""
+    """Probe an address. "Connection refused" counts as an answer."""
     with socket.socket(socket.AF_INET6 if ":" in server.ip else socket.AF_INET) as probe:
         probe.setblocking(False)
-        # Close with a reset: a probe that stayed in the table would be the reason for the next.
+        # Close with a reset. Otherwise the probe's own entry would keep the server on the list.
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
         try:
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):

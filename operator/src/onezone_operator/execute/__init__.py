@@ -1,5 +1,6 @@
-"""One step → calls on ``kube`` and ``zone``. Decides nothing, and may be cut off anywhere: every
-step is found half done, or done, by the next reconciliation.
+"""Executes one step with calls to ``kube`` and ``zone``, and makes no decisions.
+
+A step may be interrupted anywhere: the next reconciliation observes how far it got.
 """
 
 from onezone_operator.execute.executor import Executor

@@ -1,8 +1,7 @@
-"""Carries out one step.
+"""Executes one step.
 
-What a step was planned on may have changed by the time it is carried out. So the calls that
-matter are conditional where Kubernetes offers it (uid, resourceVersion), and the server set is
-read again from the leader right before it is changed.
+The facts may have changed since the step was planned. Critical writes therefore have preconditions
+(uid, resourceVersion), and the membership is read again from the leader right before it is changed.
 """
 
 from __future__ import annotations
@@ -94,8 +93,6 @@ _MESSAGE_MAX = 1024
 
 @dataclass(frozen=True, slots=True)
 class Executor:
-    """Carries out steps of one reconciliation."""
-
     kube: KubeApi
     zone_api: ZoneApi
     zone: OneZone
@@ -103,17 +100,17 @@ class Executor:
     credentials: Credentials | None
 
     async def execute(self, step: Step) -> str:
-        """Do it, and say in a sentence what was done.
+        """Execute the step, and return its description.
 
         Raises:
-            OperatorError: it was not done, or perhaps done; the next reconciliation will see.
+            OperatorError: the step failed, or its outcome is unknown until the next reconciliation.
         """
         await self._do(step)
         return step.sentence
 
     @singledispatchmethod
     async def _do(self, step: Step) -> None:
-        """Each kind of step has a method below."""
+        """Dispatch on the type of the step."""
         raise NotImplementedError(type(step).__name__)
 
     @_do.register
@@ -234,7 +231,7 @@ class Executor:
     async def _issue_certificates(
         self, servers: tuple[str, ...], *, spare: tuple[str, ...] = ()
     ) -> None:
-        """Add certificates to the Secret; those of the same CA stay, but the spare ones."""
+        """Issue certificates for ``servers``. Keep the current CA's others, except ``spare``."""
         zone = self.zone
         _, authority, zone_uuid = await self._read_authority()
         peers_name = naming.peers_secret_name(zone.name)
@@ -256,9 +253,9 @@ class Executor:
         await replace_secret(self.kube, zone, peers_name, values, live=secret)
 
     async def _one_key(self, peers: dict[str, bytes]) -> bytes:
-        """The key of encrypted attributes, made if there is none and kept with the credentials.
+        """Return the key that encrypts attributes, generating it if there is none.
 
-        Nothing can make it a second time, and volumes that are kept need it.
+        It is stored with the credentials: retained volumes need it, and it cannot be recreated.
         """
         reference = self.zone.spec.credentials_secret_ref
         name = reference.name if reference else naming.auth_secret_name(self.zone.name)
@@ -291,7 +288,7 @@ class Executor:
     async def _change_authority(
         self, step: AnnounceAuthority | PromoteAuthority | RetireAuthority
     ) -> None:
-        """One stage further, if the Secret is still at the one that it was seen at."""
+        """Advance the CA rotation by one stage, unless the Secret has changed since the plan."""
         secret, values, zone_uuid = await self._read_authority()
         annotations: dict[str, str | None] = {}
         match step:
@@ -335,7 +332,7 @@ class Executor:
         await self.zone_api.delete_server(address, session, server_id=step.server_id)
 
     async def _ask_leader(self, leader: str) -> tuple[ApiAddress, str, ServerReport]:
-        """Address, session and fresh report of the server that led when the step was planned."""
+        """Check that the server still leads, and return its address, a session and its report."""
         pod = self.observed.pod(leader)
         if pod is None or pod.address is None or self.credentials is None:
             raise FactsChanged(f"the leader {leader} cannot be called")
@@ -344,7 +341,7 @@ class Executor:
             raise FactsChanged(f"{leader} does not lead any more")
         authority = self.observed.authority
         if authority is None or report.zone_uuid != authority.zone_uuid:
-            # Its address was given to another zone's server of the same name.
+            # Its IP address was reused by another zone's server with the same name.
             raise FactsChanged(f"what answers as {leader} is of another zone")
         if not report.configuration_committed:
             raise FactsChanged("another change of the server set is under way")
@@ -355,7 +352,7 @@ class Executor:
 
     @_do.register
     async def _replace_pod(self, step: ReplacePod) -> None:
-        """Delete the pod, after a last look at who leads: a follower may lead by now."""
+        """Delete the pod, unless the server has become the leader since the plan."""
         if not step.is_leader:
             pod = self.observed.pod(step.server)
             address = pod.address if pod is not None else None
@@ -372,7 +369,7 @@ class Executor:
             await self.zone_api.transfer_leadership(address, session, server_id=step.server_id)
         except ZoneRefused as error:
             if step.task is not None:
-                # The task has until its deadline, and tells meanwhile why.
+                # The task is retried until its deadline; show the reason in the meantime.
                 message = str(error)[:_MESSAGE_MAX]
                 status = step.task.status.model_copy(update={"message": message})
                 if status != step.task.status:
@@ -386,11 +383,12 @@ class Executor:
 
     @_do.register
     async def _delete_volume(self, step: DeleteVolume) -> None:
-        """After a last look: a server that is a member again keeps what it has."""
+        """Delete the PVC and the pod, unless the server has become a member again."""
         _, _, report = await self._ask_leader(step.leader)
         if any(member.name == step.server for member in report.members):
             raise FactsChanged(f"{step.server} is a member")
-        # The PVC first: it stays until its pod is gone, and no other pod may take it meanwhile.
+        # Delete the PVC first, so that the replacement pod cannot mount it. It remains until the
+        # old pod is gone.
         await delete_object(
             self.kube, self.zone, "PersistentVolumeClaim", step.volume, uid=step.volume_uid
         )

@@ -1,4 +1,4 @@
-"""The operator as kopf runs it: signals, probes, start and end, and the handlers of ``startup``."""
+"""Runs the operator in kopf, which handles signals and probes, and calls ``startup``."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""Holds the Lease, and lets the work run while it is held.
+"""Holds the operator's Lease, and runs the work only while it is held.
 
-What runs meanwhile is started after the Lease was taken, from facts that are read after that, and
-is cancelled when it is lost. Beside that ``check`` stands before every single write: a process
-that was stopped for a while and goes on in the middle of a reconciliation writes nothing more.
+The work starts after the Lease is acquired, with freshly read facts, and is cancelled when the
+Lease is lost. In addition, ``check`` precedes every write, so that a process that resumes after a
+long pause in the middle of a reconciliation writes nothing.
 """
 
 from __future__ import annotations
@@ -33,17 +33,17 @@ from onezone_operator.reconcile.leader_election import (
 __all__ = ["LeaseHolder"]
 
 RELEASE_SECONDS = 2.0
-"""What giving the Lease back may take at the end. If it fails the others wait for its time."""
+"""Timeout for releasing the Lease at shutdown. If that fails, the others wait until it expires."""
 
 log = structlog.get_logger()
 
 
 class LeaseHolder:
-    """Run with ``run``, which ends only by being cancelled.
+    """Leader election among the operator's replicas. ``run`` runs until it is cancelled.
 
     Args:
-        lease: the Lease; None if there is none, and this operator is the only one.
-        clock: seconds that only grow.
+        lease: None if no Lease is used, and this is the only replica.
+        clock: monotonic seconds.
     """
 
     def __init__(
@@ -56,10 +56,10 @@ class LeaseHolder:
         self._seen_since = 0.0
 
     def check(self) -> None:
-        """Before a write.
+        """Check that this process may write. Call it before every write.
 
         Raises:
-            NotLeading: another operator may be at work.
+            NotLeading: another replica may be active.
         """
         if self._lease is None:
             return
@@ -68,7 +68,7 @@ class LeaseHolder:
             raise NotLeading("this operator does not hold the Lease")
 
     async def run(self, work: Callable[[], AbstractAsyncContextManager[None]]) -> None:
-        """Do the work whenever the Lease is held: entered then, and left when it is lost."""
+        """Enter ``work`` whenever the Lease is acquired, and exit it when the Lease is lost."""
         lease = self._lease
         if lease is None:
             await _work(work)
@@ -110,7 +110,7 @@ class LeaseHolder:
                         await _wait(lease, found, seconds)
 
     def _unchanged(self, found: LeaseFacts | None) -> float:
-        """For how long this process has seen this version of the Lease."""
+        """Return how many seconds ago this process first saw this version of the Lease."""
         version = found.version if found is not None else ""
         if version != self._seen:
             self._seen, self._seen_since = version, self._clock()
@@ -122,9 +122,7 @@ class LeaseHolder:
         held: LeaseFacts,
         work: Callable[[], AbstractAsyncContextManager[None]],
     ) -> None:
-        """Work and renew until the Lease is lost, or until this is cancelled, which gives it
-        back.
-        """
+        """Run the work and renew the Lease until it is lost. Release it on cancellation."""
         working = asyncio.create_task(_work(work), name="work")
         try:
             while True:
@@ -137,14 +135,14 @@ class LeaseHolder:
                     return
                 held = found
         finally:
-            # Nothing is written from here on, not even by what is only about to be cancelled.
+            # Block writes first, because cancellation is not immediate.
             self._renewed = None
             working.cancel()
             await asyncio.gather(working, return_exceptions=True)
             await _release(lease, held)
 
     async def _renew(self, lease: LeaseClient, held: LeaseFacts) -> LeaseFacts | None:
-        """Renew in time; None if that was not possible."""
+        """Renew the Lease before the deadline. Return None if it is lost."""
         assert self._renewed is not None
         while (left := self._renewed + RENEW_DEADLINE_SECONDS - self._clock()) > 0:
             sent = self._clock()
@@ -152,7 +150,7 @@ class LeaseHolder:
                 async with asyncio.timeout(left):
                     renewed = await lease.renew(held)
             except Conflict:
-                # Perhaps an answer of our own was lost; whoever holds it now will show.
+                # The response to our own renewal may have been lost: check who the holder is.
                 found = await lease.read()
                 if found is None or found.holder != lease.identity:
                     return None
@@ -167,7 +165,7 @@ class LeaseHolder:
 
 
 async def _wait(lease: LeaseClient, found: LeaseFacts, seconds: float) -> None:
-    """Until the Lease is written, for so long at most."""
+    """Wait until the Lease changes, for at most ``seconds``."""
     started = time.monotonic()
     try:
         async with asyncio.timeout(seconds):
@@ -189,7 +187,7 @@ async def _release(lease: LeaseClient, held: LeaseFacts) -> None:
 
 
 async def _work(work: Callable[[], AbstractAsyncContextManager[None]]) -> None:
-    """The work, until this is cancelled."""
+    """Run the work until cancelled."""
     LEADING.set(1)
     try:
         async with work():

@@ -1,5 +1,6 @@
-"""What the operator remembers of a zone from pass to pass: only what keeps it from repeating
-itself in vain. Losing it costs a few calls and nothing else.
+"""State that is kept between reconciliations of a zone, only to avoid futile retries.
+
+Losing it costs a few API calls.
 """
 
 from __future__ import annotations
@@ -14,16 +15,19 @@ from onezone_operator.reconcile.steps import ApplyObjects, Step
 __all__ = ["ZoneMemory"]
 
 REPEATS_MAX = 3
-"""An object that differs again right after it was written so often is contested: somebody else,
-such as an admission webhook, insists on another content."""
+"""An object that drifts again right after this many writes in a row is contested: something else,
+such as an admission webhook, keeps changing it.
+"""
 
 CONTEST_PAUSE = timedelta(seconds=60)
-"""A contested object is written once in this time, and does not hold up the rest meanwhile."""
+"""A contested object is written once per interval, and does not block other steps meanwhile."""
 
 
 ASK_AGAIN = timedelta(minutes=10)
-"""A volume that Kubernetes did not let grow is tried again after this, and by an operator that
-starts: its storage class may allow it by then, which nothing tells."""
+"""A refused volume expansion is retried after this time, and when the operator starts.
+
+The storage class may allow it by then, and no event reports that.
+"""
 
 
 @dataclass(slots=True)
@@ -35,12 +39,12 @@ class _Attempts:
 
 @dataclass(slots=True)
 class ZoneMemory:
-    """Of one zone.
+    """The retry state of one zone.
 
     Attributes:
-        failed_step: a step that could not be carried out, while it is still the one planned.
-        failure: why.
-        asked_at: when a volume was asked to grow the last time.
+        failed_step: the step that failed last, as long as it is still the planned one.
+        failure: its error message.
+        asked_at: when a volume expansion was last requested.
     """
 
     failed_step: Step | None = None
@@ -57,11 +61,14 @@ class ZoneMemory:
         )
 
     def may_ask_again(self, now: datetime) -> bool:
-        """Whether it is time to ask for what was refused before."""
+        """Whether it is time to retry a refused volume expansion."""
         return self.asked_at is None or now - self.asked_at >= ASK_AGAIN
 
     def note_step(self, step: Step, now: datetime) -> None:
-        """Count what a reconciliation writes. What was right for one is not contested."""
+        """Count consecutive writes of each object.
+
+        One that needs no write is no longer contested.
+        """
         written: dict[ObjectKey, str] = {}
         if isinstance(step, ApplyObjects):
             for each in step.manifests:

@@ -1,7 +1,4 @@
-"""What the operator tells Prometheus of itself, and of the zones as it sees them.
-
-Who measures calls a small function here, or one of the counters below.
-"""
+"""Prometheus metrics of the operator and of the zones that it manages."""
 
 from __future__ import annotations
 
@@ -96,25 +93,24 @@ _UNKNOWN = -1
 
 
 def note_api_call(verb: str, resource: str, answer: str, seconds: float) -> None:
-    """One call of the Kubernetes API came back, or did not."""
+    """Record a call of the Kubernetes API, whether or not it was answered."""
     _API_CALLS.labels(verb, resource, answer).inc()
     _API_SECONDS.labels(verb).observe(seconds)
 
 
 def note_success(namespace: str, zone: str) -> None:
-    """A reconciliation of this zone succeeded just now."""
     _LAST_SUCCESS.labels(namespace, zone).set_to_current_time()
 
 
 def note_conditions(namespace: str, zone: str, conditions: Iterable[Condition]) -> None:
-    """What the status says, written or not."""
+    """Export the conditions of a status, whether or not it is written."""
     for each in conditions:
         value = _VALUES.get(each.status, _UNKNOWN)
         _CONDITION.labels(namespace, zone, each.type).set(value)
 
 
 def note_backups(namespace: str, zone: str, status: BackupStatus | None) -> None:
-    """What the status says of backups. What there is not, has no value."""
+    """Export the backup status. Remove the series of values that are absent."""
     moments = (
         (_BACKUP_SUCCESS, status.last_successful_time if status is not None else None),
         (_BACKUP_VERIFIED, status.last_verified_time if status is not None else None),
@@ -132,7 +128,7 @@ def note_backups(namespace: str, zone: str, status: BackupStatus | None) -> None
 
 
 def forget_zone(namespace: str, zone: str) -> None:
-    """The zone is gone: its last values must not linger and raise alarms."""
+    """Remove a deleted zone's series, so that stale values do not fire alerts."""
     note_backups(namespace, zone, None)
     for gauge in (_LAST_SUCCESS, _CONDITION):
         gauge.remove_by_labels({"namespace": namespace, "zone": zone})

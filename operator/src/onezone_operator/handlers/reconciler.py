@@ -1,7 +1,7 @@
-"""One reconciliation of one zone: observe, plan, status, execute. Knows no kopf.
+"""One reconciliation of one zone: observe, plan, write the status, execute.
 
-The status is written before the step is carried out: it says what is about to happen, and a
-route that is wrong is dated by it.
+The status is written before the step is executed. It announces the step, and records since when the
+route has been wrong. This module does not depend on kopf.
 """
 
 from __future__ import annotations
@@ -55,14 +55,16 @@ from onezone_operator.zone.ports import ZoneApi
 __all__ = ["Outcome", "Reconciler"]
 
 _AT_ONCE = 0.05
-"""Seconds to the next reconciliation after a change, which sees the change's effect."""
+"""Seconds until the next reconciliation after a change, which observes its effect."""
 
 _LASTING = (Forbidden, Invalid, ZoneRefused)
-"""Refusals: trouble that users must see, since trying again will hardly help. Everything else may
-be over at the next reconciliation."""
+"""Errors that are shown in the status, because a retry is unlikely to help.
+
+All others may be transient.
+"""
 
 _CONTEXT: dict[str, Any] = dict.fromkeys(("step", "leader", "term"))
-"""What a reconciliation adds to its log records as soon as it knows, and takes away at its end."""
+"""Log fields that are bound during a reconciliation, and reset at its end."""
 
 log = structlog.get_logger()
 
@@ -73,7 +75,7 @@ def _now() -> datetime:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What a reconciliation came to. ``retry_seconds`` is None when the zone is gone."""
+    """The result of a reconciliation. ``retry_seconds`` is None if the zone is gone."""
 
     sentence: str
     retry_seconds: float | None
@@ -81,7 +83,7 @@ class Outcome:
 
 @dataclass(slots=True)
 class Reconciler:
-    """Runs passes. Two passes over one zone must not overlap: ``Wakeups`` sees to that."""
+    """Reconciles zones. ``Wakeups`` ensures that reconciliations of one zone do not overlap."""
 
     kube: KubeApi
     zone_api: ZoneApi
@@ -90,10 +92,10 @@ class Reconciler:
     memories: dict[tuple[str, str], ZoneMemory] = field(default_factory=dict)
 
     async def run_pass(self, namespace: str, name: str) -> Outcome:
-        """One reconciliation.
+        """Reconcile a zone once.
 
         Raises:
-            OperatorError: it could not be finished; to be tried again.
+            OperatorError: the reconciliation failed, and should be retried.
         """
         with PASS_SECONDS.time(), bound_contextvars(**_CONTEXT, namespace=namespace, zone=name):
             raw = await read_zone(self.kube, namespace, name)
@@ -103,7 +105,7 @@ class Reconciler:
             try:
                 zone = self._parse(raw)
             except ValidationError as error:
-                # The CRD refuses such a spec: it is older or newer than the operator.
+                # The installed CRD must be of another version than the operator.
                 raise OperatorError(f"the OneZone is unreadable: {_first_error(error)}") from error
             return await self._run(zone)
 
@@ -125,10 +127,10 @@ class Reconciler:
         step = self._plan(zone, observed)
         bind_contextvars(step=type(step).__name__, leader=zone.status.leader, term=zone.status.term)
         if not zone.is_deleted:
-            # A step that failed is told as failed until it succeeds or another is planned.
+            # Report a failed step until it succeeds or another one is planned.
             told = _failed(memory) if step == memory.failed_step else step
             if isinstance(step, ExpandVolume):
-                # What was refused is asked for again in silence: the answer may be the same.
+                # Keep reporting a refused expansion during the retry, which may fail again.
                 memory.asked_at = self.clock()
                 told = self._plan(zone, replace(observed, asks_again=False))
             zone = await self._report(zone, observed, told)
@@ -156,7 +158,7 @@ class Reconciler:
         return plan(zone, observed, self.clock())
 
     def _parse(self, raw: Manifest) -> OneZone:
-        """The zone, with what only the operator knows filled in where the spec is silent."""
+        """Parse a OneZone, and fill in the operator's defaults."""
         zone = OneZone.model_validate(raw)
         return zone.completed(
             image=self.settings.oned_image,
@@ -165,7 +167,7 @@ class Reconciler:
         )
 
     async def _report(self, zone: OneZone, observed: ObservedZone, step: Step) -> OneZone:
-        """Write the status if it differs; the zone with the status that is there now."""
+        """Write the status if it has changed, and return the zone with its current status."""
         status = build_status(zone, observed, step, self.clock())
         note_conditions(zone.namespace, zone.name, status.conditions)
         note_backups(zone.namespace, zone.name, status.backup)
@@ -185,7 +187,7 @@ class Reconciler:
         return self._parse(written)
 
     async def _tell(self, zone: OneZone, notice: Notice) -> None:
-        """An Event. That one cannot be written is no reason to stop."""
+        """Record an Event. A failure is only logged."""
         try:
             await create_event(
                 self.kube,
@@ -213,7 +215,7 @@ class Reconciler:
                     | "ImportFailed"
                 )
             ):
-                # Hours, and a user's word is a wake-up.
+                # These waits can take hours, and a user's change triggers a reconciliation.
                 return self.settings.steady_seconds
             case Wait() | WaitForCatchUp():
                 return self.settings.progress_seconds

@@ -1,9 +1,8 @@
-"""kopf's handlers: what people write wakes the zone that it is about; start and end.
+"""kopf handlers: startup, shutdown, and a wake-up when a user changes a custom resource.
 
-kopf keeps nothing on the objects: with event handlers alone it needs no finalizer and no
-annotations, so that a OneZone can be deleted while the operator is down. What a reconciliation
-reads is in the copy of ``kube.informer``, with all other objects of the zone: of a watch that broke
-kopf does not tell what was deleted meanwhile.
+With only event handlers, kopf needs no finalizer or annotations, so a OneZone can be deleted while
+the operator is down. Reconciliations read from the cache that ``kube.informer`` fills, because kopf
+does not report deletions that happen while its watch is broken.
 """
 
 from __future__ import annotations
@@ -53,13 +52,13 @@ log = structlog.get_logger()
 
 @dataclass(slots=True)
 class Runtime:
-    """What lives as long as the operator; kopf hands it to every handler as ``memo``."""
+    """Process-wide state, which kopf passes to every handler as ``memo``."""
 
     settings: Settings
     store: Store | None = None
-    """None while another operator is at work."""
+    """None while another replica is active."""
     wakeups: Wakeups | None = None
-    """None until everything was listed."""
+    """None until the cache is filled."""
     task: asyncio.Task[None] | None = None
     resources: contextlib.AsyncExitStack = field(default_factory=contextlib.AsyncExitStack)
 
@@ -69,7 +68,7 @@ class Runtime:
             self.wakeups.wake(namespace, name)
 
     def __copy__(self) -> Self:
-        """Kopf copies it for every object: all of them shall share this one."""
+        """Return self: kopf copies the memo for every object, but all must share this one."""
         return self
 
 
@@ -81,8 +80,9 @@ kopf.on.login(id="kubeconfig")(kopf.login_with_kubeconfig)
 @kopf.on.event(naming.GROUP, naming.VERSION, naming.TASK_PLURAL)
 @kopf.on.event(naming.GROUP, naming.VERSION, naming.BACKUP_PLURAL)
 async def wake_zone(*, body: kopf.Body, memo: Runtime, **_: Any) -> None:
-    """Reconcile the zone, once the copy has what this event is about: of a zone that is not there
-    yet nobody would tell again.
+    """Reconcile the zone once the cache has caught up with this event.
+
+    A reconciliation that did not find a new zone in the cache would never be repeated.
     """
     live, store = dict(body), memo.store
     kind, namespace, version = live["kind"], live["metadata"]["namespace"], version_of(live)
@@ -100,7 +100,7 @@ async def wake_zone(*, body: kopf.Body, memo: Runtime, **_: Any) -> None:
 
 @kopf.on.startup()
 async def start(*, settings: kopf.OperatorSettings, memo: Runtime, **_: Any) -> None:
-    """Log in, and begin to strive for the Lease."""
+    """Log in, and start competing for the Lease."""
     configure(settings, memo.settings)
     own = memo.settings
     if own.metrics_port:
@@ -125,9 +125,9 @@ async def start(*, settings: kopf.OperatorSettings, memo: Runtime, **_: Any) -> 
 
 
 async def _require_crd(client: KubeClient, own: Settings) -> None:
-    """Kopf looks for kinds at its start alone, and would never hear of a OneZone.
+    """Fail without the OneZone CRD: kopf discovers kinds only at startup.
 
-    Without tasks or backups it goes on: Helm installs no kind that came with a new version.
+    The CRDs of tasks and backups are optional, because `helm upgrade` installs no new CRDs.
     """
     namespace = own.namespaces[0] if own.namespaces else None
     try:
@@ -146,7 +146,7 @@ def _lease(client: KubeClient, own: Settings) -> LeaseClient | None:
 
 
 def _end_with(task: asyncio.Task[None]) -> None:
-    """What nobody expected must not leave an operator that looks healthy and does nothing."""
+    """Exit after an unexpected error, rather than look healthy and do nothing."""
     if not task.cancelled() and task.exception() is not None:
         log.critical("the operator cannot go on", exc_info=task.exception())
         os.kill(os.getpid(), signal.SIGTERM)
@@ -156,9 +156,9 @@ def _end_with(task: asyncio.Task[None]) -> None:
 async def look_after(
     memo: Runtime, client: KubeClient, zone_api: ZoneApi, holder: LeaseHolder
 ) -> AsyncIterator[None]:
-    """Passes over all zones, from a cache that is listed now and not before."""
+    """Fill a fresh cache, and reconcile all zones until the context exits."""
     own = memo.settings
-    # Set before anything is listed: what kopf reports meanwhile is in the list, or waits for it.
+    # Set before listing, so that an event from kopf is either in the list or waits for it.
     memo.store = store = Store(WATCHED, own.namespaces, memo.wake, silent=WRITTEN_BY_USERS)
     try:
         async with Informers(client, store) as informers:
@@ -192,7 +192,7 @@ async def look_after(
 
 @kopf.on.cleanup()
 async def stop(*, memo: Runtime, **_: Any) -> None:
-    """End what ``start`` began; a step that is under way is cut off, which is safe."""
+    """Shut down. It is safe to interrupt a running step."""
     if memo.task is not None:
         memo.task.cancel()
         await asyncio.gather(memo.task, return_exceptions=True)
@@ -200,14 +200,14 @@ async def stop(*, memo: Runtime, **_: Any) -> None:
 
 
 class _Backoffs:
-    """Seconds between attempts, without an end: after the last one kopf would end the process."""
+    """Endless retry delays, in seconds: kopf would exit after the last one."""
 
     def __iter__(self) -> Iterator[float]:
         return itertools.chain((0.5, 1.0, 2.0, 4.0, 8.0), itertools.repeat(15.0))
 
 
 def configure(settings: kopf.OperatorSettings, own: Settings) -> None:
-    """Kopf's defaults are slow, and made for other kinds of handlers."""
+    """Override kopf's defaults, which are slow and meant for other kinds of handlers."""
     settings.posting.enabled = False
     settings.peering.standalone = True
     settings.scanning.disabled = True
@@ -215,7 +215,7 @@ def configure(settings: kopf.OperatorSettings, own: Settings) -> None:
     settings.networking.connect_timeout = 3.0
     settings.networking.error_backoffs = _Backoffs()
     settings.networking.enforce_retry_after = True
-    # Never written with these handlers; under our own name all the same.
+    # Event handlers never write these, but use our own prefix in any case.
     settings.persistence.finalizer = f"{naming.GROUP}/{naming.OPERATOR}"
     settings.persistence.progress_storage = kopf.AnnotationsProgressStorage(prefix=naming.GROUP)
     settings.persistence.diffbase_storage = kopf.AnnotationsDiffBaseStorage(prefix=naming.GROUP)

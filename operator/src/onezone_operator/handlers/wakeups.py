@@ -1,7 +1,7 @@
-"""A queue by zone: many wake-ups are one reconciliation; those of one zone never overlap.
+"""The work queue: coalesces wake-ups, and runs one reconciliation at a time per zone.
 
-Each zone has one task. It reconciles, then sleeps until it is woken or its time has come; after
-errors it waits longer each time.
+Each zone has one task, which reconciles and then sleeps until it is woken or due. After errors it
+backs off exponentially.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ Key = tuple[str, str]
 
 
 class Wakeups:
-    """Wakes passes. ``wake`` may be called from anywhere in the event loop."""
+    """Schedules reconciliations. ``wake`` may be called from anywhere in the event loop."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class Wakeups:
         self._due_since: dict[Key, float] = {}
 
     def wake(self, namespace: str, name: str) -> None:
-        """Reconcile this zone soon; one that is waiting already is enough."""
+        """Schedule a reconciliation of this zone, unless one is already pending."""
         key = (namespace, name)
         if key not in self._signals:
             self._signals[key] = asyncio.Event()
@@ -63,7 +63,7 @@ class Wakeups:
         self._signals[key].set()
 
     async def stop(self) -> None:
-        """End all tasks. A reconciliation that is cut off is continued by the next operator."""
+        """Cancel all tasks. The next active replica continues an interrupted reconciliation."""
         tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()
@@ -80,7 +80,7 @@ class Wakeups:
                     outcome = await self._attempt(key)
                 failures = failures + 1 if outcome is None else 0
                 if outcome is None:
-                    # Not cut short by a wake-up: trouble tends to cause many of them.
+                    # Ignore wake-ups during the backoff: errors tend to cause many of them.
                     await asyncio.sleep(self._backoff(failures))
                 elif outcome.retry_seconds is not None:
                     await _wait(signal, outcome.retry_seconds)
@@ -94,13 +94,13 @@ class Wakeups:
             ZONES.set(len(self._tasks))
 
     def _note_wait(self, key: Key) -> None:
-        """A reconciliation begins: how long was it due? Wake-ups during it are due from then on."""
+        """Record the time spent in the queue. Later wake-ups count for the next reconciliation."""
         since = self._due_since.pop(key, None)
         if since is not None:
             QUEUE_SECONDS.observe(time.monotonic() - since)
 
     async def _attempt(self, key: Key) -> Outcome | None:
-        """One reconciliation; None after an error, which is logged here and nowhere else."""
+        """Reconcile once. Return None after an error, which is logged only here."""
         namespace, name = key
         try:
             outcome = await self._run_pass(namespace, name)
@@ -128,10 +128,10 @@ class Wakeups:
 
 
 async def _wait(signal: asyncio.Event, seconds: float) -> None:
-    """Until the signal, for so long at most.
+    """Wait for the signal, for at most ``seconds``.
 
-    Not ``asyncio.wait_for``: before Python 3.12 it returns as if nothing had happened when it is
-    cancelled in the very moment of the signal, and the task would never end.
+    Before Python 3.12, ``asyncio.wait_for`` swallows a cancellation that coincides with the signal,
+    and the task would never end.
     """
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):

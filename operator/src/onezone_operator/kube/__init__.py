@@ -1,5 +1,6 @@
-"""The only Kubernetes I/O: a narrow port over ``kubernetes.aio``, what a
-reconciliation reads and writes. No decision is taken here.
+"""All Kubernetes I/O: the client, its cache, and what a reconciliation reads and writes.
+
+Certificates and keys are generated here too. No decisions are made in this package.
 """
 
 from onezone_operator.kube.cache import CachedKube

@@ -1,7 +1,7 @@
-"""What a reconciliation writes to Kubernetes: objects, secrets, the route, a status.
+"""Writes to Kubernetes: objects, Secrets, the leader's route and statuses.
 
-Objects are applied server-side by one field manager. Callers apply only what differs, so that a
-zone at rest costs no write.
+Objects are applied server-side by one field manager. Callers apply only what has drifted, so a
+stable zone causes no writes.
 """
 
 from __future__ import annotations
@@ -36,27 +36,29 @@ __all__ = [
 ]
 
 _CONDITIONAL = frozenset({"StatefulSet", "ConfigMap"})
-"""Kinds whose content says another thing at another time."""
+"""Kinds whose content depends on the zone's state, so that a delayed write is harmful."""
 
 _NEVER = "1"
-"""A version that no object has: etcd begins with it. The API server makes an object that is not
-there whatever version its manifest names, and refuses to change one of another version."""
+"""A resourceVersion that no object has, since etcd starts with it.
+
+It makes an apply create-only: the API server ignores the version when it creates an object, and
+refuses an update with a wrong one.
+"""
 
 
 async def apply_objects(
     kube: KubeApi, manifests: tuple[Manifest, ...], *, seen: Mapping[ObjectKey, Manifest]
 ) -> None:
-    """Apply in order: what comes later may need what comes before.
+    """Apply manifests in order, since later ones may depend on earlier ones.
 
-    A call of an operator that was killed may arrive late, when the next one has gone further. What
-    was not seen is therefore made and never changed: it would be someone else's, or one's own of a
-    later time. And a StatefulSet is changed only if it still is the one that was seen, as it was:
-    late, its number of pods would take the pod of a server that became a member meanwhile. So is a
-    ConfigMap: late, it would name a server that founds the zone once more. Everything else says
-    the same at any time.
+    A request of a killed operator may arrive after its successor has moved on. An object that was
+    not observed is therefore only created, never updated: it would be foreign, or newer. A
+    StatefulSet or ConfigMap is updated only if it is unchanged since it was observed. A delayed
+    replica count would remove a new member's pod, and a delayed ConfigMap would bootstrap the zone
+    again. Delayed writes of other kinds are harmless.
 
     Raises:
-        FactsChanged: one of them changed meanwhile, came to be, or is gone.
+        FactsChanged: an object was created, changed or deleted in the meantime.
     """
     for manifest in manifests:
         live = seen.get((manifest["kind"], manifest["metadata"]["name"]))
@@ -103,19 +105,12 @@ async def replace_secret(
     annotations: Mapping[str, str | None] | None = None,
     kind: str = "Opaque",
 ) -> None:
-    """Write a Secret whole, over the one that was read and no other.
+    """Replace all values of a Secret, unless it has changed since it was read as ``live``.
 
-    Args:
-        kube: the API.
-        zone: whose it is.
-        name: of the Secret.
-        values: all of them; what else is in it is removed.
-        live: the Secret that the values were made from, None if there was none.
-        annotations: to be set, or removed where None.
-        kind: type of the Secret.
+    It is created if ``live`` is None. An annotation whose value is None is removed.
 
     Raises:
-        FactsChanged: it was made or changed meanwhile.
+        FactsChanged: it was created or changed in the meantime.
     """
     if live is None:
         await create_secret(kube, zone, name, values, live=None, kind=kind)
@@ -145,23 +140,14 @@ async def create_secret(
     annotations: dict[str, str] | None = None,
     kind: str = "Opaque",
 ) -> None:
-    """Write a Secret that is made once: never over one that was not seen.
+    """Create a Secret whose values cannot be regenerated. Never overwrite an unobserved one.
 
-    What is in it cannot be made a second time. A call of an operator that was killed may arrive
-    when the next one has made the Secret already, and servers live by it.
-
-    Args:
-        kube: the API.
-        zone: whose it is.
-        name: of the Secret.
-        values: all of them.
-        live: the useless Secret of this name that was seen, None if there was none.
-        owned: whether it goes when the OneZone goes.
-        annotations: beside the usual metadata.
-        kind: type of the Secret.
+    A request of a killed operator may arrive after its successor has created the Secret, and the
+    servers already use it. ``live`` is an unusable Secret to overwrite, or None. With ``owned``,
+    the Secret is deleted together with the OneZone.
 
     Raises:
-        FactsChanged: it was made or changed meanwhile.
+        FactsChanged: it was created or changed in the meantime.
     """
     manifest = _build_secret(zone, name, values, owned=owned, annotations=annotations, kind=kind)
     try:
@@ -223,7 +209,7 @@ async def add_to_secret(
 async def annotate_secret(
     kube: KubeApi, zone: OneZone, name: str, annotations: dict[str, str]
 ) -> None:
-    """Add annotations to a Secret, under the manager that made it."""
+    """Add annotations to a Secret, as the field manager that created it."""
     await kube.patch(
         "Secret",
         zone.namespace,
@@ -234,7 +220,7 @@ async def annotate_secret(
 
 
 async def set_secret_owner(kube: KubeApi, zone: OneZone, name: str, *, owned: bool) -> None:
-    """Let a Secret go with the OneZone, or stay."""
+    """Set or remove a Secret's owner, which decides whether it is deleted with the OneZone."""
     owners = build_metadata(zone, name)["ownerReferences"] if owned else []
     await kube.patch(
         "Secret",
@@ -255,7 +241,7 @@ async def write_route(
     pod_uid: str,
     term: int,
 ) -> None:
-    """Point the leader's slice at a pod, unless a later term was there first.
+    """Point the leader's EndpointSlice at a pod, unless it was written in a later term.
 
     Raises:
         FactsChanged: it was written meanwhile, or carries a later term.
@@ -298,7 +284,7 @@ async def write_route(
 
 
 async def delete_pod(kube: KubeApi, zone: OneZone, name: str, *, uid: str) -> None:
-    """Delete exactly this pod; one that is gone already is fine.
+    """Delete the pod with this uid, if it still exists.
 
     Raises:
         FactsChanged: another pod has its name by now.
@@ -307,12 +293,12 @@ async def delete_pod(kube: KubeApi, zone: OneZone, name: str, *, uid: str) -> No
 
 
 async def fence_pod(kube: KubeApi, zone: OneZone, name: str, *, uid: str, is_fenced: bool) -> None:
-    """Mark exactly this pod as fenced, or take the mark away.
+    """Set or remove the fence annotation of the pod with this uid.
 
     Raises:
         FactsChanged: it is gone, or another pod has its name by now.
     """
-    # With a uid in it, a patch of another pod is refused.
+    # The uid makes the patch fail on a replacement pod.
     mark = {naming.FENCED_ANNOTATION: "true" if is_fenced else None}
     change = {"metadata": {"uid": uid, "annotations": mark}}
     try:
@@ -322,10 +308,10 @@ async def fence_pod(kube: KubeApi, zone: OneZone, name: str, *, uid: str, is_fen
 
 
 async def delete_object(kube: KubeApi, zone: OneZone, kind: str, name: str, *, uid: str) -> None:
-    """Delete exactly this object; one that is gone already is fine.
+    """Delete the object with this uid, if it still exists.
 
     Raises:
-        FactsChanged: another one has its name by now.
+        FactsChanged: another object has its name by now.
     """
     try:
         await kube.delete(kind, zone.namespace, name, uid=uid)
@@ -336,7 +322,7 @@ async def delete_object(kube: KubeApi, zone: OneZone, kind: str, name: str, *, u
 
 
 async def write_task_status(kube: KubeApi, task: OneZoneTask, status: OneZoneTaskStatus) -> None:
-    """Write a task's status over the one that was seen.
+    """Write a task's status.
 
     Raises:
         FactsChanged: the task changed since it was read, or is gone.
@@ -358,7 +344,7 @@ async def write_task_status(kube: KubeApi, task: OneZoneTask, status: OneZoneTas
 
 
 async def write_status(kube: KubeApi, zone: OneZone, status: OneZoneStatus) -> Manifest | None:
-    """Write a status that differs from the one there; the OneZone after that, None if it did not.
+    """Write the status and return the updated OneZone, or None if the status is unchanged.
 
     Raises:
         Conflict: the OneZone changed since it was read.

@@ -1,8 +1,7 @@
-"""A zone's CA and its servers' certificates, as Secrets hold them.
+"""Creates and rotates a zone's CA, and issues certificates, as the values of Secrets.
 
-The contract with the servers is in ARCHITECTURE.md: the subject alternative name
-``URI:onezone://<zone uuid>/<server name>`` is a server's identity. Keys are random, so this is
-no builder: ``execute`` calls it once and stores the outcome.
+A server's identity is the subject alternative name ``URI:onezone://<zone uuid>/<server name>``.
+Keys are random, so these are not pure builders: ``execute`` calls them once and stores the result.
 """
 
 from __future__ import annotations
@@ -45,17 +44,17 @@ OLD_CERTIFICATE = "old.crt"
 AUTHORITY_DAYS = 3650
 SERVER_DAYS = 1095
 API_DAYS = 180
-"""Clients are told a name and get a certificate for it: a stolen key is worth less, soon."""
+"""A short lifetime limits the value of a stolen key, which clients would trust."""
 
 BACKDATED = timedelta(hours=1)
-"""Certificates begin in the past, for nodes whose clock is behind."""
+"""Certificates are backdated for nodes whose clock is behind."""
 
 _SCHEME = "onezone"
 _COMMON_NAME_MAX = 64
 
 
 def create_authority(zone_uuid: str) -> dict[str, bytes]:
-    """A new CA: the values of its Secret."""
+    """Create a CA, and return the values of its Secret."""
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"zone {zone_uuid}")])
     identity = x509.UniformResourceIdentifier(f"{_SCHEME}://{zone_uuid}/")
@@ -75,13 +74,10 @@ def create_authority(zone_uuid: str) -> dict[str, bytes]:
 def issue_certificate(
     authority: Mapping[str, bytes], *, zone_uuid: str, server: str, hosts: tuple[str, ...]
 ) -> dict[str, bytes]:
-    """A server's new certificate and key: values for the Secret of the peers.
+    """Issue a server's certificate and key, as values for the peers' Secret.
 
-    Args:
-        authority: values of the CA's Secret.
-        zone_uuid: the zone that the server belongs to.
-        server: its name.
-        hosts: DNS names it is reached at, for tools that look at them; the servers do not.
+    ``authority`` has the values of the CA's Secret. ``hosts`` are the server's DNS names, which
+    only external tools verify.
 
     Raises:
         OperatorError: the CA's Secret is unusable.
@@ -113,9 +109,9 @@ def issue_certificate(
 def issue_api_certificate(
     authority: Mapping[str, bytes], *, hosts: tuple[str, ...]
 ) -> dict[str, bytes]:
-    """A new certificate of the API's port, its key, and what it is held against: a whole Secret.
+    """Issue the API's certificate, and return it with its key and the CA bundle.
 
-    It names no server and is good for listening only, so that its key lets nobody join the zone.
+    It has no server identity and no client usage, so its key cannot be used to join the zone.
 
     Raises:
         OperatorError: the CA's Secret is unusable.
@@ -147,7 +143,7 @@ def issue_api_certificate(
 
 
 def announce(authority: Mapping[str, bytes], zone_uuid: str) -> dict[str, bytes]:
-    """The values with another CA in them that is trusted, and issues nothing yet."""
+    """Add a next CA, which is trusted but does not issue certificates yet."""
     coming = create_authority(zone_uuid)
     return {
         **_present(authority),
@@ -157,10 +153,10 @@ def announce(authority: Mapping[str, bytes], zone_uuid: str) -> dict[str, bytes]
 
 
 def promote(authority: Mapping[str, bytes]) -> dict[str, bytes]:
-    """The values after which the next CA issues; the one before stays trusted, keyless.
+    """Make the next CA the issuer. The previous one stays trusted, but its key is dropped.
 
     Raises:
-        OperatorError: there is no next one that can be used.
+        OperatorError: there is no usable next CA.
     """
     try:
         coming = {
@@ -174,12 +170,12 @@ def promote(authority: Mapping[str, bytes]) -> dict[str, bytes]:
 
 
 def retire(authority: Mapping[str, bytes]) -> dict[str, bytes]:
-    """The values with the present CA alone."""
+    """Drop every CA but the current one."""
     return _present(authority)
 
 
 def trusted_pem(authority: Mapping[str, bytes]) -> bytes:
-    """All CAs that are trusted, the one that issues first."""
+    """Return the bundle of trusted CAs, with the issuing one first."""
     names = (AUTHORITY_CERTIFICATE, NEXT_CERTIFICATE, OLD_CERTIFICATE)
     return b"".join(authority[name] for name in names if name in authority)
 
@@ -189,7 +185,7 @@ def _present(authority: Mapping[str, bytes]) -> dict[str, bytes]:
 
 
 def fingerprints(pem: bytes | None) -> tuple[str, ...]:
-    """SHA-256 of each certificate in a text; none when it cannot be read."""
+    """Return the SHA-256 of each certificate in a PEM bundle; none if it is invalid."""
     try:
         certificates = x509.load_pem_x509_certificates(pem or b"")
     except ValueError:
@@ -198,7 +194,7 @@ def fingerprints(pem: bytes | None) -> tuple[str, ...]:
 
 
 def fingerprint(authority: Mapping[str, bytes]) -> str | None:
-    """What tells one CA from another; None when the values are no usable CA."""
+    """Return the SHA-256 of the current CA's certificate, or None if the CA is unusable."""
     try:
         certificate, _ = _load(authority)
     except OperatorError:
@@ -209,9 +205,7 @@ def fingerprint(authority: Mapping[str, bytes]) -> str | None:
 def certificate_ends(
     authority: Mapping[str, bytes], peers: Mapping[str, bytes]
 ) -> dict[str, datetime]:
-    """When each server's certificate ends. One without its key, or of another CA, is no
-    certificate.
-    """
+    """Return the expiry of each server's certificate that has its key and is from this CA."""
     try:
         parent, _ = _load(authority)
     except OperatorError:

@@ -21,14 +21,14 @@ _WAITING_IS_NORMAL = frozenset({"ContainerCreating", "PodInitializing"})
 
 
 async def _backups(kube: KubeApi, zone: OneZone) -> tuple[OneZoneBackup, ...]:
-    """All backups of the namespace, the oldest first. Users make them: they carry no label."""
+    """List all backups of the namespace, oldest first. Users create them, so they have no label."""
     try:
         found = await kube.list_objects(naming.BACKUP_KIND, zone.namespace, selector="")
     except NotFound:
-        return ()  # the CRD is not installed: nobody can have made one
+        return ()  # The CRD is not installed.
     backups = []
     for each in found:
-        with contextlib.suppress(ValidationError):  # the CRD refuses what this version cannot read
+        with contextlib.suppress(ValidationError):  # from another version of the CRD
             backups.append(OneZoneBackup.model_validate(each))
     return tuple(sorted(backups, key=lambda backup: backup.order))
 
@@ -36,7 +36,7 @@ async def _backups(kube: KubeApi, zone: OneZone) -> tuple[OneZoneBackup, ...]:
 async def read_backup_facts(
     kube: KubeApi, zone: OneZone
 ) -> tuple[tuple[OneZoneBackup, ...], tuple[ObservedJob, ...]]:
-    """The backups of the namespace, and the Jobs of the zone's."""
+    """Return the namespace's backups and the zone's Jobs."""
     backups = await _backups(kube, zone)
     return backups, await _jobs(kube, zone, backups)
 
@@ -60,10 +60,10 @@ async def _jobs(
 
 
 async def create_object(kube: KubeApi, manifest: Manifest) -> None:
-    """Make an object that is made once.
+    """Create an object that is never updated.
 
     Raises:
-        FactsChanged: it is there already.
+        FactsChanged: it already exists.
     """
     try:
         await kube.create(manifest, manager=naming.FIELD_MANAGER)
@@ -75,14 +75,14 @@ async def create_object(kube: KubeApi, manifest: Manifest) -> None:
 async def write_backup_status(
     kube: KubeApi, backup: OneZoneBackup, status: OneZoneBackupStatus
 ) -> None:
-    """Write a backup's status over the one that was seen.
+    """Write a backup's status.
 
     Raises:
         FactsChanged: the backup changed since it was read, or is gone.
     """
     content = status.model_dump(by_alias=True)
     if status.storage is not None:
-        # An object with nulls in it would be refused; as a merge patch they say nothing else.
+        # The API server would refuse nulls in this object, and they add nothing to the patch.
         content["storage"] = status.storage.model_dump(by_alias=True, exclude_none=True)
     try:
         await kube.patch(

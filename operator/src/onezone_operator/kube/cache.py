@@ -1,12 +1,12 @@
-"""``KubeApi`` that reads from a ``Store`` and writes to the API server.
+"""A ``KubeApi`` that reads from a ``Store`` and writes to the API server.
 
-Three rules make old facts harmless (docs/explanation/operator.md has the argument):
+Three rules make stale data harmless (see docs/explanation/operator.md):
 
-- What this process wrote it reads: a read waits until the store has heard of the last write.
-- What the store does not know is asked for. It holds only objects with a zone's label, so that a
-  foreign object under one of a zone's names, or a user's Secret, is found by asking.
-- Writes that could destroy carry a uid or a version, so that the API server refuses those that
-  were planned on old facts.
+- Read your writes: a read waits until the store has seen this process's last write.
+- A cache miss goes to the API server. The store has only objects with a zone's label, so it lacks
+  users' Secrets, and foreign objects that have one of a zone's names.
+- Destructive writes carry a uid or a version, so the API server refuses those that were planned on
+  stale data.
 """
 
 from __future__ import annotations
@@ -24,28 +24,34 @@ from onezone_operator.models.observed import Manifest
 __all__ = ["CachedKube"]
 
 CATCH_UP_SECONDS = 5.0
-"""A watch is milliseconds behind. One that is so late is broken, and the reconciliation ends."""
+"""A watch normally lags by milliseconds.
+
+After this long it is broken, and the reconciliation fails.
+"""
 
 ABSENT_SECONDS = 10.0
-"""An object that was not there is not asked for again so soon. It can be made meanwhile, not
-changed, so that one that came to be is noticed and left alone."""
+"""How long "not found" is cached.
+
+That is safe: such an object is only ever created, not updated, so a concurrent creation causes a
+conflict.
+"""
 
 REMEMBERED_MAX = 10_000
-"""Writes to be heard of and absent objects that are remembered, before they are looked through."""
+"""Pending writes and cached misses above which obsolete ones are pruned."""
 
 Key = tuple[str, str, str]
 
 
 class CachedKube:
-    """Reads from the store, writes through.
+    """A write-through cache of the Kubernetes API.
 
     Args:
         api: the API server.
-        store: what was heard of it.
-        is_fresh: whether the store can be believed at all.
-        doubt: called when the store has not heard of what was written.
-        may_write: raises when this process may not write (any more).
-        clock: seconds that only grow.
+        store: the objects received from watches.
+        is_fresh: whether the store is recent enough to use.
+        doubt: called when a write does not appear in the store in time.
+        may_write: raises if this process must not write.
+        clock: monotonic seconds.
     """
 
     def __init__(
@@ -68,7 +74,6 @@ class CachedKube:
         self._absent: dict[Key, float] = {}
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
-        """See ``KubeApi``."""
         if not self._store.watches(kind, namespace):
             return await self._api.get(kind, namespace, name)
         key = (kind, namespace, name)
@@ -78,7 +83,7 @@ class CachedKube:
             self._absent.pop(key, None)
             return found
         if kind == naming.KIND:
-            # Every one is watched: what the store does not know is not there.
+            # All OneZones are watched, so a miss is final.
             raise NotFound(f"{kind} {name}")
         if self._clock() - self._absent.get(key, -ABSENT_SECONDS) < ABSENT_SECONDS:
             raise NotFound(f"{kind} {name}")
@@ -89,7 +94,7 @@ class CachedKube:
             raise
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
-        """See ``KubeApi``; the store selects by a zone's label, or not at all."""
+        """List from the store if the selector is empty or a zone's label, else from the API."""
         label, _, zone = selector.partition("=")
         if label not in {"", naming.ZONE_LABEL} or not self._store.watches(kind, namespace):
             return await self._api.list_objects(kind, namespace, selector=selector)
@@ -101,7 +106,6 @@ class CachedKube:
         return self._store.of_zone(kind, namespace, zone)
 
     async def apply(self, manifest: Manifest, *, manager: str) -> Manifest:
-        """See ``KubeApi``."""
         metadata = manifest["metadata"]
         key = (manifest["kind"], metadata["namespace"], metadata["name"])
         self._may_write()
@@ -111,7 +115,6 @@ class CachedKube:
         return written
 
     async def create(self, manifest: Manifest, *, manager: str) -> Manifest:
-        """See ``KubeApi``."""
         metadata = manifest["metadata"]
         key = (manifest["kind"], metadata["namespace"], metadata["name"])
         self._may_write()
@@ -130,7 +133,6 @@ class CachedKube:
         manager: str,
         subresource: str | None = None,
     ) -> Manifest:
-        """See ``KubeApi``."""
         self._may_write()
         written = await self._api.patch(
             kind, namespace, name, change, manager=manager, subresource=subresource
@@ -148,7 +150,6 @@ class CachedKube:
         version: str | None = None,
         orphans: bool = False,
     ) -> None:
-        """See ``KubeApi``."""
         self._may_write()
         await self._api.delete(kind, namespace, name, uid=uid, version=version, orphans=orphans)
         if not self._store.watches(kind, namespace):
@@ -169,7 +170,7 @@ class CachedKube:
             self._awaited[key] = lambda: self._store.version(kind, namespace) >= version
 
     async def _catch_up(self, key: Key) -> None:
-        """Wait until the store has heard of this process' last write of an object."""
+        """Wait until the store has seen this process's last write of an object."""
         self._check()
         condition = self._awaited.get(key)
         if condition is None:
@@ -183,7 +184,7 @@ class CachedKube:
         self._awaited.pop(key, None)
 
     def _tidy(self) -> None:
-        """Forget what a zone that is gone has left."""
+        """Prune obsolete entries, such as those of deleted zones."""
         if len(self._awaited) + len(self._absent) <= REMEMBERED_MAX:
             return
         oldest = self._clock() - ABSENT_SECONDS

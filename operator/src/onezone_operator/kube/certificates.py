@@ -1,4 +1,4 @@
-"""Secrets with certificates → facts. No key leaves this module."""
+"""Parses Secrets with certificates into facts, which never contain a key."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ __all__ = ["parse_api_certificate", "parse_authority", "parse_peers"]
 def parse_authority(
     values: Mapping[str, bytes], annotations: Mapping[str, str]
 ) -> ObservedAuthority:
-    """The zone's CA, and the one that is to come or was before."""
+    """Parse the zone's CA, including the next or the previous one during a rotation."""
     certificate = _certificate(values.get(AUTHORITY_CERTIFICATE))
     return ObservedAuthority(
         zone_uuid=annotations.get(naming.UUID_ANNOTATION),
@@ -44,7 +44,7 @@ def parse_authority(
 
 
 def parse_peers(values: Mapping[str, bytes]) -> ObservedPeers:
-    """What is in the servers' Secret."""
+    """Parse the Secret with the servers' certificates."""
     suffixes = (".crt", ".key")
     files = [name for name in values if name.endswith(suffixes) and name != naming.AUTHORITY_KEY]
     found = {
@@ -61,12 +61,9 @@ def parse_peers(values: Mapping[str, bytes]) -> ObservedPeers:
 def parse_api_certificate(
     name: str, values: Mapping[str, bytes] | None, authority: Mapping[str, bytes]
 ) -> ObservedApiCertificate:
-    """The API's certificate in Secret ``name``, or why it cannot be used.
+    """Parse the API's certificate in Secret ``name``, or say why it is unusable.
 
-    Args:
-        name: of the Secret.
-        values: of the Secret; None when there is none.
-        authority: values of the zone's own CA.
+    ``values`` is None if that Secret does not exist. ``authority`` has the values of the zone's CA.
     """
     if values is None:
         return ObservedApiCertificate(problem=f"there is no Secret {name}")

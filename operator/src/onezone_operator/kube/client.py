@@ -1,7 +1,7 @@
-"""``KubeApi`` over ``kubernetes.aio``: raw JSON in and out, typed errors, one deadline a call.
+"""A ``KubeApi`` on ``kubernetes.aio``, with raw JSON, typed errors and a timeout per call.
 
-The generated models are not used: the operator's manifests are plain data, and an object must
-come back exactly as the server sent it for drift to be seen.
+The generated models are not used: manifests are plain data, and drift detection needs objects
+exactly as the API server sent them.
 """
 
 from __future__ import annotations
@@ -49,25 +49,25 @@ _ERRORS: dict[int, type[KubeError]] = {
 _MERGE_PATCH = "application/merge-patch+json"
 _APPLY_PATCH = "application/apply-patch+yaml"
 _LIST_LIMIT = 500
-"""Objects of one zone never come near this; a larger answer is a wrong selector."""
+"""Page size. One zone never has this many objects, so more of them mean a wrong selector."""
 _OK, _GONE = 200, 410
 _WATCH_GRACE_SECONDS = 10.0
-"""A watch that stays silent so long after its end has lost its connection."""
+"""A watch that is still silent this long after its timeout has lost its connection."""
 _BOOKMARK_SECONDS = 90.0
-"""…and so has one that heard nothing for longer: a bookmark comes every minute."""
+"""Longest silence on a live watch, which gets a bookmark every minute."""
 _KEEP_ALIVE = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
-"""Half a minute after a peer that went without a word the kernel ends the connection."""
+"""TCP keepalive: the kernel closes the connection to a dead peer within half a minute."""
 _EVENT_MAX = 4 * 1024 * 1024
-"""Bytes: etcd keeps no larger object than 1.5 MiB."""
+"""Largest watch event, in bytes. etcd limits objects to 1.5 MiB."""
 
 
 class KubeClient:
     """A connection to the API server. Use as an async context manager.
 
     Args:
-        request_seconds: deadline of a call.
-        note_call: told of every call: HTTP verb, resource, the answer's status (or
-            ``unavailable``), seconds.
+        request_seconds: timeout of a call.
+        note_call: called after each call with verb, resource, HTTP status (or ``unavailable``) and
+            seconds.
     """
 
     def __init__(
@@ -119,11 +119,9 @@ class KubeClient:
             await self._client.close()  # type: ignore[no-untyped-call]
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
-        """See ``KubeApi``."""
         return await self._call("GET", KINDS[kind].path(namespace, name))
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
-        """See ``KubeApi``."""
         answer = await self._call(
             "GET",
             KINDS[kind].path(namespace),
@@ -137,9 +135,9 @@ class KubeClient:
     async def list_all(
         self, kind: str, namespace: str | None, query: list[tuple[str, str]]
     ) -> tuple[list[Manifest], str]:
-        """All objects that the query selects, as they are now, and the version of that list.
+        """Return all matching objects and the list's resourceVersion.
 
-        Not of a cache of the API server's: its answer is as new as anything written before.
+        This is a consistent read, which reflects every earlier write.
         """
         items: list[Manifest] = []
         page = [*query, ("limit", str(_LIST_LIMIT))]
@@ -160,11 +158,11 @@ class KubeClient:
         version: str,
         seconds: float,
     ) -> AsyncIterator[Manifest]:
-        """Events after a version, with bookmarks; ends after about so many seconds.
+        """Yield the events and bookmarks after ``version``, for about ``seconds``.
 
         Raises:
-            Gone: the version is too old: list again.
-            KubeError: it could not begin, or broke off.
+            Gone: the version is too old; list again.
+            KubeError: the watch could not start, or was interrupted.
         """
         path = KINDS[kind].path(namespace)
         client = self._require()
@@ -185,7 +183,7 @@ class KubeClient:
         timeout = aiohttp.ClientTimeout(connect=3.0, sock_read=silence)
         started, status = time.monotonic(), "unavailable"
         try:
-            # It answers at once, unless it is asked over a connection that is dead.
+            # The headers arrive at once, unless the pooled connection is dead.
             async with asyncio.timeout(self._timeout.total):
                 response = await client.call_api(*request, _request_timeout=timeout)
             status = str(response.status)
@@ -203,7 +201,6 @@ class KubeClient:
             raise Unavailable(f"watch {path}: {type(error).__name__} {error}".rstrip()) from error
 
     async def apply(self, manifest: Manifest, *, manager: str) -> Manifest:
-        """See ``KubeApi``."""
         metadata = manifest["metadata"]
         return await self._call(
             "PATCH",
@@ -214,7 +211,6 @@ class KubeClient:
         )
 
     async def create(self, manifest: Manifest, *, manager: str) -> Manifest:
-        """See ``KubeApi``."""
         return await self._call(
             "POST",
             KINDS[manifest["kind"]].path(manifest["metadata"]["namespace"]),
@@ -232,7 +228,6 @@ class KubeClient:
         manager: str,
         subresource: str | None = None,
     ) -> Manifest:
-        """See ``KubeApi``."""
         return await self._call(
             "PATCH",
             KINDS[kind].path(namespace, name, subresource),
@@ -251,7 +246,6 @@ class KubeClient:
         version: str | None = None,
         orphans: bool = False,
     ) -> None:
-        """See ``KubeApi``."""
         conditions = {"uid": uid} | ({} if version is None else {"resourceVersion": version})
         options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": conditions}
         if orphans:
@@ -295,7 +289,7 @@ class KubeClient:
             text = answer.get("message") or response.reason
             kind = _ERRORS.get(response.status, Unavailable)
             if kind is NotFound and answer.get("kind") != "Status":
-                # Nobody serves the path: an object that is missing is told of by a Status.
+                # A missing object yields a Status. Any other 404 means that the path is not served.
                 kind = KindUnknown
             raise kind(f"{verb} {path}: {text}", str(text))
         if not answer and (data or b"").strip() != b"{}":
@@ -304,19 +298,19 @@ class KubeClient:
 
 
 def _keep_alive(response: aiohttp.ClientResponse) -> None:
-    """Have the kernel ask now and then whether the other end is there."""
+    """Enable TCP keepalive on the response's connection."""
     transport = response.connection.transport if response.connection is not None else None
     connection = transport.get_extra_info("socket") if transport is not None else None
     if connection is None:
         return
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for option, value in _KEEP_ALIVE.items():
-        if hasattr(socket, option):  # not every system lets one say how often
+        if hasattr(socket, option):  # not available on every platform
             connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
 
 
 async def _lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
-    """Lines of any length: a Secret's or a ConfigMap's is longer than aiohttp allows by itself."""
+    """Yield lines. The events of Secrets and ConfigMaps can exceed aiohttp's line limit."""
     pending = bytearray()
     async for chunk in content.iter_any():
         pending += chunk

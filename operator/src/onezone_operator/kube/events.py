@@ -12,7 +12,7 @@ from onezone_operator.models.onezone import OneZone
 __all__ = ["create_event"]
 
 _MESSAGE_MAX = 1024
-"""Bytes that the API server takes."""
+"""The API server's limit, in bytes."""
 
 
 async def create_event(
@@ -24,16 +24,7 @@ async def create_event(
     message: str,
     now: datetime,
 ) -> None:
-    """Tell one transition.
-
-    Args:
-        kube: the API.
-        zone: what it is about.
-        kind: Normal or Warning.
-        reason: in one word.
-        message: in a sentence.
-        now: when it happened.
-    """
+    """Record an Event. ``kind`` is Normal or Warning."""
     moment = now.strftime("%Y-%m-%dT%H:%M:%SZ")
     manifest = {
         "apiVersion": "v1",

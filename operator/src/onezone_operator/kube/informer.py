@@ -1,7 +1,7 @@
-"""Keeps a ``Store`` up to date: one list and one watch for each kind.
+"""Keeps a ``Store`` up to date, with one list and one watch for each kind.
 
-A list is asked for again whenever a watch cannot go on where it ended, so that no deletion is
-missed. What is not heard of for too long is not answered from (``is_fresh``).
+Whenever a watch cannot resume, the kind is listed again, so that no deletion is missed. After too
+long a silence, ``is_fresh`` is false and the store must not be used.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from onezone_operator.kube.store import Place, Store
 __all__ = ["WATCHED", "Informers"]
 
 _ZONES = [("labelSelector", naming.ZONE_LABEL)]
-"""Only what belongs to a zone is sent to the operator and held by it."""
+"""Only objects that belong to a zone are watched and cached."""
 
 WATCHED: Mapping[str, list[tuple[str, str]]] = {
     naming.KIND: [],
     naming.TASK_KIND: [],
     naming.BACKUP_KIND: [],
     "ConfigMap": _ZONES,
-    # Not those that Kubernetes makes for the other Services.
+    # Exclude the slices that Kubernetes creates for the other Services.
     "EndpointSlice": [
         ("labelSelector", f"{naming.ZONE_LABEL},{naming.SLICE_MANAGED_BY_LABEL}={naming.OPERATOR}")
     ],
@@ -46,20 +46,19 @@ WATCHED: Mapping[str, list[tuple[str, str]]] = {
     "ServiceAccount": _ZONES,
     "StatefulSet": _ZONES,
 }
-"""Kind → what selects its objects. A kind is one line here, and one in ``naming.RBAC_RULES``."""
+"""The watched kinds and their selectors. A new kind also needs a rule in ``naming.RBAC_RULES``."""
 
 WATCH_SECONDS = 240.0
-"""A watch ends after this and begins again where it was: a connection that died in silence is
-found out a little later."""
+"""A watch is restarted after this time, which also detects a dead connection."""
 
 SILENCE_SECONDS = 120.0
-"""A watch sends a bookmark a minute. One that was silent for longer is not believed."""
+"""After this long without an event or a bookmark (one a minute), the store is stale."""
 
 DOUBT_SECONDS = 10.0
-"""Watches are doubted at most so often: an API server that is slow is not made slower."""
+"""Shortest interval between forced restarts of the watches, to spare a slow API server."""
 
 ABSENT_KIND_SECONDS = 30.0
-"""A kind that is not installed is asked for again after this."""
+"""Polling interval for a kind that is not installed."""
 
 _BACKOFF_FIRST, _BACKOFF_MAX = 0.25, 5.0
 
@@ -67,13 +66,7 @@ log = structlog.get_logger()
 
 
 class Informers:
-    """Use as an async context manager: it watches while inside.
-
-    Args:
-        client: the connection.
-        store: what is filled.
-        clock: seconds that only grow.
-    """
+    """Async context manager that fills ``store`` from watches. ``clock`` is monotonic seconds."""
 
     def __init__(
         self, client: KubeClient, store: Store, clock: Callable[[], float] = time.monotonic
@@ -101,15 +94,14 @@ class Informers:
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     def is_fresh(self) -> bool:
-        """Whether every kind was heard of lately."""
+        """Whether every watch has been active recently."""
         oldest = self._clock() - SILENCE_SECONDS
         return all(self._heard.get(place, oldest) > oldest for place in self._store.places())
 
     def doubt(self) -> None:
-        """Begin every watch again, where it was: what was written has not been heard of.
+        """Restart all watches from their last version, because a write did not appear.
 
-        A connection whose other end went without a word, as when a node's network is away for a
-        moment, looks like one on which nothing happens.
+        A connection that died silently, as in a short network outage, looks like an idle one.
         """
         if self._clock() - self._doubted < DOUBT_SECONDS:
             return
@@ -139,7 +131,7 @@ class Informers:
             except Gone:
                 version = ""
             except NotFound:
-                # Helm installs no kind that came with a new version: without it there are none.
+                # `helm upgrade` installs no new CRDs. Treat a missing kind as empty.
                 version = ""
                 self._store.replace(place, (), "")
                 self._heard[place] = self._clock()
@@ -160,7 +152,7 @@ class Informers:
         return version
 
     async def _watch(self, place: Place, version: str) -> str:
-        """Follow a kind from a version to the watch's end; the version to go on from."""
+        """Watch from a version until the watch ends, and return the version to resume from."""
         kind, namespace = place
         seconds = WATCH_SECONDS * random.uniform(0.8, 1.0)  # noqa: S311 - not all at once
         async for event in self._client.watch(

@@ -1,4 +1,4 @@
-"""The operator's Lease: read, taken, renewed, given back. ``reconcile.leader_election`` decides."""
+"""API calls on the operator's Lease. ``reconcile.leader_election`` decides which to make."""
 
 from __future__ import annotations
 
@@ -24,8 +24,6 @@ def _now() -> datetime:
 
 @dataclass(frozen=True, slots=True)
 class LeaseClient:
-    """One Lease."""
-
     client: KubeClient
     namespace: str
     name: str
@@ -33,17 +31,17 @@ class LeaseClient:
     now: Callable[[], datetime] = _now
 
     async def read(self) -> LeaseFacts | None:
-        """The Lease, None if there is none."""
+        """Return the Lease, or None if it does not exist."""
         try:
             return _facts(await self.client.get(_KIND, self.namespace, self.name))
         except NotFound:
             return None
 
     async def create(self) -> LeaseFacts:
-        """Make the Lease, and hold it.
+        """Create the Lease, held by this process.
 
         Raises:
-            Conflict: somebody else made it.
+            Conflict: another process created it first.
         """
         metadata = {"namespace": self.namespace, "name": self.name}
         spec = {**self._held(), "acquireTime": self._moment(), "leaseTransitions": 0}
@@ -56,28 +54,27 @@ class LeaseClient:
         return _facts(await self.client.create(manifest, manager=naming.FIELD_MANAGER))
 
     async def acquire(self, seen: LeaseFacts, transitions: int) -> LeaseFacts:
-        """Take a Lease that was seen.
+        """Take over the Lease.
 
         Raises:
-            Conflict: it was written meanwhile.
+            Conflict: it has changed since it was read.
         """
         spec = {**self._held(), "acquireTime": self._moment(), "leaseTransitions": transitions}
         return await self._patch(seen, spec)
 
     async def renew(self, seen: LeaseFacts) -> LeaseFacts:
-        """Write it again.
+        """Renew the Lease.
 
         Raises:
-            Conflict: somebody else wrote it.
+            Conflict: it has changed since it was read.
         """
         return await self._patch(seen, {"renewTime": self._moment()})
 
     async def release(self, seen: LeaseFacts) -> None:
-        """Give it back."""
         await self._patch(seen, {"holderIdentity": "", "renewTime": self._moment()})
 
     async def wait_until_changed(self, seen: LeaseFacts) -> None:
-        """Return when somebody writes it, or when the watch ends; to be cut off by a timeout."""
+        """Return when the Lease changes or the watch ends. The caller sets a timeout."""
         query = [("fieldSelector", f"metadata.name={self.name}")]
         events = self.client.watch(
             _KIND, self.namespace, query, version=seen.version, seconds=LEASE_SECONDS

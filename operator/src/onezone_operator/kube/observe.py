@@ -1,6 +1,6 @@
-"""Reads everything that Kubernetes knows of one zone, and turns it into facts.
+"""Reads a zone's Kubernetes objects, and turns them into facts.
 
-Secrets' values stay here: facts hold no key and no password.
+Facts never contain a key or a password.
 """
 
 from __future__ import annotations
@@ -55,11 +55,11 @@ _WAITING_IS_NORMAL = frozenset({"ContainerCreating", "PodInitializing"})
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """What a call of a server needs; never printed.
+    """What an XML-RPC call to a server needs. Never printed.
 
     Attributes:
         session: oneadmin's name and password.
-        authority: PEM of what https servers' certificates are held against; empty for http.
+        authority: PEM of the CAs that verify the servers; empty for HTTP.
     """
 
     session: str
@@ -71,7 +71,7 @@ class Credentials:
 
 @dataclass(frozen=True, slots=True)
 class Observation:
-    """The facts, and beside them what only ``zone`` may see."""
+    """The facts, and separately the credentials, which the plan must not see."""
 
     zone: ObservedZone
     credentials: Credentials | None
@@ -86,11 +86,11 @@ async def read_zone(kube: KubeApi, namespace: str, name: str) -> Manifest | None
 
 
 async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
-    """Read all of the zone's objects at once.
+    """Read all of the zone's objects concurrently.
 
     Raises:
-        KubeError: something could not be read. A partial view is never returned: what is absent
-            in it would look as if it did not exist.
+        KubeError: a read failed. A partial view is never returned, because an unread object would
+            look like a missing one.
     """
     keys = _object_keys(zone)
     selector = f"{naming.ZONE_LABEL}={zone.name}"
@@ -147,7 +147,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
 
 
 async def _all(calls: Sequence[Awaitable[Any]]) -> list[Any]:
-    """All answers, or the first error once every call has ended: none is left running."""
+    """Return all results, or raise the first error once every call has finished."""
     answers = await asyncio.gather(*calls, return_exceptions=True)
     for answer in answers:
         if isinstance(answer, BaseException):
@@ -178,7 +178,7 @@ async def _foreign_volumes(
 
 
 async def _certificate(kube: KubeApi, zone: OneZone) -> tuple[Manifest | None, bool]:
-    """What cert-manager is asked for, and whether the cluster cannot know of it."""
+    """Return the cert-manager Certificate, if any, and whether its CRD is missing."""
     if zone.spec.tls.issuer_ref is None:
         return None, False
     key = (naming.CERTIFICATE_KIND, naming.tls_secret_name(zone.name))
@@ -189,24 +189,23 @@ async def _certificate(kube: KubeApi, zone: OneZone) -> tuple[Manifest | None, b
 
 
 async def _tasks(kube: KubeApi, zone: OneZone) -> tuple[OneZoneTask, ...]:
-    """The zone's tasks, the oldest first. They carry no label: users make them."""
+    """List the zone's tasks, oldest first. Users create them, so they have no label."""
     try:
         found = await kube.list_objects(naming.TASK_KIND, zone.namespace, selector="")
     except NotFound:
-        return ()  # the CRD is not installed: nobody can have made one
+        return ()  # The CRD is not installed.
     own = [each for each in found if _zone_of(each) == zone.name]
     tasks = []
     for each in own:
-        with contextlib.suppress(ValidationError):  # the CRD refuses what this version cannot read
+        with contextlib.suppress(ValidationError):  # from another version of the CRD
             tasks.append(OneZoneTask.model_validate(each))
     return tuple(sorted(tasks, key=lambda task: task.order))
 
 
 async def _spare_policies(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, Manifest]:
-    """What a zone that shall have no policies has of them.
+    """Return the leftover NetworkPolicies of a zone that has disabled them.
 
-    By a list, which a watch answers: what is absent would be asked of the API server again and
-    again.
+    The cache answers a list, while getting a missing object would cost repeated requests.
     """
     if zone.spec.network_policy.enabled:
         return {}
@@ -223,7 +222,7 @@ async def _spare_policies(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, Manif
 def _wanted(
     zone: OneZone, tasks: Sequence[OneZoneTask], backups: Sequence[OneZoneBackup]
 ) -> tuple[OneZoneBackup, ...]:
-    """The zone's backups, and those that it or a task of it begins with."""
+    """Select the zone's backups, and those that it or one of its tasks restores from."""
     names = {task.spec.backup_ref.name for task in tasks if task.spec.backup_ref is not None}
     restore = zone.spec.bootstrap.restore if zone.spec.bootstrap is not None else None
     if restore is not None and restore.backup_ref is not None:
@@ -324,7 +323,7 @@ def _trouble(status: dict[str, Any], conditions: dict[str, dict[str, Any]]) -> s
             text = f"{waiting.get('reason')}: {waiting.get('message', '')}".rstrip(": ")
             ended = container.get("lastState", {}).get("terminated") or {}
             if ended.get("exitCode") is not None:
-                # A crash loop's own message holds a back-off time, which changes all the time.
+                # The message of a crash loop contains a back-off time, which keeps changing.
                 return f"{waiting.get('reason')}: the last run ended with {ended['exitCode']}"
             return text
     return None
@@ -351,8 +350,9 @@ def _volume(live: Manifest) -> ObservedVolume:
 
 
 def _resize(status: dict[str, Any]) -> tuple[str, bool]:
-    """Where an expansion is, and whether that is trouble. Of messages only those of errors: they
-    say what to do, and the others change all the time.
+    """Return the state of a volume expansion, and whether it is failing.
+
+    Only the messages of errors are included: they say what to do, and the others keep changing.
     """
     state = (status.get("allocatedResourceStatuses") or {}).get("storage", "")
     conditions = {

@@ -1,4 +1,4 @@
-"""What the operator needs of the Kubernetes API, and the kinds that it knows."""
+"""The operator's interface to the Kubernetes API, and the kinds that it uses."""
 
 from __future__ import annotations
 
@@ -53,26 +53,29 @@ KINDS = {
 
 
 class KubeApi(Protocol):
-    """Six verbs on namespaced objects. Each call has a deadline and raises ``KubeError`` kinds."""
+    """Six verbs on namespaced objects.
+
+    Each has a timeout, and raises a ``KubeError`` on failure.
+    """
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
-        """One object; ``NotFound`` if there is none."""
+        """Get an object, or raise ``NotFound``."""
         ...
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
-        """Objects with these labels; an empty selector is all of the namespace."""
+        """List objects by label. An empty selector matches all in the namespace."""
         ...
 
     async def apply(self, manifest: Manifest, *, manager: str) -> Manifest:
-        """Server-side apply; fields that others own are taken over.
+        """Apply server-side, and take over fields that other managers own.
 
-        With a uid or a version in its metadata it is a ``Conflict`` unless the object has them.
-        But what is not there is made, whatever the version; not with a uid.
+        A uid or resourceVersion in the metadata is a precondition: a mismatch raises ``Conflict``.
+        A missing object is created regardless of the version, but not if a uid is given.
         """
         ...
 
     async def create(self, manifest: Manifest, *, manager: str) -> Manifest:
-        """A new object; ``Conflict`` if the name is taken."""
+        """Create an object, or raise ``Conflict`` if the name is taken."""
         ...
 
     async def patch(
@@ -85,9 +88,7 @@ class KubeApi(Protocol):
         manager: str,
         subresource: str | None = None,
     ) -> Manifest:
-        """JSON merge patch. With ``metadata.resourceVersion`` in it, ``Conflict`` if the object
-        has changed since.
-        """
+        """Apply a JSON merge patch. A stale ``metadata.resourceVersion`` raises ``Conflict``."""
         ...
 
     async def delete(
@@ -100,8 +101,8 @@ class KubeApi(Protocol):
         version: str | None = None,
         orphans: bool = False,
     ) -> None:
-        """Delete exactly this object: another one of the name, or version, is ``Conflict``.
+        """Delete an object, or raise ``Conflict`` if its uid or version differs.
 
-        With ``orphans`` what it owns stays, without an owner.
+        With ``orphans``, its dependents are kept.
         """
         ...

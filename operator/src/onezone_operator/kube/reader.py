@@ -1,8 +1,7 @@
-"""A user's view of the cluster: everything of ``KubeApi``, and what only people ask for.
+"""The kubectl plugin's client: ``KubeApi`` with the user's kubeconfig, and some more calls.
 
-Lists over namespaces, logs, servers through the API server's pod proxy, and dry runs. Logged in as
-the user is, by kubeconfig. What the user may not read is noted and looks absent, but for OneZones
-and pods.
+It adds lists across namespaces, logs, dry runs, and calls to servers through the pod proxy.
+Forbidden objects are treated as missing and their kinds recorded, except OneZones and pods.
 """
 
 from __future__ import annotations
@@ -28,15 +27,15 @@ __all__ = ["KubeReader"]
 _CHUNK = 64 * 1024
 _NEEDED = frozenset({naming.KIND, "Pod"})
 _ZONES_MAX = 2000
-"""Zones that one list shows."""
+"""Most zones that are listed."""
 
 
 class KubeReader(KubeClient):
     """Use as an async context manager.
 
     Attributes:
-        namespace: the one of the kubeconfig's context.
-        forbidden: kinds that the user may not read: what is absent of them may be there.
+        namespace: the default namespace of the kubeconfig's context.
+        forbidden: kinds that the user may not read, whose objects only seem to be missing.
     """
 
     def __init__(
@@ -74,7 +73,7 @@ class KubeReader(KubeClient):
         self.namespace = (chosen.get("context") or {}).get("namespace") or "default"
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
-        """See ``KubeApi``; what may not be read is ``NotFound``, and its kind ``forbidden``."""
+        """Get an object. If that is forbidden, record the kind and raise ``NotFound``."""
         try:
             return await super().get(kind, namespace, name)
         except Forbidden as error:
@@ -84,7 +83,7 @@ class KubeReader(KubeClient):
             raise NotFound(str(error)) from error
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
-        """See ``KubeApi``; of what may not be read there is none, and its kind ``forbidden``."""
+        """List objects. If that is forbidden, record the kind and return none."""
         try:
             return await super().list_objects(kind, namespace, selector=selector)
         except Forbidden:
@@ -104,16 +103,16 @@ class KubeReader(KubeClient):
         return items
 
     async def list_events(self, namespace: str) -> list[Manifest]:
-        """The newest events of a namespace, whatever they are about."""
+        """List up to 2,000 events of a namespace."""
         answer = await self._call("GET", KINDS["Event"].path(namespace), query=[("limit", "2000")])
         items: list[Manifest] = answer.get("items") or []
         return items
 
     async def dry_run(self, manifest: Manifest, *, exists: bool) -> Manifest:
-        """The object as it would be stored: defaults filled in, rules checked, nothing written.
+        """Return the object as it would be stored, defaulted and validated. Nothing is written.
 
         Raises:
-            Invalid: the API server refuses it; its words.
+            Invalid: the API server refuses it.
         """
         metadata = manifest["metadata"]
         name = metadata["name"] if exists else None
@@ -125,10 +124,10 @@ class KubeReader(KubeClient):
         )
 
     async def read_status(self, namespace: str, pod: str) -> Any:
-        """``/status`` of a server, through the API server.
+        """Read a server's ``/status`` through the pod proxy.
 
         Raises:
-            KubeError: it does not answer, or may not be asked.
+            KubeError: the server does not answer, or the proxy is forbidden.
         """
         path = KINDS["Pod"].path(namespace, f"{pod}:{naming.ADMIN_PORT}", "proxy/status")
         return await self._call("GET", path)
@@ -136,11 +135,11 @@ class KubeReader(KubeClient):
     async def call_server(
         self, namespace: str, pod: str, body: bytes, *, scheme: str = "http"
     ) -> bytes:
-        """An XML-RPC call on a server, through the API server, which looks at no certificate.
+        """Send an XML-RPC call through the pod proxy, which does not verify certificates.
 
         Raises:
-            KubeError: it does not answer, or may not be asked. What the call was to change may
-                have been changed.
+            KubeError: the server does not answer, or the proxy is forbidden. The call may still
+                have taken effect.
         """
         place = f"https:{pod}" if scheme == "https" else pod
         path = KINDS["Pod"].path(namespace, f"{place}:{naming.API_PORT}", "proxy/RPC2")
@@ -173,7 +172,7 @@ class KubeReader(KubeClient):
         limit_bytes: int | None = None,
         previous: bool = False,
     ) -> AsyncIterator[bytes]:
-        """A server's log, in pieces of whole bytes, not of whole lines."""
+        """Stream a server's log in chunks, which may end in the middle of a line."""
         query = [("container", naming.CONTAINER), ("follow", str(follow).lower())]
         query += [("previous", "true")] if previous else []
         query += [("tailLines", str(tail))] if tail is not None else []

@@ -1,7 +1,7 @@
-"""What the API server was last heard to say: objects by kind, and how far each kind is known.
+"""The in-memory cache of watched objects, and the latest resourceVersion of each kind.
 
-Bounded by what is watched: objects with a zone's label, and the kinds that people write for the
-operator. No I/O here; ``kube.informer`` fills it.
+It holds only the custom resources, and objects with a zone's label. ``kube.informer`` fills it;
+there is no I/O here.
 """
 
 from __future__ import annotations
@@ -21,30 +21,30 @@ Place = tuple[str, str | None]
 
 
 def version_of(manifest: Manifest) -> int:
-    """An object's version. Those of one kind grow with time, which Kubernetes promises."""
+    """Return an object's resourceVersion. Kubernetes guarantees that it grows within a kind."""
     text = manifest["metadata"].get("resourceVersion", "0")
     return int(text) if str(text).isdecimal() else 0
 
 
 @dataclass(slots=True)
 class _Known:
-    """What is known of one kind in one namespace, or in all."""
+    """The cached objects of one kind, in one namespace or in all."""
 
     objects: dict[tuple[str, str], Manifest] = field(default_factory=dict)
     zones: dict[tuple[str, str], dict[str, Manifest]] = field(default_factory=dict)
     """By namespace and zone, then by name."""
     version: int = -1
-    """Everything up to here was heard; -1 before the first list."""
+    """The store is complete up to this version; -1 before the first list."""
 
 
 class Store:
-    """Objects as they were last heard of.
+    """The latest known state of the watched objects.
 
     Args:
-        kinds: that are watched.
-        namespaces: that are watched; all of them when empty.
-        wake: called with namespace and zone when something of that zone changed.
-        silent: kinds for which it is not called: kopf watches them.
+        kinds: the kinds to watch.
+        namespaces: the namespaces to watch; all if empty.
+        wake: called with namespace and zone when one of the zone's objects changes.
+        silent: kinds for which ``wake`` is not called, because kopf watches them.
     """
 
     def __init__(
@@ -65,15 +65,15 @@ class Store:
         self._changed: dict[Place, asyncio.Event] = {}
 
     def places(self) -> tuple[Place, ...]:
-        """What there is to watch."""
+        """Return the kinds and namespaces to watch."""
         return tuple(self._known)
 
     def watches(self, kind: str, namespace: str) -> bool:
-        """Whether objects of this kind and namespace are to be found here."""
+        """Whether this kind is cached for this namespace."""
         return self._place(kind, namespace) in self._known
 
     def replace(self, place: Place, items: Iterable[Manifest], version: str) -> None:
-        """A list: what is not in it is gone."""
+        """Replace the cached objects with the result of a list."""
         known = self._known[place]
         before, known.objects, known.zones = known.objects, {}, {}
         for item in items:
@@ -90,7 +90,7 @@ class Store:
             self._tell(place[0], live)
 
     def handle(self, place: Place, event: Manifest) -> None:
-        """One event of a watch."""
+        """Apply a watch event."""
         known = self._known[place]
         live = event["object"]
         if event["type"] in {"ADDED", "MODIFIED"}:
@@ -102,7 +102,6 @@ class Store:
             self._tell(place[0], live)
 
     def get(self, kind: str, namespace: str, name: str) -> Manifest | None:
-        """An object, None if none is known."""
         return self._known[self._place(kind, namespace)].objects.get((namespace, name))
 
     def of_zone(self, kind: str, namespace: str, zone: str) -> list[Manifest]:
@@ -122,22 +121,21 @@ class Store:
                 yield from known.objects.values()
 
     def count(self) -> int:
-        """How many objects are held."""
         return sum(len(known.objects) for known in self._known.values())
 
     def version(self, kind: str, namespace: str) -> int:
-        """How far this kind is known."""
+        """Return the resourceVersion up to which this kind is cached."""
         return self._known[self._place(kind, namespace)].version
 
     def heard(self, place: Place) -> str:
-        """The version to go on from, empty before the first list."""
+        """Return the version to resume a watch from; empty before the first list."""
         version = self._known[place].version
         return str(version) if version > 0 else ""
 
     async def wait_until(
         self, kind: str, namespace: str, condition: Callable[[], bool], seconds: float
     ) -> bool:
-        """Wait for news of a kind until a condition holds; False if it does not in time."""
+        """Wait until a change of this kind makes ``condition`` true. Return False on timeout."""
         place = self._place(kind, namespace)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
@@ -156,7 +154,7 @@ class Store:
 
     def _put(self, known: _Known, live: Manifest) -> None:
         metadata = live["metadata"]
-        # Half of an object's bytes, and nothing here reads it.
+        # This is half of an object's size, and is never read.
         metadata.pop("managedFields", None)
         key = (metadata.get("namespace", ""), metadata["name"])
         self._take(known, key)
@@ -187,12 +185,12 @@ class Store:
 
 
 def zone_of(kind: str, live: Manifest) -> str | None:
-    """The zone that an object is about; a list does not tell each object's kind."""
+    """Return the name of an object's zone. ``kind`` is needed because list items have none."""
     return str(live["metadata"]["name"]) if kind == naming.KIND else _zone_of(live)
 
 
 def _zone_of(live: Manifest) -> str | None:
-    """The zone of an object: its label; of what people write for a zone, its reference."""
+    """Return the zone from an object's label, or from the zoneRef of a task or backup."""
     label = (live["metadata"].get("labels") or {}).get(naming.ZONE_LABEL)
     reference = (live.get("spec") or {}).get("zoneRef") or {}
     return label or reference.get("name")

@@ -1,7 +1,7 @@
-"""What a change of volumes writes: a larger PVC, and a StatefulSet that lets its pods go.
+"""Writes for a storage change: expand a PVC, and delete a StatefulSet without its pods.
 
-Both name the version that was seen: a call of an operator that was killed may arrive when the next
-one has gone further.
+Both require the observed version, because a request of a killed operator may arrive after its
+successor has moved on.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ __all__ = ["delete_stateful_set", "expand_volume"]
 async def expand_volume(
     kube: KubeApi, zone: OneZone, name: str, *, uid: str, version: str, size: str
 ) -> None:
-    """Let exactly this PVC ask for so much.
+    """Set the requested size of the PVC with this uid and version.
 
     Raises:
         FactsChanged: it is gone, or changed meanwhile.
-        VolumeRefused: its storage class, a quota or a rule does not allow it.
+        VolumeRefused: its storage class, a quota or an admission rule does not allow it.
     """
     change = {
         "metadata": {"uid": uid, "resourceVersion": version},
@@ -45,7 +45,7 @@ async def expand_volume(
 
 
 async def delete_stateful_set(kube: KubeApi, zone: OneZone, *, uid: str, version: str) -> None:
-    """Delete exactly this StatefulSet and nothing of what it made: pods run on.
+    """Delete the StatefulSet with this uid and version, and leave its pods running.
 
     Raises:
         FactsChanged: it changed meanwhile.

@@ -1,1 +1,1 @@
-"""Data: the OneZone resource (and its CRD), and the frozen facts about a zone."""
+"""Data only: the custom resources, their CRDs, and the facts that are observed about a zone."""

@@ -1,6 +1,4 @@
-"""Where backups are stored, when they are taken, how long they are kept: parts of a OneZone's spec
-that OneZoneBackups use, too.
-"""
+"""Storage, schedule and retention of backups, shared by OneZone and OneZoneBackup."""
 
 from __future__ import annotations
 
@@ -28,7 +26,7 @@ class NameReference(Model):
     """An object of the same namespace."""
 
     name: Annotated[str, Field(min_length=1, max_length=253)]
-    """Its name."""
+    """Name of the object."""
 
 
 class KeyReference(Model):
@@ -48,7 +46,7 @@ class VolumeStorage(Model):
     """Name of the PVC. The operator never creates or deletes it."""
 
     path: Annotated[str, Field(max_length=256, pattern=_PATH)] = ""
-    """Folder in it; each zone has a folder of its own below."""
+    """Folder in the PVC; each zone gets a subfolder."""
 
 
 class S3Storage(Model):
@@ -58,7 +56,7 @@ class S3Storage(Model):
     """Name of the bucket, which must exist."""
 
     prefix: Annotated[str, Field(max_length=256, pattern=_PATH)] = ""
-    """Put before the names of objects; each zone has a folder of its own below."""
+    """Prefix of the object names; each zone gets a subfolder."""
 
     endpoint: Annotated[str, Field(max_length=512, pattern="^https?://.+$")] | None = None
     """URL of the store; Amazon's when absent."""
@@ -90,19 +88,20 @@ class BackupStorage(Model):
 
 
 class Retention(Model):
-    """Which scheduled backups are kept, by their number: what no rule keeps is deleted. Days and
-    weeks without a backup do not count, so that nothing is deleted when backups stop. The newest
-    one that succeeded is always kept.
+    """How many scheduled backups are kept.
+
+    A backup that no rule keeps is deleted. Days and weeks without a backup do not count, so nothing
+    is deleted when backups stop. The newest successful backup is always kept.
     """
 
     last: Annotated[int, Field(ge=1, le=1000)] = 7
-    """The newest so many."""
+    """Number of most recent backups to keep."""
 
     daily: Annotated[int, Field(ge=0, le=366)] = 0
-    """The newest of each of so many days."""
+    """Number of days for which the newest backup is kept."""
 
     weekly: Annotated[int, Field(ge=0, le=520)] = 0
-    """The newest of each of so many weeks."""
+    """Number of weeks for which the newest backup is kept."""
 
 
 class BackupSchedule(Model):
@@ -115,14 +114,17 @@ class BackupSchedule(Model):
     )
 
     schedule: Annotated[str, Field(max_length=100, pattern=r"^\s*(\S+\s+){4}\S+\s*$")] | None = None
-    """When backups are taken: five fields of cron. After missed times one backup is taken at once,
-    as in a zone without any. Absent: only OneZoneBackups that you create are taken."""
+    """When backups are taken, as a cron expression of five fields.
+
+    If scheduled times were missed, or the zone has no scheduled backup yet, one is taken at once.
+    Absent: only OneZoneBackups that you create are taken.
+    """
 
     time_zone: Annotated[str, Field(min_length=1, max_length=64)] = "UTC"
     """Time zone of the schedule, such as Europe/Madrid."""
 
     storage: BackupStorage | None = None
-    """Where they are stored."""
+    """Where backups are stored."""
 
     retention: Retention = Field(default_factory=Retention)
     """Which scheduled backups are kept."""
@@ -155,7 +157,7 @@ class RestoreSource(Model):
     )
 
     backup_ref: NameReference | None = None
-    """A OneZoneBackup of the namespace that succeeded, of this zone or of another."""
+    """A successful OneZoneBackup in the same namespace, of this zone or of another."""
 
     location: (
         Annotated[str, Field(max_length=1024, pattern=r"^(file:///backups/|s3://).+\.bck$")] | None
@@ -167,7 +169,7 @@ class RestoreSource(Model):
     """A point in time, in the archive of a zone's log."""
 
     storage: BackupStorage | None = None
-    """Where the location or the archive is; a backupRef brings its own."""
+    """Storage of the location or the archive; not needed with backupRef."""
 
     inactive: bool = False
     """Leave the hosts alone even if the original zone is gone, as a copy for inspection should.

@@ -1,4 +1,4 @@
-"""What all models of resources have in common."""
+"""The base class, field types and CEL helpers of the custom resources."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ ATOMIC: dict[str, Any] = {"x-kubernetes-list-type": "atomic"}
 
 
 class Model(BaseModel):
-    """A part of a resource, in Kubernetes' spelling."""
+    """A part of a custom resource, with camelCase field names in JSON."""
 
     model_config = ConfigDict(
         alias_generator=to_camel,
@@ -51,12 +51,12 @@ class SecretReference(Model):
 
 
 def rules(*given: tuple[str, str]) -> dict[str, Any]:
-    """CEL rules, each with the message that a user gets."""
+    """Declare CEL validation rules, each with its error message."""
     return {"x-kubernetes-validations": [{"rule": rule, "message": text} for rule, text in given]}
 
 
 def unchanged(advice: str, *names: str) -> tuple[tuple[str, str], ...]:
-    """Rules that hold these fields as they were when the object was made."""
+    """Return CEL rules that make these fields immutable."""
     return tuple(
         (
             (
@@ -70,5 +70,5 @@ def unchanged(advice: str, *names: str) -> tuple[tuple[str, str], ...]:
 
 
 def map_list(key: str) -> dict[str, Any]:
-    """A list whose items are told apart by a key."""
+    """Declare a list whose items are identified by a key."""
     return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [key]}

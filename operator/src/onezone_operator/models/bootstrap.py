@@ -107,8 +107,9 @@ class ImportFinding(Model):
     """Something that cannot be imported as it is."""
 
     severity: str
-    """error always refuses the import, unsupported does so without keepUnsupported, and note never
-    does."""
+    """error always blocks the import, unsupported blocks it without keepUnsupported, and note never
+    does.
+    """
     object: str
     """The object or setting."""
     problem: str
@@ -123,7 +124,7 @@ class ObjectCount(Model):
     kind: str
     """The kind, such as VM."""
     count: int
-    """Their number."""
+    """Number of objects."""
 
 
 class ImportStatus(Model):

@@ -59,7 +59,7 @@ _GUARDED = (
 
 
 class Rule(Model):
-    """The values of one attribute, or of one item of a vector."""
+    """The valid values of an attribute, or of an item of a vector."""
 
     expected: str = "text"
     """Completes "NAME must be ..."."""
@@ -82,7 +82,7 @@ class Rule(Model):
     """The items of a vector; None for a plain attribute."""
 
     def accepts(self, text: str) -> bool:
-        """Whether oned reads this text without a complaint."""
+        """Whether oned accepts this value."""
         if self.pattern is not None and not re.fullmatch(self.pattern, text, re.ASCII):
             return False
         if self.bounds is not None:
@@ -113,7 +113,7 @@ def find_rule(path: str) -> Rule | None:
 
 
 def find_owner(path: str) -> str | None:
-    """Why spec.config cannot set it, or which field does; None if it can."""
+    """If the operator owns this attribute, return why, or which field to use instead."""
     return _OWNED.get(path) or _OWNED.get(path.partition("/")[0])
 
 

@@ -1,6 +1,6 @@
-"""The CRDs, from their models: structural, with rules, columns and subresources.
+"""Generates the CRDs from the models: structural schemas, CEL rules, columns and subresources.
 
-Pure. ``crds/`` holds the outcome, and a test fails when the two differ.
+The result is committed in ``crds/``, and a test fails if it is out of date.
 """
 
 from __future__ import annotations
@@ -55,18 +55,18 @@ _KEPT = frozenset(
         "anyOf",
     }
 )
-"""Keywords of JSON schema that a structural schema may hold as they are."""
+"""JSON schema keywords that are allowed unchanged in a structural schema."""
 
 
 @dataclass(frozen=True, slots=True)
 class Definition:
-    """One kind of resource.
+    """The definition of one custom resource.
 
     Attributes:
         about: the model whose docstring describes it.
         columns: what ``kubectl get`` shows: name, type, path, and 1 for ``-o wide`` only.
-        rules: on the whole object, beside those in its spec's model.
-        scale: the scale subresource, None without.
+        rules: CEL rules on the whole object, in addition to those of the spec's model.
+        scale: the scale subresource, if any.
     """
 
     kind: str
@@ -182,7 +182,6 @@ FILE_NAME = ONEZONE.file_name
 
 
 def build_crd(definition: Definition = ONEZONE) -> dict[str, Any]:
-    """The CustomResourceDefinition."""
     schema: dict[str, Any] = {
         "description": _one_line(definition.about.__doc__ or ""),
         "type": "object",
@@ -195,7 +194,7 @@ def build_crd(definition: Definition = ONEZONE) -> dict[str, Any]:
         },
     }
     if schema["properties"]["spec"].get("required"):
-        # What a spec must have, no default can give it: the object must have a spec.
+        # A spec with required fields cannot have a default, so it is required itself.
         schema["properties"]["spec"].pop("default", None)
         schema["required"] = ["spec"]
     if definition.rules:
@@ -236,14 +235,14 @@ def build_crd(definition: Definition = ONEZONE) -> dict[str, Any]:
 
 
 def render_crd(definition: Definition = ONEZONE) -> str:
-    """The CRD as the text that ``crds/`` holds."""
+    """Return the CRD as YAML, as it is committed in ``crds/``."""
     return _HEADER + yaml.dump(
         build_crd(definition), Dumper=_Dumper, sort_keys=False, width=100, allow_unicode=True
     )
 
 
 class _Dumper(yaml.SafeDumper):
-    """Spells every value out: anchors would make the file unreadable."""
+    """Writes no YAML anchors, which would make the file unreadable."""
 
     def ignore_aliases(self, data: Any) -> bool:
         del data
@@ -256,7 +255,7 @@ def _schema(model: type[BaseModel]) -> dict[str, Any]:
 
 
 def _structural(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
-    """Inline what is referred to, unwrap what is optional, and drop what Kubernetes refuses."""
+    """Inline references, unwrap optional types, and drop keywords that Kubernetes refuses."""
     node = _resolve(node, defs)
     result: dict[str, Any] = {}
     for key, value in node.items():
@@ -286,8 +285,9 @@ def _property(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
 
 
 def _with_default(schema: dict[str, Any]) -> dict[str, Any]:
-    """An object that is complete without input is made by the API server, so that rules and
-    readers find its defaults there. Rules see a default as it is written: it must be whole.
+    """Give an object without required fields a default, so that its fields' defaults apply.
+
+    CEL rules see a default exactly as it is written, so it must be complete.
     """
     properties = schema.get("properties", {})
     default = {name: value["default"] for name, value in properties.items() if "default" in value}
@@ -306,7 +306,10 @@ def _resolve(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
 
 
 def _without_defaults(node: Any) -> Any:
-    """A status is written whole by the operator: the API server shall add nothing to it."""
+    """Remove defaults.
+
+    The operator writes the whole status, and the API server must add nothing.
+    """
     if isinstance(node, dict):
         return {key: _without_defaults(value) for key, value in node.items() if key != "default"}
     return node

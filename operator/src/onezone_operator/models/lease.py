@@ -1,4 +1,4 @@
-"""The Lease that says which of several operators is at work, as facts."""
+"""The observed state of the Lease that elects the active replica of the operator."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 __all__ = ["LEASE_SECONDS", "LeaseFacts"]
 
 LEASE_SECONDS = 15.0
-"""A Lease that was not written for so long may be taken."""
+"""A Lease that is not renewed for this long may be taken over."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,10 +15,10 @@ class LeaseFacts:
     """The Lease as it was read.
 
     Attributes:
-        holder: who holds it; empty when it was given back.
-        seconds: for how long, as the holder said.
-        version: of the object: another one is another renewal.
-        transitions: how often the holder changed.
+        holder: the holder's identity; empty if the Lease was released.
+        seconds: the duration that the holder declared.
+        version: the resourceVersion, which changes with each renewal.
+        transitions: how often the holder has changed.
     """
 
     holder: str

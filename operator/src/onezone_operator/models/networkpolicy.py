@@ -49,7 +49,7 @@ class LabelRequirement(Model):
 
 
 class LabelSelector(Model):
-    """Labels that must fit, all of them; without any, everything fits."""
+    """A label selector. All conditions must match; an empty selector matches everything."""
 
     match_labels: Annotated[dict[_Key, _Value], Field(max_length=32)] = Field(default_factory=dict)
     """Labels with exactly these values."""
@@ -57,7 +57,7 @@ class LabelSelector(Model):
     match_expressions: Annotated[
         list[LabelRequirement], Field(max_length=32, json_schema_extra=ATOMIC)
     ] = Field(default_factory=list)
-    """Other conditions."""
+    """Set-based conditions on labels."""
 
 
 class IpBlock(Model):
@@ -70,11 +70,11 @@ class IpBlock(Model):
         list[_Network],
         Field(alias="except", max_length=32, json_schema_extra=ATOMIC),
     ] = Field(default_factory=list)
-    """Networks within it that are left out."""
+    """Subnets that are excluded."""
 
 
 class NetworkPeer(Model):
-    """Pods by their labels and their namespaces', or addresses."""
+    """Pods, selected by their labels and namespaces, or a block of addresses."""
 
     model_config = ConfigDict(
         json_schema_extra=rules(
@@ -96,8 +96,10 @@ class NetworkPeer(Model):
 
 
 class NetworkPolicy(Model):
-    """NetworkPolicies of the zone: what is neither listed here nor needed by the servers themselves
-    does not reach them. Needs a CNI plugin that enforces them.
+    """NetworkPolicies of the zone.
+
+    They block all traffic that is neither listed here nor needed by the servers themselves. Needs a
+    CNI plugin that enforces them.
     """
 
     enabled: bool = False
@@ -112,13 +114,18 @@ class NetworkPolicy(Model):
     console_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
         Field(default_factory=list)
     )
-    """Who may reach the console beside clientsFrom: the ingress controller. The console shares the
-    API's port."""
+    """Who may reach the console in addition to clientsFrom, such as the ingress controller.
+
+    The console shares the API's port.
+    """
 
     metrics_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
         Field(default_factory=list)
     )
-    """Who may read metrics and status beside the operator: Prometheus. Empty: nobody."""
+    """Who may read metrics and status in addition to the operator, such as Prometheus.
+
+    Empty: nobody.
+    """
 
     events_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
         Field(default_factory=list)

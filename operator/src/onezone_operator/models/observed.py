@@ -1,7 +1,7 @@
-"""Frozen facts about one zone, as one reconciliation found them.
+"""Immutable facts about one zone, as one reconciliation observed them.
 
-``kube.observe`` and ``zone.client`` fill these in; ``reconcile`` reads nothing else. What could
-not be read is absent here, never guessed.
+``kube.observe`` and ``zone.client`` fill them in, and ``reconcile`` reads nothing else. What could
+not be read is absent, never guessed.
 """
 
 from __future__ import annotations
@@ -44,12 +44,13 @@ EVERYTHING = Allowed.everything()
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A server in the zone's server set, as one server tells it.
+    """A member of the zone, as one server reports it.
 
     Attributes:
-        lag: entries behind the leader's log; None where the teller does not lead.
-        last_contact_seconds: since the leader heard of it; None if never, or not the leader.
-        refused: why the teller does not count on this server's data; None when it does.
+        lag: entries behind the leader's log; None unless the leader reports it.
+        last_contact_seconds: since its last contact with the leader; None if there was none, or
+            unless the leader reports it.
+        refused: why the reporting server rejects this member's data, if it does.
     """
 
     id: int
@@ -63,29 +64,29 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class ReportedCertificate:
-    """What a server tells of one of its certificates; SHA-256 of each."""
+    """A certificate that a server uses. Fingerprints are SHA-256."""
 
     fingerprint: str
     authorities: frozenset[str] = frozenset()
-    """Those that it trusts."""
+    """Fingerprints of the CAs that the server trusts."""
     is_refused: bool = False
-    """Its files hold another one, which cannot be used."""
+    """Whether the server has rejected a newer certificate in its files."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReportedLevel:
-    """What a server says of the zone's level, see ``oned.model.tables.levels``."""
+    """The zone level as a server reports it; see ``oned.model.tables.levels``."""
 
     zone: int
     known: int
-    """What its own release knows."""
+    """The highest level that the server supports."""
     is_held: bool | None = None
-    """None but of a leader."""
+    """Only the leader reports this."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReportedArchive:
-    """Where the zone's present history begins in its archive; unknown before its first base."""
+    """Where the zone's current history starts in its archive; unknown until the first base."""
 
     history: str | None
     since: datetime | None
@@ -95,7 +96,7 @@ class ReportedArchive:
 
 @dataclass(frozen=True, slots=True)
 class ServerReport:
-    """What one server said of itself at ``/status``."""
+    """A server's ``/status``."""
 
     name: str
     zone_uuid: str
@@ -111,17 +112,17 @@ class ServerReport:
     version: str = ""
     log_index: int = 0
     log_term: int = 0
-    """The last entry of its log: by these Raft tells whose log is longer."""
+    """Index and term of its last log entry, by which Raft compares logs."""
     database: str = ""
-    """ok, or why the server takes no part; empty where it does not tell."""
+    """"ok", or why the server is out of service; empty if it does not report this."""
     certificates: Mapping[str, ReportedCertificate] = field(default_factory=dict)
-    """By port, peer and api; empty where it does not tell."""
+    """By port ("peer", "api"); empty if it does not report them."""
     level: ReportedLevel | None = None
-    """None of a release that knows no levels."""
+    """None if the server does not support levels."""
     archive: ReportedArchive | None = None
-    """Only of a leader with spec.archive."""
+    """Only the leader reports this, and only with spec.archive."""
     activation: str = "active"
-    """Or asking, inactive or activating; empty while the server does not know."""
+    """"active", "asking", "inactive" or "activating"; empty while the server does not know."""
     activation_advice: str = ""
     """Why a restored zone is not active, and what activates it."""
 
@@ -147,12 +148,12 @@ class ObservedPod:
 
 @dataclass(frozen=True, slots=True)
 class ObservedStatefulSet:
-    """The one StatefulSet; its manifest is among the objects."""
+    """The servers' StatefulSet. Its manifest is in ``ObservedZone.objects``."""
 
     replicas: int
     update_revision: str | None
     is_current: bool
-    """Whether its controller has seen the newest spec: only then is update_revision true."""
+    """Whether its controller has observed the latest spec; if not, ``update_revision`` is stale."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,14 +167,14 @@ class ObservedVolume:
     uid: str = ""
     version: str = ""
     requested: str | None = None
-    """What the PVC asks for."""
+    """The size that the PVC requests."""
     capacity: str | None = None
-    """What the volume has; None while it has none."""
+    """The volume's actual size; None until it is provisioned."""
     storage_class: str | None = None
     is_owned: bool = False
-    """Whether it goes when the StatefulSet goes."""
+    """Whether it would be deleted together with the StatefulSet."""
     resize: str = ""
-    """How far Kubernetes is with what was asked for, in its words; empty when it is not at it."""
+    """The state of an expansion, as Kubernetes reports it; empty if none is in progress."""
     is_resize_failing: bool = False
 
 
@@ -187,17 +188,17 @@ class ObservedAuthority:
     """None when the Secret holds no usable CA."""
     not_after: datetime | None = None
     next: str | None = None
-    """Fingerprint of the CA that is to come, trusted already."""
+    """Fingerprint of the next CA during a rotation, which is already trusted."""
     announced: datetime | None = None
     """Since when the next one is trusted."""
     old: str | None = None
-    """Fingerprint of the CA before, trusted still."""
+    """Fingerprint of the previous CA during a rotation, which is still trusted."""
     is_rotation_wanted: bool = False
-    """A user asks for another CA."""
+    """Whether a user has requested a rotation."""
 
     @property
     def trusted(self) -> tuple[str, ...]:
-        """Fingerprints of all that are trusted."""
+        """Fingerprints of all trusted CAs."""
         return tuple(each for each in (self.fingerprint, self.next, self.old) if each)
 
 
@@ -208,9 +209,9 @@ class ObservedPeers:
     trusted: tuple[str, ...] = ()
     """Fingerprints of the CAs in it."""
     fingerprints: Mapping[str, str] = field(default_factory=dict)
-    """Of the certificates in it, by server."""
+    """Fingerprints of the certificates in it, by server."""
     servers: frozenset[str] = frozenset()
-    """Whoever has anything in it."""
+    """Servers that have a certificate or a key in it."""
     has_one_key: bool = False
     """Whether the servers can encrypt attributes."""
 
@@ -220,16 +221,16 @@ class ObservedApiCertificate:
     """The API's certificate, whoever issued it."""
 
     problem: str = ""
-    """Why it cannot be used; the rest is empty then."""
+    """Why it is unusable; the other fields are then empty."""
     fingerprint: str = ""
     not_before: datetime | None = None
     not_after: datetime | None = None
     names: frozenset[str] = frozenset()
     """DNS names and addresses."""
     trusted: tuple[str, ...] = ()
-    """Fingerprints of the CAs beside it."""
+    """Fingerprints of the CAs in the same Secret."""
     is_of_authority: bool = False
-    """Whether the zone's present CA issued it."""
+    """Whether the zone's current CA issued it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,7 +247,7 @@ class ObservedConfig:
 
 @dataclass(frozen=True, slots=True)
 class ObservedRoute:
-    """Where the leader Service leads."""
+    """The endpoints of the leader Service."""
 
     addresses: tuple[str, ...] = ()
     leader: str | None = None
@@ -258,9 +259,9 @@ class ObservedJob:
     """A Job of a backup, or the dry run of an import.
 
     Attributes:
-        backup: uid of the backup that it is of; empty for a dry run.
-        outcome: the last words of its pod, once it is over.
-        reason: why it failed, as Kubernetes says it.
+        backup: uid of its OneZoneBackup; empty for a dry run.
+        outcome: its pod's termination message.
+        reason: why it failed, as Kubernetes reports it.
         trouble: why its pod does not run.
     """
 
@@ -274,25 +275,25 @@ class ObservedJob:
 
 @dataclass(frozen=True, slots=True)
 class ObservedZone:
-    """Everything one reconciliation knows.
+    """All facts of one reconciliation.
 
     Attributes:
-        objects: what exists under the zone's names, by kind and name; of PVCs only foreign ones.
-        certificates: end of validity by server, of those that the present CA issued.
-        peers: the Secret that these are in.
-        api_certificate: of the API's port; None where that speaks http.
+        objects: the objects with the zone's names, by kind and name; PVCs only if foreign.
+        certificates: expiry by server, for certificates that the current CA issued.
+        peers: the Secret with these certificates.
+        api_certificate: None if the API uses HTTP.
         reports: by server name; a server that did not answer is absent.
-        contested: objects that someone else keeps changing back; left alone for a while.
-        has_credentials: whether the Secret with oneadmin's credentials can be used.
-        tasks: the zone's, the oldest first.
-        backups: the zone's, the oldest first, and those that it or a task begins with.
-        jobs: of the zone's backups, and of its import.
+        contested: objects that something else keeps changing back; left alone for a while.
+        has_credentials: whether the Secret with oneadmin's credentials is usable.
+        tasks: the zone's tasks, oldest first.
+        backups: the zone's backups and those that it or a task restores from, oldest first.
+        jobs: the Jobs of the zone's backups and of its import.
         import_problem: why a pending import cannot use its Secrets.
-        lacks_cert_manager: a Certificate is wanted, and the cluster does not know what that is.
-        refusal: why Kubernetes does not let a volume grow, as it said right now.
-        asks_again: whether what was refused before may be asked for once more.
-        allowed: what the zone's objects may name, as the operator's administrator decided.
-        default_image: of a zone that names none; its repository is always allowed.
+        lacks_cert_manager: a Certificate is needed, but its CRD is not installed.
+        refusal: why Kubernetes has refused to expand a volume in this reconciliation.
+        asks_again: whether a refused expansion may be retried now.
+        allowed: the administrator's allowlist.
+        default_image: the image for zones that specify none; its repository is always allowed.
     """
 
     objects: Mapping[ObjectKey, Manifest] = field(default_factory=dict)
@@ -319,18 +320,15 @@ class ObservedZone:
     config: ObservedConfig = field(default_factory=ObservedConfig)
 
     def pod(self, name: str) -> ObservedPod | None:
-        """The pod of a server."""
         return next((each for each in self.pods if each.name == name), None)
 
     def backup(self, name: str) -> OneZoneBackup | None:
-        """A backup by its name."""
         return next((each for each in self.backups if each.name == name), None)
 
     def job(self, name: str, backup: str) -> ObservedJob | None:
-        """A Job by its name, if it is of the backup with this uid."""
+        """Find a Job by its name and the uid of its backup."""
         found = (each for each in self.jobs if each.name == name and each.backup == backup)
         return next(found, None)
 
     def volume(self, name: str) -> ObservedVolume | None:
-        """A PVC by its name."""
         return next((each for each in self.volumes if each.name == name), None)

@@ -1,7 +1,7 @@
-"""The OneZone resource, and what a user declares in it; ``models.status`` has what is reported.
+"""The OneZone resource and its spec. ``models.status`` has its status.
 
-``models.crd`` makes the CRD of these classes, so a docstring here is what ``kubectl explain``
-shows. Rules in CEL stand beside the fields they guard, with the message a user gets.
+``models.crd`` generates the CRD from these classes, so ``kubectl explain`` shows their docstrings.
+CEL rules and their messages are declared next to the fields that they validate.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ class OneZoneSpec(Model):
     """Secrets to pull the image with."""
 
     raft: RaftSettings = Field(default_factory=RaftSettings)
-    """Timers and log of the consensus."""
+    """Raft timeouts and log retention."""
 
     database: Database = Field(default_factory=Database)
     """Where the tables are kept."""
@@ -163,7 +163,7 @@ class OneZoneSpec(Model):
     """
 
     log_level: Literal["error", "warning", "info", "debug"] = "info"
-    """How much the servers log."""
+    """Log level of the servers."""
 
     config: Annotated[dict[str, ConfigValue], Field(max_length=256)] = Field(default_factory=dict)
     """Attributes of oned.conf, by name: a value, a map for a vector, or a list for a repeated
@@ -174,8 +174,11 @@ class OneZoneSpec(Model):
         list[Annotated[str, Field(max_length=63)]],
         Field(max_length=9, json_schema_extra={"x-kubernetes-list-type": "set"}),
     ] = Field(default_factory=list)
-    """Servers, such as zone-1, that take no part in the zone while their pods keep running for
-    inspection. No more than the quorum can spare."""
+    """Servers, such as zone-1, that are cut off from the zone while their pods keep running for
+    inspection.
+
+    Only as many are fenced as the quorum can spare.
+    """
 
     hibernated: bool = False
     """Stop all servers. Volumes, members and addresses are kept; false wakes the zone again."""
@@ -220,7 +223,7 @@ class OneZone(Model):
     def completed(
         self, *, image: str, operator_namespace: str | None, address_type: str = "IPv4"
     ) -> OneZone:
-        """The zone with these where its spec names none."""
+        """Return the zone with the operator's defaults for unset fields."""
         policy = self.spec.network_policy
         own = policy.operator_namespace or operator_namespace or None
         spec = self.spec.model_copy(
@@ -239,5 +242,5 @@ class OneZone(Model):
 
     @property
     def is_deleted(self) -> bool:
-        """Whether the API server is taking it away already."""
+        """Whether its deletion has started."""
         return self.metadata.deletion_timestamp is not None

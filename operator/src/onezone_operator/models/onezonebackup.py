@@ -1,6 +1,6 @@
-"""The OneZoneBackup resource: one backup of a zone, and what became of it.
+"""The OneZoneBackup resource: one backup of a zone, and its result.
 
-Like ``models.onezone``: the CRD is made of these classes.
+The CRD is generated from these classes, as in ``models.onezone``.
 """
 
 from __future__ import annotations
@@ -37,9 +37,11 @@ class OneZoneBackupSpec(RequestSpec):
     one."""
 
     deletion_policy: Literal["Retain", "Delete"] = "Retain"
-    """What the operator does with the file when it deletes the backup by the zone's retention.
-    Delete: the file goes first. Retain: it stays. If you delete the OneZoneBackup yourself, the
-    file stays."""
+    """What happens to the file when the zone's retention policy deletes the backup.
+
+    Delete: the file is deleted first. Retain: it is kept. If you delete the OneZoneBackup yourself,
+    the file is kept.
+    """
 
 
 class OneZoneBackupStatus(RequestStatus):
@@ -58,15 +60,15 @@ class OneZoneBackupStatus(RequestStatus):
     location: Annotated[str, Field(max_length=1024)] | None = None
     """URL of the file."""
     zone_uuid: Annotated[Name | None, Field(alias="zoneUUID")] = None
-    """uuid of the zone."""
+    """UUID of the zone."""
     index: int | None = None
     """The last log entry in it."""
     size: int | None = None
-    """Bytes."""
+    """Size of the file, in bytes."""
     sha256: Annotated[str, Field(max_length=64)] | None = None
     """Checksum of the file."""
     verified: bool = False
-    """Whether a server was started on it and worked."""
+    """Whether a server started successfully on the backup."""
 
 
 class OneZoneBackup(Request):
@@ -77,5 +79,5 @@ class OneZoneBackup(Request):
 
     @property
     def scheduled_for(self) -> str | None:
-        """The time of the schedule that it was made for; None if a user made it."""
+        """The scheduled time that it was created for; None if a user created it."""
         return self.metadata.annotations.get(naming.SCHEDULED_ANNOTATION)

@@ -1,7 +1,6 @@
-"""The OneZoneTask resource: one thing that a user has done with a zone, and what became of it.
+"""The OneZoneTask resource: one operation on a zone, and its result.
 
-Like ``models.onezone``: the CRD is made of these classes, and rules in CEL stand beside the fields
-that they guard.
+The CRD is generated from these classes, as in ``models.onezone``.
 """
 
 from __future__ import annotations
@@ -118,5 +117,5 @@ class OneZoneTask(Request):
 
     @property
     def shows_first(self) -> bool:
-        """Whether it tells what it would do, and waits for spec.confirm."""
+        """Whether it shows a preview, and waits for spec.confirm."""
         return self.spec.type in {"RecoverQuorum", "Restore"}

@@ -23,8 +23,9 @@ class Outbound(Model):
     ports: Annotated[list[_Port], Field(max_length=32, json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )
-    """TCP ports of marketplaces that spec.networkPolicy lets the servers reach at any address,
-    beside 443."""
+    """TCP ports of marketplaces that spec.networkPolicy lets the servers reach at any address, in
+    addition to 443.
+    """
 
     proxy: Annotated[str, Field(max_length=300, pattern=_PROXY)] | None = None
     """URL of an HTTP proxy, without a password. The chart's allowed.proxies must list it."""
@@ -32,8 +33,10 @@ class Outbound(Model):
     no_proxy: Annotated[list[_Exception], Field(max_length=64, json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )
-    """Hosts and domains that are reached directly, beside the cluster's Services."""
+    """Hosts and domains that are reached directly, in addition to the cluster's Services."""
 
     ca_secret_ref: SecretReference | None = None
-    """Secret whose key ca.crt holds CAs to trust beside the image's. allowed.secrets must list
-    it."""
+    """Secret whose key ca.crt holds CAs to trust in addition to the image's.
+
+    allowed.secrets must list it.
+    """

@@ -1,4 +1,4 @@
-"""Kubernetes' resource quantities: their grammar, and when two spellings are one amount."""
+"""Parses and compares Kubernetes resource quantities."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _FACTORS = {
 
 
 def amount(text: str) -> Decimal | None:
-    """The amount in base units, None when the text is no quantity."""
+    """Return the amount in base units, or None if the text is not a quantity."""
     if not _MATCH.match(text):
         return None
     number = text.rstrip("".join({char for suffix in _FACTORS for char in suffix}))
@@ -61,4 +61,4 @@ Quantity = Annotated[
         }
     ),
 ]
-"""A quantity as text; integers in YAML are taken too."""
+"""A quantity as text. Integers in YAML are accepted too."""

@@ -15,7 +15,7 @@ __all__ = ["RaftSettings"]
 
 
 class RaftSettings(Model):
-    """Timers and log of the consensus, OpenNebula's RAFT attributes."""
+    """Raft timeouts and log retention: OpenNebula's RAFT attributes."""
 
     model_config = ConfigDict(
         json_schema_extra=rules(

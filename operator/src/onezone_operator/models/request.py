@@ -1,7 +1,6 @@
-"""What OneZoneBackup and OneZoneTask have in common: something a user asks for once, of one zone.
+"""The base of OneZoneBackup and OneZoneTask: a one-time request for one zone.
 
-A request is made, begun, and over; it is never begun again. Its condition Succeeded is Unknown
-until it is over.
+A request starts and finishes once. Its condition Succeeded is Unknown until it has finished.
 """
 
 from __future__ import annotations
@@ -24,11 +23,11 @@ __all__ = [
 ]
 
 SUCCEEDED = "Succeeded"
-"""The one condition: True or False when the request is over, Unknown before."""
+"""The only condition: Unknown until the request has finished, then True or False."""
 
 
 class RequestMetadata(Metadata):
-    """A request's metadata: requests of a zone are ordered by age."""
+    """Adds the creation time, by which requests are ordered."""
 
     creation_timestamp: str = ""
 
@@ -61,7 +60,7 @@ class RequestStatus(Model):
     conditions: Annotated[list[Condition], Field(json_schema_extra=map_list("type"))] = Field(
         default_factory=list
     )
-    """Succeeded."""
+    """The condition Succeeded, which is Unknown until the request has finished."""
 
     @property
     def outcome(self) -> Condition | None:
@@ -70,7 +69,7 @@ class RequestStatus(Model):
 
 
 class Request(Model):
-    """Something that is asked for once, of one zone."""
+    """A one-time request for one zone."""
 
     metadata: RequestMetadata
     spec: RequestSpec
@@ -104,5 +103,5 @@ class Request(Model):
 
     @property
     def order(self) -> tuple[str, str]:
-        """Requests of a zone by age; the name decides within a second."""
+        """The sort key: by age, and by name within one second."""
         return self.metadata.creation_timestamp, self.name

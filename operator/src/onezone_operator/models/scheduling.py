@@ -21,10 +21,10 @@ class Amounts(Model):
     """Amounts of resources."""
 
     cpu: Quantity | None = None
-    """CPUs, 1 or 500m."""
+    """CPUs, such as 1 or 500m."""
 
     memory: Quantity | None = None
-    """Bytes, 256Mi or 1Gi."""
+    """Memory, such as 256Mi or 1Gi."""
 
     ephemeral_storage: Annotated[Quantity | None, Field(alias="ephemeral-storage")] = None
     """Bytes of the node's disk."""
@@ -60,9 +60,11 @@ class Scheduling(Model):
     """Where the servers run."""
 
     spread: Literal["Required", "Preferred", "Off"] = "Required"
-    """How servers are kept on different nodes. Required: the numbers of servers on any two usable
-    nodes differ by one at most (three servers on three nodes, five on three are 2, 2, 1).
-    Preferred: where the scheduler can. Off: nothing is asked."""
+    """How servers are spread over nodes.
+
+    Required: the numbers of servers on any two usable nodes differ by one at most (three servers on
+    three nodes, five on three are 2, 2, 1). Preferred: the same if possible. Off: no constraint.
+    """
 
     topology_key: Annotated[str, Field(max_length=317)] = "kubernetes.io/hostname"
     """Node label that defines the failure domain, such as host name or availability zone."""

@@ -1,4 +1,4 @@
-"""What the operator reports of a OneZone; ``models.crd`` makes the CRD's status of it."""
+"""The status of a OneZone. ``models.crd`` generates the CRD's status from these classes."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ __all__ = [
 
 
 class Condition(Model):
-    """One aspect of the zone, as other tools wait for it."""
+    """A Kubernetes status condition."""
 
     type: Annotated[str, Field(max_length=316)]
-    """The aspect."""
+    """Type of the condition."""
     status: Literal["True", "False", "Unknown"]
     """Whether it holds."""
     reason: Annotated[str, Field(min_length=1, max_length=1024)]
@@ -53,17 +53,17 @@ class ServerStatus(Model):
     ready: bool = False
     """Whether its pod is ready."""
     term: int | None = None
-    """The term it is in."""
+    """Its current Raft term."""
     lag: int | None = None
     """Entries that it is behind, rounded up to a power of two; 0 below 64."""
     node: str | None = None
     """Node that its pod runs on."""
     last_contact: str | None = None
-    """When the leader last had contact with it; absent while it has."""
+    """When the leader last had contact with it; absent while it is in contact."""
 
 
 class DiagnosisStatus(Model):
-    """The zone in one word, and why."""
+    """The zone's health, and the reason."""
 
     health: str = ""
     """Healthy, Partial (some member does not follow), NoLeader, NoQuorum, SplitBrain, Uncertain
@@ -81,7 +81,7 @@ class PlanStatus(Model):
     message: str = ""
     """What is done, or what it waits for, in a sentence."""
     waiting_for: str | None = None
-    """What must happen before the operator goes on, in one word; absent when it does not wait."""
+    """What the operator waits for, in one word; absent when it does not wait."""
 
 
 class CertificateStatus(Model):
@@ -94,16 +94,16 @@ class CertificateStatus(Model):
 
 
 class LevelStatus(Model):
-    """What all servers of the zone know: it grows with their releases."""
+    """The zone's level, which rises once all servers support the next one."""
 
     current: int
     """The zone's level."""
     latest: int
-    """The highest level that one of its servers knows."""
+    """The highest level that any of its servers supports."""
     held: bool = False
     """Whether it is kept from rising."""
     lagging: Annotated[list[str], Field(json_schema_extra=ATOMIC)] = Field(default_factory=list)
-    """Servers that do not know the latest level: they run a former release."""
+    """Servers that do not support the latest level, because they run an older version."""
 
 
 class PastStep(Model):
@@ -118,7 +118,7 @@ class PastStep(Model):
 
 
 class BackupStatus(Model):
-    """The zone's backups by schedule."""
+    """The state of the zone's backups."""
 
     last_successful: Name | None = None
     """The newest OneZoneBackup that succeeded, scheduled or not."""
@@ -162,7 +162,7 @@ class OneZoneStatus(Model):
     console: ConsoleStatus | None = None
     """Where the web console is; absent while it is disabled."""
     diagnosis: DiagnosisStatus = Field(default_factory=DiagnosisStatus)
-    """The zone in one word, and why."""
+    """The zone's health, and the reason."""
     plan: PlanStatus = Field(default_factory=PlanStatus)
     """What the operator does next."""
     history: Annotated[list[PastStep], Field(json_schema_extra=ATOMIC)] = Field(
@@ -170,7 +170,7 @@ class OneZoneStatus(Model):
     )
     """The last twenty steps that changed something, the latest last."""
     level: LevelStatus | None = None
-    """The zone's level; absent while a release without levels leads it."""
+    """The zone's level; absent while the leader does not support levels."""
     backup: BackupStatus | None = None
     """The zone's backups; absent while there are none and none are configured."""
     import_: Annotated[ImportStatus | None, Field(alias="import")] = None

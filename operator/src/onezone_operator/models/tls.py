@@ -57,13 +57,13 @@ class Tls(Model):
     dns_names: Annotated[list[HostName], Field(max_length=32, json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )
-    """Names in clients' URLs, beside those of the Services and servers."""
+    """DNS names in clients' URLs, in addition to those of the Services and servers."""
 
     ip_addresses: Annotated[
         list[Annotated[str, Field(max_length=45, pattern="^[0-9a-fA-F.:]+$")]],
         Field(max_length=16, json_schema_extra=ATOMIC),
     ] = Field(default_factory=list)
-    """Addresses in clients' URLs, beside those of endpoint and of the load balancer."""
+    """IP addresses in clients' URLs, in addition to those of endpoint and of the load balancer."""
 
     authority_overlap_seconds: Annotated[int, Field(ge=0, le=2_592_000)] = 3600
     """When the zone's own CA is rotated: seconds for clients to trust the new CA, before servers
@@ -71,7 +71,7 @@ class Tls(Model):
 
     @property
     def scheme(self) -> str:
-        """What the URLs of the zone begin with."""
+        """The scheme of the zone's URLs."""
         return "https" if self.enabled else "http"
 
     @property

@@ -42,6 +42,9 @@ class UpdateStrategy(Model):
     absent."""
 
     hold_level: bool | None = None
-    """true: after an upgrade the zone keeps the level of the former release, and its servers can go
-    back to it; what the new release brings is not there yet. false: the level rises once all
-    servers know the next one. Absent: the operator leaves it as it is."""
+    """true: after an upgrade the zone keeps its level, so that its servers can be downgraded;
+    features of the new level are not available.
+
+    false: the level rises once all servers support the next one. Absent: the operator does not
+    change the hold.
+    """

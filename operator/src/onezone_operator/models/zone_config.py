@@ -111,7 +111,7 @@ def check_text(path: str, text: str) -> str:
 
 
 def _is_meant(path: str, entry: str, default: str) -> bool:
-    """Whether ``oned check`` takes an entry of a list for a slip."""
+    """Whether ``oned check`` would take a list entry for a typo of ``default``."""
     if path.endswith("_ENCRYPTED_ATTR") and default.startswith(f"{entry}/"):
         return True  # A whole vector cannot be encrypted.
     one, other = (each.replace("_MEMORY", "_MEM").replace("_", "") for each in (entry, default))

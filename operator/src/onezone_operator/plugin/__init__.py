@@ -1,5 +1,6 @@
-"""``kubectl onezone``: what an administrator asks and does, with the operator up or down.
+"""``kubectl onezone``: the administrator's commands, which work without the operator.
 
-It reads the Kubernetes API, and the servers through it, as the user is logged in; what it sees is
-judged by the same pure code as in the operator. ``view`` and ``report`` are pure, ``gather`` reads.
+It reads the Kubernetes API and, through its pod proxy, the servers, with the user's credentials. It
+then evaluates the facts with the operator's pure code. ``gather`` reads; ``view`` and ``report``
+are pure.
 """

@@ -1,7 +1,7 @@
-"""The commands that change a zone: by a OneZoneTask that the operator carries out, or in its spec.
+"""Commands that change a zone, by creating a task or a backup, or by editing its spec.
 
-Each prints what becomes of it until it is over, and ends with 1 when it failed and with 4 when it
-was not over in time; it goes on all the same then.
+Each prints its progress until it finishes. The exit code is 1 on failure, and 4 on a timeout, after
+which the operation continues.
 """
 
 from __future__ import annotations
@@ -271,10 +271,10 @@ COMMANDS = (promote, replace, recover, backup, restore, fence, unfence)
 
 
 def _restored_zone(zone: Manifest, name: str, source: dict[str, Any]) -> Manifest:
-    """The OneZone as it is, under another name, made of a backup.
+    """Return a copy of the OneZone with another name, which starts from a backup.
 
     Raises:
-        Invalid: nobody says where the location is.
+        Invalid: the zone has no storage in which to find the source.
     """
     if "archive" in source:
         own = zone["metadata"]["name"]
@@ -299,9 +299,9 @@ def _restored_zone(zone: Manifest, name: str, source: dict[str, Any]) -> Manifes
 
 
 def _beside(spec: Manifest) -> Manifest:
-    """The spec for a zone that runs beside this one: what only one can have is left out.
+    """Return the spec for a copy of the zone, without addresses and ports that must be unique.
 
-    It takes no backups: their retention would delete those of this one.
+    Its backups are suspended, because their retention would delete those of the original.
     """
     endpoint = {**(spec.get("endpoint") or {})}
     endpoint.pop("nodePort", None)

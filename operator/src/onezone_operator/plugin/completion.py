@@ -1,6 +1,6 @@
-"""What Tab completes: names of zones and of their servers, as the cluster has them.
+"""Shell completion of zone and server names.
 
-A shell waits for this, so a cluster that does not answer at once completes nothing.
+The shell blocks meanwhile, so nothing is completed if the cluster does not answer at once.
 """
 
 from __future__ import annotations

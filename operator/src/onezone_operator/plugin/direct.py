@@ -1,6 +1,6 @@
-"""Calls on a zone's servers by a user, through the API server's pod proxy: no operator is needed.
+"""Calls a zone's servers through the API server's pod proxy, without the operator.
 
-The call carries oneadmin's credentials, which the user must be allowed to read.
+The user must be allowed to read oneadmin's credentials.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ _ZONE_ID = 0
 
 
 async def hand_over(kube: KubeReader, facts: Facts, server: str | None) -> str:
-    """Let a server lead, or the best; the name of the one that leads then.
+    """Transfer leadership to a server, or to the best one, and return the new leader's name.
 
     Raises:
-        OperatorError: it was not done, or nobody can tell; the text says which.
+        OperatorError: the transfer failed, or its outcome is unknown; the message says which.
     """
     zone, observed = facts.zone, facts.observed
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))

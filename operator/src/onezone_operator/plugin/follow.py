@@ -1,7 +1,4 @@
-"""Objects that a user asks for, and what becomes of them: tasks and backups.
-
-What is asked for is made, told step by step until it is over, and printed at the end.
-"""
+"""Creates tasks and backups, prints their progress, and waits for their result."""
 
 from __future__ import annotations
 
@@ -27,10 +24,9 @@ EXIT_FAILED = 1
 EXIT_LATE = 4
 MANAGER = "kubectl-onezone"
 POLL_SECONDS = 0.5
-"""Between two looks."""
 
 UNSEEN_SECONDS = 15.0
-"""What nobody has looked at for so long: the operator may be down."""
+"""Without a status after this long, warn that the operator may be down."""
 
 Asked = OneZoneTask | OneZoneBackup
 _KINDS: dict[str, type[Asked]] = {
@@ -40,7 +36,7 @@ _KINDS: dict[str, type[Asked]] = {
 
 
 async def create(kube: KubeReader, zone: Manifest, kind: str, word: str, **spec: Any) -> Asked:
-    """Ask the operator for something, under a name that tells what and when."""
+    """Create a task or a backup, named after the zone, the operation and the time."""
     name, namespace = zone["metadata"]["name"], zone["metadata"]["namespace"]
     moment = f"{word}-{now():%Y%m%d%H%M%S}"
     manifest = {
@@ -62,7 +58,7 @@ async def preview_first(
     kube: KubeReader, zone: Manifest, kind: str, spec: dict[str, Any], *, confirm: bool,
     wait: bool, seconds: float, output: str,
 ) -> int:  # fmt: skip
-    """Show what a task would do; carry it out only when that was asked for."""
+    """Show a task's preview, and with ``confirm``, carry it out. Return the exit code."""
     task: Asked | None = await _unconfirmed(kube, zone, kind, spec)
     if task is None:
         task = await create(kube, zone, naming.TASK_KIND, kind.lower(), type=kind, **spec)
@@ -95,7 +91,7 @@ async def preview_first(
 async def _unconfirmed(
     kube: KubeReader, zone: Manifest, kind: str, spec: dict[str, Any]
 ) -> OneZoneTask | None:
-    """The same task, made before and not confirmed yet."""
+    """Find an identical task that has not been confirmed yet."""
     name, namespace = zone["metadata"]["name"], zone["metadata"]["namespace"]
     wanted = {key: value for key, value in spec.items() if value is not None}
     wanted |= {"zoneRef": {"name": name}, "type": kind}
@@ -108,7 +104,7 @@ async def _unconfirmed(
 
 
 async def follow(kube: KubeReader, asked: Asked, *, wait: bool, seconds: float, output: str) -> int:
-    """Tell what becomes of it until it is over; the exit code."""
+    """Print the progress until the request has finished. Return the exit code."""
     click.echo(f"{_singular(asked)} {asked.name}", err=True)
     if not wait:
         if output != "table":
@@ -136,7 +132,7 @@ async def _until(
     *,
     tells: bool = False,
 ) -> Asked:
-    """It, once this holds of it, or as it was when the time was over."""
+    """Poll the request until ``holds`` is true or the time is up, and return its last state."""
     begun, told, warned = time.monotonic(), "", False
     while True:
         try:
@@ -157,7 +153,7 @@ async def _until(
 
 
 async def _progress(kube: KubeReader, asked: Asked) -> str:
-    """What the operator does for it: for a task the zone's step, once it was begun."""
+    """Return the zone's current step for a running task, else the request's own message."""
     if not asked.is_started or isinstance(asked, OneZoneBackup):
         return asked.status.message
     raw = await gather.read_one(kube, asked.metadata.namespace, asked.spec.zone_ref.name)

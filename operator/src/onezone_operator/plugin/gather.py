@@ -1,4 +1,4 @@
-"""Reads what the commands show. Decides nothing."""
+"""Reads the data that the commands show."""
 
 from __future__ import annotations
 
@@ -27,16 +27,16 @@ ZONES_AT_ONCE = 8
 """Zones that are read at the same time."""
 
 LOG_BYTES_MAX = 4 * 1024 * 1024
-"""Of each server in a report."""
+"""Limit of each server's log in a report."""
 
 LINE_MAX = 1024 * 1024
-"""Bytes of one line of a log."""
+"""Limit of one log line, in bytes."""
 
 _OBJECTS = ("Pod", "StatefulSet", "Service", "EndpointSlice", "PersistentVolumeClaim")
 
 
 async def read_one(kube: KubeReader, namespace: str, name: str) -> Manifest:
-    """The OneZone; ``NotFound`` in words."""
+    """Get the OneZone, or raise ``NotFound`` with a message for the user."""
     try:
         return await kube.get(naming.KIND, namespace, name)
     except NotFound as error:
@@ -44,10 +44,10 @@ async def read_one(kube: KubeReader, namespace: str, name: str) -> Manifest:
 
 
 def parse_zone(raw: Manifest) -> OneZone:
-    """The OneZone as a model.
+    """Parse a OneZone.
 
     Raises:
-        OperatorError: it is not one that this version knows.
+        OperatorError: it does not match this version's model.
     """
     try:
         return OneZone.model_validate(raw)
@@ -58,7 +58,7 @@ def parse_zone(raw: Manifest) -> OneZone:
 
 
 async def gather(kube: KubeReader, raw: Manifest) -> Facts:
-    """Everything that the plan and the status are made of."""
+    """Read the facts that the plan and the status need."""
     zone = parse_zone(raw)
     observation = await observe_kubernetes(kube, zone)
     observed = observation.zone
@@ -79,7 +79,7 @@ async def gather(kube: KubeReader, raw: Manifest) -> Facts:
 
 
 async def gather_all(kube: KubeReader, raws: list[Manifest]) -> list[Facts]:
-    """The same of several zones."""
+    """Read the facts of several zones concurrently."""
     gate = asyncio.Semaphore(ZONES_AT_ONCE)
 
     async def one(raw: Manifest) -> Facts:
@@ -96,7 +96,7 @@ async def gather_all(kube: KubeReader, raws: list[Manifest]) -> list[Facts]:
 
 
 class Material:
-    """What a report is made of; what could not be read is in ``missing``."""
+    """The contents of a report. ``missing`` lists what could not be read."""
 
     def __init__(self) -> None:
         self.objects: dict[str, list[Manifest]] = {}
@@ -107,7 +107,7 @@ class Material:
 
 
 async def gather_report(kube: KubeReader, zone: OneZone) -> Material:
-    """Objects, events, ``/status`` and logs. Secrets are read to be looked for, and not kept."""
+    """Read objects, events, ``/status`` and logs, and the Secrets whose values must be redacted."""
     found, namespace = Material(), zone.namespace
     selector = f"{naming.ZONE_LABEL}={zone.name}"
     for kind in _OBJECTS:
@@ -181,7 +181,7 @@ async def _report(kube: KubeReader, namespace: str, pod: str) -> ServerReport | 
 
 
 def _is_about(zone: OneZone, event: Manifest) -> bool:
-    """Events of the zone, and of what is named after it."""
+    """Whether an event is about the zone or one of its objects, judging by the name."""
     name = str(event.get("involvedObject", {}).get("name", ""))
     name = name.removeprefix(f"{naming.DATA_VOLUME}-")
     rest = name.removeprefix(f"{zone.name}-")
@@ -190,9 +190,7 @@ def _is_about(zone: OneZone, event: Manifest) -> bool:
 
 
 def _completed(zone: OneZone, observed: ObservedZone) -> OneZone:
-    """A zone that names no image runs the operator's default, which its StatefulSet tells; its
-    NetworkPolicy tells where the operator is.
-    """
+    """Infer the operator's defaults from the StatefulSet, NetworkPolicy and EndpointSlice."""
     live = observed.objects.get(("StatefulSet", zone.name), {})
     pod = live.get("spec", {}).get("template", {}).get("spec", {})
     images = [
@@ -209,7 +207,7 @@ def _completed(zone: OneZone, observed: ObservedZone) -> OneZone:
 
 
 async def lines(stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-    """Whole lines of a stream of pieces; one that is too long is cut in two."""
+    """Split a stream of chunks into lines. An overlong line is yielded in parts."""
     rest = b""
     async for piece in stream:
         *whole, rest = (rest + piece).split(b"\n")

@@ -1,8 +1,6 @@
-"""``kubectl onezone``: the command line.
+"""The entry point of ``kubectl onezone``, and the commands that only read.
 
-Exit codes: 0 done, and for ``status``: every zone shown is healthy. 1 a zone is not healthy, or
-what was asked failed. 2 the command was mistyped. 3 something could not be read or written. 4 it
-was not done in time. What changes a zone is in ``plugin.acts``.
+Commands that change a zone are in ``plugin.acts``. The docstring of ``main`` has the exit codes.
 """
 
 from __future__ import annotations
@@ -231,7 +229,7 @@ def write_report(name: str, *, output: Path | None, **options: Any) -> None:
 
 
 def _write_zip(path: Path, files: dict[str, bytes]) -> None:
-    """Whole or not at all, and for its owner alone."""
+    """Write a new zip file that only its owner can read."""
     memory = io.BytesIO()
     with zipfile.ZipFile(memory, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in sorted(files.items()):
@@ -286,7 +284,7 @@ def logs(
 
 
 async def _all_shown(shown: list[Any]) -> int:
-    """Every log to its end; one that cannot be had is told, the others go on."""
+    """Stream all logs. Report those that fail, and continue with the others."""
     code = 0
     for answer in await asyncio.gather(*shown, return_exceptions=True):
         if isinstance(answer, OperatorError):
@@ -302,7 +300,7 @@ for act in (*acts.COMMANDS, *ssh.COMMANDS, console):
 
 
 def complete() -> None:
-    """``kubectl_complete-onezone``: what kubectl asks when Tab is pressed after its plugin."""
+    """Run ``kubectl_complete-onezone``, which kubectl calls to complete the plugin's arguments."""
     *words, incomplete = sys.argv[1:] or [""]
     found = ShellComplete(main, {}, "kubectl onezone", "").get_completions(words, incomplete)
     for each in found:

@@ -1,7 +1,7 @@
-"""What was read → the files of a report, and the proof that no secret is in one. Pure.
+"""Builds the files of a diagnostic report, and redacts secrets in them. Pure.
 
-Secrets are no part of a report. But a server could log what it must not, or someone may have put a
-password into an annotation: so every value of the zone's Secrets is looked for in every file.
+A report contains no Secrets. But a server could log one, or a user could put a password into an
+annotation, so every file is searched for the values of the zone's Secrets.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ from onezone_operator.models.observed import Manifest
 __all__ = ["Cleaned", "build_files", "clean", "proof", "secret_values"]
 
 SECRET_MIN = 6
-"""Characters. Anything shorter occurs in texts by chance, and would be no secret."""
+"""Shortest value to redact, in characters. Shorter ones would match by chance."""
 
 _LINE_MIN = 24
-"""Characters of a line of a private key that are looked for by themselves."""
+"""Shortest line of a multi-line value, such as a private key, that is redacted on its own."""
 
 _REMOVED = b"[***]"
-"""Shorter than any value, so that it can hold none."""
+"""Shorter than ``SECRET_MIN``, so that it cannot contain a secret."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cleaned:
-    """Files without secrets.
+    """Redacted files.
 
     Attributes:
-        removed: name of the file → how many values were taken out of it.
+        removed: the number of redacted values, by file name.
     """
 
     files: dict[str, bytes]
@@ -76,9 +76,9 @@ def build_files(
 
 
 def secret_values(secrets: Iterable[Manifest]) -> frozenset[bytes]:
-    """Everything that must be in no file: values as they are, as base64, and line by line.
+    """Return the strings to redact: each value as it is, as base64, and line by line.
 
-    Certificates are public. Of ``user:password`` the password counts by itself.
+    Certificates are public. The password of ``user:password`` is also redacted on its own.
     """
     values: set[bytes] = set()
     for secret in secrets:
@@ -97,7 +97,7 @@ def secret_values(secrets: Iterable[Manifest]) -> frozenset[bytes]:
 
 
 def clean(files: Mapping[str, bytes], values: frozenset[bytes]) -> Cleaned:
-    """Take every value out, and look again: a file that still holds one is emptied."""
+    """Redact all values, and check again. A file that still contains one is emptied."""
     cleaned: dict[str, bytes] = {}
     removed: dict[str, int] = {}
     longest_first = sorted(values, key=len, reverse=True)
@@ -110,14 +110,14 @@ def clean(files: Mapping[str, bytes], values: frozenset[bytes]) -> Cleaned:
                     removed[name] = removed.get(name, 0) + count
         cleaned[name] = content
     for name, content in cleaned.items():
-        # Taking one out can put another together.
+        # A replacement can join its surroundings into another secret.
         if any(form in content for value in values for form in _forms(value)):
             cleaned[name] = _REMOVED
     return Cleaned(cleaned, removed)
 
 
 def proof(cleaned: Cleaned, secrets: int, *, is_blind: bool) -> str:
-    """What was looked for, in a sentence."""
+    """Describe the redaction in a sentence."""
     files = len(cleaned.files)
     taken = sum(cleaned.removed.values())
     if is_blind:
@@ -133,7 +133,7 @@ def proof(cleaned: Cleaned, secrets: int, *, is_blind: bool) -> str:
 
 
 def _forms(value: bytes) -> tuple[bytes, ...]:
-    """A value as text, and as JSON and YAML write it into a string."""
+    """Return a value as it is, and as it is escaped in a JSON or YAML string."""
     escaped = json.dumps(value.decode(errors="replace"))[1:-1].encode()
     return (value,) if escaped == value else (value, escaped)
 

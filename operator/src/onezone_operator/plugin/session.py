@@ -1,4 +1,4 @@
-"""What all commands share: how to log in, how to end, and the options for both."""
+"""What all commands share: login, output formats, error handling, and their options."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ _HINTS: tuple[tuple[type[OperatorError], str], ...] = (
     (Unavailable, "kubectl cluster-info"),
     (OperatorError, "kubectl config get-contexts"),
 )
-"""Kind of an error → what to type next."""
+"""The command to suggest after each kind of error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class Login:
 
     @asynccontextmanager
     async def open(self) -> AsyncIterator[tuple[KubeReader, str]]:
-        """The API server, and the namespace that is meant."""
+        """Connect to the API server, and yield the client and the namespace to use."""
         reader = KubeReader(
             request_seconds=self.seconds, kubeconfig=self.kubeconfig, context=self.context
         )
@@ -97,7 +97,7 @@ class Commands(click.Group):
 
 
 def run(call: Callable[[], Awaitable[int]]) -> NoReturn:
-    """Run to the exit code; expected trouble is told with the next command to type."""
+    """Run a command and exit with its code. After an expected error, suggest a command to try."""
 
     async def started() -> int:
         return await call()
@@ -141,7 +141,6 @@ def login_from(options: dict[str, Any]) -> Login:
 
 
 def output_option(command: Callable[..., None]) -> Callable[..., None]:
-    """``-o``: for people, or for programs."""
     return click.option(
         "-o",
         "--output",

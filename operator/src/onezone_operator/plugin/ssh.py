@@ -91,7 +91,7 @@ def _read_entries(file: BinaryIO) -> list[str]:
         if not line or line.startswith("#"):
             continue
         if not _ENTRY.fullmatch(line):
-            # Not quoted: somebody may have given a private key.
+            # Do not quote the line: it may be part of a private key.
             raise click.UsageError(f"line {number} is not 'HOST TYPE KEY', as ssh-keyscan prints")
         entries.append(line)
     if not entries:
@@ -100,7 +100,7 @@ def _read_entries(file: BinaryIO) -> list[str]:
 
 
 def _hosts(line: str) -> list[str]:
-    """Whose key it is; nobody's for a comment, a CA or a revocation, which always stay."""
+    """Return a line's hosts; none for a comment, a CA or a revocation, which are always kept."""
     return [] if line.startswith(("#", "@")) else line.split(maxsplit=1)[0].split(",")
 
 

@@ -1,4 +1,4 @@
-"""Facts of a zone → what ``status`` and ``explain`` show. Pure."""
+"""Renders the output of ``status`` and ``explain``. Pure."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ _COLUMNS = ("SERVER", "ROLE", "VOTE", "TERM", "LAG", "DATABASE", "READY", "NODE"
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """What was read of one zone.
+    """The facts about one zone.
 
     Attributes:
-        silent: servers with a pod whose ``/status`` was not had, and why.
-        unread: kinds that the user may not read, without which the plan cannot be made.
+        silent: the error for each server whose ``/status`` could not be read.
+        unread: kinds that the plan needs, and the user may not read.
     """
 
     zone: OneZone
@@ -64,13 +64,13 @@ class ServerView:
 
 @dataclass(frozen=True, slots=True)
 class ZoneView:
-    """One zone.
+    """The displayed state of one zone.
 
     Attributes:
         health: the diagnosis in one word.
         step: kind of the next step.
-        waiting_for: what it waits for, in one word; None when it does not.
-        planned_by: ``plugin`` from what was just read, or ``operator``: its status says so.
+        waiting_for: what it waits for, in one word; None if it does not wait.
+        planned_by: ``plugin`` if the step was just planned, ``operator`` if it is from the status.
     """
 
     namespace: str
@@ -91,13 +91,13 @@ class ZoneView:
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
-    """Judge the facts as the operator would."""
+    """Compute the plan and the status as the operator would."""
     zone, observed = facts.zone, facts.observed
     step: Step = Nothing("NotPlanned", "You may not read all that the plan needs")
     if not facts.unread:
         step = plan(zone, observed, now)
     status = build_status(zone, observed, step, now)
-    # What is allowed is a setting of the operator, which the plugin cannot read.
+    # The allowlist is a setting of the operator, which the plugin cannot read.
     by_operator = facts.unread or zone.status.plan.waiting_for == NOT_ALLOWED
     shown = zone.status.plan if by_operator else status.plan
     servers = []
@@ -142,7 +142,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
 
 
 def _level(level: LevelStatus | None) -> str | None:
-    """The level, what keeps it from rising, and who lags."""
+    """Describe the level, whether it is held, and which servers lag."""
     if level is None:
         return None
     parts = [str(level.current)]
@@ -156,7 +156,7 @@ def _level(level: LevelStatus | None) -> str | None:
 
 
 def _refused(observed: ObservedZone, server: str) -> str | None:
-    """Why others do not count on a server's data, by the first that tells."""
+    """Return the first reported reason why a server's data is rejected."""
     members = (member for report in observed.reports.values() for member in report.members)
     return next((m.refused for m in members if m.name == server and m.refused), None)
 
@@ -224,7 +224,7 @@ def render_table(view: ZoneView) -> str:
 
 
 def render_forecast(steps: Sequence[Step]) -> str:
-    """The steps with numbers, and where they end."""
+    """Number the steps, and say how the forecast ends."""
     *changes, last = steps
     if len(steps) == STEPS_MAX:
         changes, end = list(steps), "… and more: the forecast ends here."
@@ -239,7 +239,7 @@ def render_forecast(steps: Sequence[Step]) -> str:
 
 
 def forecast_data(steps: Sequence[Step]) -> list[dict[str, str | None]]:
-    """The same as plain data; the last is where it ends."""
+    """Return the steps as plain data, including the final one."""
     return [
         {"step": type(step).__name__, "message": step.sentence, "waitingFor": step.awaited}
         for step in steps

@@ -1,4 +1,4 @@
-"""Whether an imported or restored zone is active. The operator only reports that."""
+"""Reports whether an imported or restored zone is active. The operator never activates one."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ ADVICE = "not activated yet: stop OpenNebula, then run 'onezone activate 0'"
 
 
 def is_inactive(diagnosis: Diagnosis) -> bool:
-    """Whether the leader says that the zone keeps away from its hosts."""
+    """Whether the leader reports that the zone does not manage its hosts."""
     return diagnosis.leader is not None and diagnosis.leader.activation == "inactive"
 
 

@@ -1,8 +1,8 @@
-"""Whether a zone, its backups and tasks name only what the operator's administrator allows.
+"""Checks a zone, its backups and its tasks against the administrator's allowlist.
 
-Each use of something that the user may not be able to reach without the operator is listed once,
-with the chart's value that allows it. A OneZone that names anything else is left as it is: its
-servers go on, nothing of it is changed.
+Every reference to something that the user might not be able to access without the operator is
+listed here, with the chart value that allows it. A OneZone with any other reference is not
+reconciled: its servers keep running unchanged.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ NOT_ALLOWED = "NotAllowed"
 """Reason of conditions and events."""
 
 AMAZON = "https://s3.amazonaws.com"
-"""Where a bucket is that names no store."""
+"""The endpoint of a bucket that specifies none."""
 
 
 class Use(NamedTuple):
-    """Something outside of the zone that a field names."""
+    """A field's reference to something outside the zone."""
 
     path: str
     name: str
@@ -200,7 +200,7 @@ def _storage_uses(path: str, storage: BackupStorage) -> Iterator[Use]:
 
 
 def _location_uses(path: str, location: str, storage: BackupStorage | None) -> Iterator[Use]:
-    """A file's URL names a bucket of its own, whatever the storage says."""
+    """An S3 URL has its own bucket, which may differ from the storage's."""
     scheme, _, rest = location.partition("://")
     if scheme == "s3":
         yield Use(path, _bucket(storage, rest.partition("/")[0]), "buckets")

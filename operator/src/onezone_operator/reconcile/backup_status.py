@@ -1,6 +1,4 @@
-"""What a zone's status says of its backups: the newest good one, the next, and whether that is as
-it was wished for.
-"""
+"""Builds ``status.backup`` and the condition BackupReady."""
 
 from __future__ import annotations
 
@@ -30,7 +28,7 @@ class BackupVerdict:
 def build_backup_status(
     zone: OneZone, observed: ObservedZone, now: datetime
 ) -> BackupStatus | None:
-    """What there is and what comes; None while there are no backups and none are wanted."""
+    """Build the backup status, or None if no backups exist and none are configured."""
     own = zone_backups(zone, observed)
     before = zone.status.backup
     if zone.spec.backup is None and not own:
@@ -91,7 +89,7 @@ def _newest_first(backups: list[OneZoneBackup]) -> list[OneZoneBackup]:
 
 
 def _failures(own: tuple[OneZoneBackup, ...], good_since: str | None) -> list[OneZoneBackup]:
-    """Scheduled backups that failed after the newest good one was begun, the oldest first."""
+    """Return the scheduled backups that failed since the last successful one, oldest first."""
     failed = [
         each
         for each in own

@@ -1,8 +1,8 @@
-"""OneZoneBackups: the next step of taking one, of the zone's schedule, and of its retention.
+"""Plans OneZoneBackups: taking them, the zone's schedule, and its retention.
 
-One backup of a zone is taken at a time, the oldest first. What an attempt was begun with is in the
-backup's status before its Job is made, so that the facts tell at any moment what is done already.
-No step here waits: the rest of the plan goes on while a Job runs.
+A zone takes one backup at a time, oldest first. An attempt's parameters are written to the backup's
+status before its Job is created, so the progress can always be observed. No step here waits: the
+rest of the plan continues while a Job runs.
 """
 
 from __future__ import annotations
@@ -37,19 +37,19 @@ from onezone_operator.resources.storages import file_location
 __all__ = ["ATTEMPTS_MAX", "active_backup", "plan_backups", "plan_waiting_backup", "zone_backups"]
 
 ATTEMPTS_MAX = 3
-"""Jobs that one backup is tried with, each on another server if there is one."""
+"""Attempts per backup, each on another server if there is one."""
 
 _MESSAGE_MAX = 1024
 _SHA256_LENGTH = 64
 
 
 def zone_backups(zone: OneZone, observed: ObservedZone) -> tuple[OneZoneBackup, ...]:
-    """The zone's own backups, the oldest first; the facts may hold one of another zone."""
+    """Return the zone's own backups, oldest first. The facts may include another zone's."""
     return tuple(each for each in observed.backups if each.zone == zone.name)
 
 
 def active_backup(zone: OneZone, observed: ObservedZone) -> OneZoneBackup | None:
-    """The backup that is taken now: one that was begun, else the oldest."""
+    """Return the running backup, or else the oldest pending one."""
     open_ones = [
         each
         for each in zone_backups(zone, observed)
@@ -62,7 +62,7 @@ def active_backup(zone: OneZone, observed: ObservedZone) -> OneZoneBackup | None
 def plan_waiting_backup(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Say why no backup is begun while there is no leader with a quorum."""
+    """Report on a pending backup that it waits for a leader with a quorum."""
     backup = active_backup(zone, observed)
     if diagnosis.is_quorate or backup is None or backup.is_started:
         return None
@@ -73,15 +73,12 @@ def plan_waiting_backup(
 def plan_backups(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """The next step for backups. Only to be called with a quorum; None when there is none."""
+    """Plan the next step for backups, if any. Requires a quorum."""
     return (
         _plan_taking(zone, observed, diagnosis, now)
         or _plan_schedule(zone, observed, now)
         or _plan_retention(zone, observed)
     )
-
-
-# --- taking one ----------------------------------------------------------------------------
 
 
 def _plan_taking(
@@ -166,9 +163,7 @@ def _try_again(
 
 
 def _source(observed: ObservedZone, diagnosis: Diagnosis, tried: tuple[str, ...]) -> str | None:
-    """A healthy follower with the least lag, one that was not tried if there is one. The leader
-    only when it is alone: it has enough to do.
-    """
+    """Choose the server to back up: prefer an untried one, then a follower, then the least lag."""
     assert diagnosis.leader is not None
     ready = {pod.name for pod in observed.pods if pod.ready and not pod.is_terminating}
     usable = [each for each in diagnosis.voters if each.name in diagnosis.healthy & ready]
@@ -186,12 +181,12 @@ def _source(observed: ObservedZone, diagnosis: Diagnosis, tried: tuple[str, ...]
 
 
 def _location(zone: OneZone, backup: OneZoneBackup, storage: BackupStorage) -> str:
-    """A name that no other backup has: one that is made again under its name is another."""
+    """Return the file's URL. The uid makes it unique if the backup's name is reused."""
     return file_location(storage, zone.name, f"{backup.name}-{backup.uid[:8]}.bck")
 
 
 def _report(job: ObservedJob) -> dict[str, Any] | None:
-    """What ``onedb backup`` said of a backup that it stored."""
+    """Parse the result of a successful ``onedb backup``."""
     try:
         found = json.loads(job.outcome)
     except ValueError:
@@ -228,11 +223,8 @@ def _number(value: Any) -> int | None:
     return value if isinstance(value, int) and not isinstance(value, bool) else None
 
 
-# --- schedule and retention ----------------------------------------------------------------
-
-
 def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Make the backup of the schedule's latest time, however many were missed before it."""
+    """Create one backup for the latest scheduled time, however many were missed before it."""
     schedule = zone.spec.backup
     if schedule is None or schedule.suspend or schedule.storage is None:
         return None
@@ -252,7 +244,7 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
 
 
 def _plan_retention(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Delete the oldest scheduled backup that is not kept: first the file, if it shall go."""
+    """Delete the oldest expired backup, after its file if the deletion policy says so."""
     schedule = zone.spec.backup
     if schedule is None or schedule.schedule is None or schedule.suspend:
         return None
@@ -275,7 +267,7 @@ def _plan_retention(zone: OneZone, observed: ObservedZone) -> Step | None:
             return _delete(backup)
         if job.state == "Running":
             return None
-        # What cannot be deleted now is tried again when its Job is gone; others may go meanwhile.
+        # A failed deletion is retried once its Job has expired. Continue with the others.
     return None
 
 
@@ -283,15 +275,12 @@ def _delete(backup: OneZoneBackup) -> DeleteObject:
     return DeleteObject(BACKUP_KIND, backup.name, backup.uid, "which is beyond the retention")
 
 
-# --- a backup's status ---------------------------------------------------------------------
-
-
 def _timestamp(moment: datetime) -> str:
     return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def _told(backup: OneZoneBackup, reason: str, message: str, now: datetime) -> ReportBackup | None:
-    """Say what is awaited; None when that was said already."""
+    """Report what the backup waits for, unless its status already says so."""
     step = _written(backup, "Unknown", reason, message, now, {})
     return None if step.status == backup.status else step
 

@@ -1,9 +1,8 @@
-"""Certificates of a zone: what is missing, what ends, and how one CA follows another.
+"""Plans the issuance and renewal of certificates, and the rotation of the CA.
 
-A CA is replaced in three stages, each of which ends when every member says so at
-``/status``: the next one is trusted, then it issues, then the one before is trusted no more. What
-a stage has written reaches the servers at different times, and at each of them any two servers
-accept each other.
+A rotation has three stages: the next CA is trusted, then it issues, then the previous one is
+dropped. Each waits until every member confirms the one before in its ``/status``. Secrets reach the
+servers at different times, but any two servers accept each other throughout.
 """
 
 from __future__ import annotations
@@ -51,11 +50,13 @@ AUTHORITY_RENEW_BEFORE = timedelta(days=1200)
 """A certificate is renewed when a third of its life is left."""
 
 ENDS_SOON = timedelta(days=7)
-"""What is not renewed by then needs somebody to look at it."""
+"""A certificate that expires this soon needs attention."""
 
 ENDS_SOON_PART = 12
-"""The same for a certificate of somebody else's that lives for days only: when a twelfth of its
-life is left. It is renewed at a third, as a rule."""
+"""An external, short-lived certificate needs attention when a twelfth of its lifetime is left.
+
+It is usually renewed at a third.
+"""
 
 _API, _PEER = "api", "peer"
 
@@ -68,7 +69,7 @@ _CERT_MANAGER_MISSING = (
 def plan_peers_certificates(
     zone: OneZone, observed: ObservedZone, *, servers: int, now: datetime
 ) -> Step | None:
-    """Certificates for so many servers, beside the CAs that are trusted."""
+    """Issue missing or expiring certificates for ``servers`` servers, and update the CA bundle."""
     assert observed.authority is not None
     wanted = [naming.server_name(zone.name, ordinal) for ordinal in range(servers)]
     missing = tuple(
@@ -81,10 +82,9 @@ def plan_peers_certificates(
 
 
 def plan_api_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """The API's certificate, as far as servers cannot start without it.
+    """Issue the API's certificate, or wait for an external one before the first servers start.
 
-    What somebody else makes is waited for only until there are servers: those that run have one,
-    and what happens to them is more important.
+    Running servers already have a certificate, and waiting would block more important steps.
     """
     found = observed.api_certificate
     if found is None or observed.authority is None:
@@ -105,7 +105,7 @@ def plan_api_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -
 
 
 def plan_certificate_request(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Ask cert-manager for what the spec says."""
+    """Create or update the cert-manager Certificate."""
     if zone.spec.tls.issuer_ref is None or observed.lacks_cert_manager:
         return None
     manifest = build_certificate(zone, _hosts(zone, observed))
@@ -119,7 +119,7 @@ def plan_certificate_request(zone: OneZone, observed: ObservedZone) -> Step | No
 def plan_rotation(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """The next stage in which one CA follows another; None while there is none."""
+    """Plan the next stage of a CA rotation, if one is due or in progress."""
     authority = observed.authority
     if authority is None or authority.fingerprint is None:
         return None
@@ -141,20 +141,14 @@ def plan_rotation(
 
 
 def plan_spare_certificates(zone: OneZone, observed: ObservedZone, *, servers: int) -> Step | None:
-    """Keys of servers that are no more, taken away.
-
-    Args:
-        zone: the zone.
-        observed: the facts.
-        servers: how many there are, or shall be.
-    """
+    """Remove the certificates of servers beyond the first ``servers``, once their pods are gone."""
     wanted = {naming.server_name(zone.name, ordinal) for ordinal in range(servers)}
     spare = sorted(name for name in observed.peers.servers - wanted if observed.pod(name) is None)
     return DropCertificates(tuple(spare)) if spare else None
 
 
 def certificate_ends(observed: ObservedZone) -> list[CertificateStatus]:
-    """When certificates end, as the status tells it."""
+    """Return the expiry dates for the status."""
     ends = {
         "authority": observed.authority.not_after if observed.authority is not None else None,
         "peers": min(observed.certificates.values(), default=None),
@@ -168,7 +162,7 @@ def certificate_ends(observed: ObservedZone) -> list[CertificateStatus]:
 
 
 def certificate_trouble(observed: ObservedZone, now: datetime) -> tuple[str, str] | None:
-    """What is wrong with certificates: a reason in one word, and a sentence."""
+    """Return reason and message of the most urgent problem with certificates, if any."""
     found = observed.api_certificate
     if observed.lacks_cert_manager:
         return "CertManagerMissing", _CERT_MANAGER_MISSING
@@ -220,7 +214,7 @@ def _why_issue(
     hosts: tuple[str, ...],
     now: datetime,
 ) -> str | None:
-    """Why another certificate of the API is needed, None if none is."""
+    """Return why the API needs a new certificate, or None."""
     if found.problem:
         return found.problem
     if not found.is_of_authority:
@@ -276,7 +270,7 @@ def _trusts_next(zone: OneZone, authority: ObservedAuthority) -> _Check:
 
 
 def _uses_new(zone: OneZone, observed: ObservedZone) -> _Check:
-    """Whether a server uses what the Secrets hold, all of which is of the new CA."""
+    """Return a check that a server uses the certificates in the Secrets, from the new CA."""
     api = observed.api_certificate.fingerprint if observed.api_certificate is not None else ""
 
     def check(name: str, report: ServerReport) -> bool:
@@ -290,7 +284,7 @@ def _uses_new(zone: OneZone, observed: ObservedZone) -> _Check:
 
 
 def _lagging(observed: ObservedZone, diagnosis: Diagnosis, check: _Check) -> list[str]:
-    """Members that do not say that they are so far; one that says nothing is not."""
+    """Return the members that fail the check or do not answer."""
     return [
         member.name
         for member in diagnosis.members

@@ -1,4 +1,4 @@
-"""Each condition of a zone: whether it holds, why, and what is awaited."""
+"""Evaluates the status conditions of a zone."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ CONDITIONS = (
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """What is known of one condition."""
+    """Status, reason and message of one condition."""
 
     status: Literal["True", "False", "Unknown"]
     reason: str
@@ -176,7 +176,7 @@ def _all_servers_ready(zone: OneZone, observed: ObservedZone, diagnosis: Diagnos
 
 
 def _hibernated(zone: OneZone, observed: ObservedZone) -> Verdict:
-    """Unknown on the way: neither alarms nor those who wait for it may take it for an end."""
+    """Unknown during the shutdown, so that neither alerts nor `kubectl wait` take it as final."""
     if not zone.spec.hibernated:
         return Verdict("False", "NotHibernated")
     if is_asleep(zone, observed):
@@ -198,7 +198,7 @@ def _progressing(step: Step) -> Verdict:
 
 
 def _degraded(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step) -> Verdict:
-    """Something that was there is missing, or the operator is stuck. Growing is neither."""
+    """True if a voter or the leader is missing, or the operator is stuck; not while scaling up."""
     if isinstance(step, Wait) and step.is_trouble:
         return Verdict("True", step.reason, step.message)
     if not is_bootstrapped(zone, observed):
@@ -239,7 +239,7 @@ def _config_in_sync(zone: OneZone, observed: ObservedZone) -> Verdict:
     if statefulset is None or live is None:
         known = zone.status.condition("ConfigInSync")
         if known is not None and known.observed_generation == zone.metadata.generation:
-            # Deleted, to be made again around the same pods.
+            # The StatefulSet is being recreated for the same pods.
             return Verdict(known.status, known.reason, known.message)
         return Verdict("Unknown", "NotCreated", "There is no StatefulSet")
     if observed.contested:
@@ -251,11 +251,11 @@ def _config_in_sync(zone: OneZone, observed: ObservedZone) -> Verdict:
         return Verdict("False", "UpgradeBlocked", f"The image is not rolled out: {blocked}")
     differing = template_difference(zone, live)
     if differing is not None:
-        # Not written yet (the status is, before the step), or the zone is paused.
+        # The status is written before the step that updates it, or the zone is paused.
         text = f"The StatefulSet does not match the spec yet: {differing}"
         return Verdict("False", "OlderTemplate", text)
     if not statefulset.is_current:
-        # Its controller is a moment behind, perhaps only by a number of pods.
+        # Its controller lags briefly, perhaps only after a change of the replica count.
         known = zone.status.condition("ConfigInSync")
         if known is not None:
             return Verdict(known.status, known.reason, known.message)

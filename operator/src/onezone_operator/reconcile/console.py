@@ -1,4 +1,4 @@
-"""The console's Service and Ingress: when they are deleted, and what the status says of them.
+"""Plans the deletion of the console's Service and Ingress, and builds their status.
 
 Ingresses are not watched, so that only zones that have one need access to them. The status is
 written before each step, and names the Ingress for as long as it may exist.
@@ -20,7 +20,8 @@ __all__ = ["build_console_status", "is_dispensable", "plan_spare_console", "want
 def is_dispensable(zone: OneZone, key: ObjectKey) -> bool:
     """Whether the zone can leave this name to a foreign object.
 
-    Zones of earlier releases never asked for a console, and must not stop because of its Service.
+    The console is enabled by default, so a clash with its Service's name must not block a zone that
+    never asked for it.
     """
     kind, name = key
     is_console = kind in {"Service", INGRESS} and name == naming.console_name(zone.name)
@@ -50,7 +51,7 @@ def plan_spare_console(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def build_console_status(zone: OneZone, observed: ObservedZone) -> ConsoleStatus | None:
-    """The console's address once it exists, and the Ingress that may."""
+    """Report the console's URL once it exists, and the Ingress for as long as it may exist."""
     is_exposed = zone.spec.console.ingress is not None
     is_there = _own(zone, observed, INGRESS if is_exposed else "Service") is not None
     has_ingress = is_exposed or _own(zone, observed, INGRESS) is not None

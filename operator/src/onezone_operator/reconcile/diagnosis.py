@@ -1,8 +1,7 @@
-"""The sentence to each word of a diagnosis: why a zone is healthy, partial, uncertain ….
+"""Explains a diagnosis in one word and one sentence, for the plan, the status and the plugin.
 
-One word and one sentence for the plan, the status and the command line. What the word means for
-the plan: only ``Healthy`` and ``Partial`` let it change members, route or running pods, and under
-``Uncertain`` and ``SplitBrain`` it deletes nothing at all.
+Only ``Healthy`` and ``Partial`` allow the plan to change members, the route or running pods. With
+``Uncertain`` and ``SplitBrain`` it deletes nothing.
 """
 
 from __future__ import annotations
@@ -19,14 +18,14 @@ __all__ = ["Finding", "explain"]
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """A zone in one word, and why."""
+    """A zone's health, and the reason."""
 
     health: Health
     message: str
 
 
 def explain(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Finding:
-    """The word and the sentence. A zone that was never made is neither healthy nor ill."""
+    """Explain a diagnosis. A new or hibernated zone is neither healthy nor unhealthy."""
     if not is_bootstrapped(zone, observed):
         return Finding(Health.NOT_BOOTSTRAPPED, "The zone's database does not exist yet")
     if zone.spec.hibernated and diagnosis.leader is None and diagnosis.health is not Health.SPLIT:

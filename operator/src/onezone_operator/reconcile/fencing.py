@@ -1,7 +1,7 @@
-"""Fence a server: it takes no part in the zone, while its pod stays to be looked at.
+"""Plans the fencing of servers: they are cut off from the zone, and kept for inspection.
 
-Asked for by the user, and undone at any time. Only as many servers are fenced as the quorum can
-spare, unless the user insists with an annotation.
+The user requests it, and can undo it at any time. Only as many servers are fenced as the quorum can
+spare, unless an annotation overrides that.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ __all__ = ["explain_fences", "fenced_servers", "plan_fence"]
 
 
 def fenced_servers(observed: ObservedZone) -> frozenset[str]:
-    """Servers whose pods are marked: they are neither replaced nor removed."""
+    """Return the servers with a fenced pod. They are neither replaced nor removed."""
     return frozenset(pod.name for pod in observed.pods if pod.is_fenced)
 
 
 def plan_fence(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step | None:
-    """Mark the next pod, or take the next mark away; None when nothing is to be done or may be."""
+    """Fence or unfence the next server, if that is requested and allowed."""
     pods = [pod for pod in observed.pods if not pod.is_terminating]
     for pod in pods:
         if pod.is_fenced and pod.name not in zone.spec.fenced_servers:
@@ -35,7 +35,7 @@ def plan_fence(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> S
 
 
 def explain_fences(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Wait | None:
-    """What to tell when all else is done: who is fenced, or why somebody is not."""
+    """Report which servers are fenced, or why one cannot be."""
     marked = fenced_servers(observed)
     for server in sorted(set(zone.spec.fenced_servers) - marked):
         reason = _refusal(zone, observed, diagnosis, server)
@@ -53,7 +53,7 @@ def _refusal(
     if zone.metadata.annotations.get(naming.FENCE_ANY_ANNOTATION) == "true":
         return None
     voters = diagnosis.voters
-    # One that is marked may still seem healthy: it looks at its file only now and then.
+    # A fenced server may still look healthy, because it only polls its fence file.
     lost = {server, *fenced_servers(observed)}
     others = sum(each.name in diagnosis.healthy - lost for each in voters)
     if diagnosis.is_quorate and others >= majority(len(voters)):

@@ -1,9 +1,8 @@
-"""RecoverQuorum and Restore: the zone goes on with one server, and the others join it again.
+"""Plans RecoverQuorum and Restore: the zone is rebuilt on one server, and the others rejoin.
 
-Both end what the zone was: what only other servers hold is given up. So neither is ever done
-unasked, and a quorum is recovered only where it is certain that there is none. All pods stop; the
-ConfigMap names the server that founds the zone; it starts, and the others after it, each with its
-database put aside. Volumes are kept.
+Both discard data that only the other servers have. So both need a confirmation, and a quorum is
+recovered only if it is certainly lost. All pods are stopped, and the ConfigMap names the server to
+rebuild on. It starts first; the others then set their databases aside and join. Volumes are kept.
 """
 
 from __future__ import annotations
@@ -35,21 +34,21 @@ __all__ = ["ForcedBootstrap", "keeps_volumes", "plan_forced_bootstrap", "plan_pr
 
 _TYPES = frozenset({"RecoverQuorum", "Restore"})
 _NEVER_OVER = frozenset({Health.SPLIT, Health.UNCERTAIN})
-"""A zone that may be better than it looks is not replaced by a backup."""
+"""A zone is not overwritten with a backup while it may be healthier than it looks."""
 
 CONFIRM = "Set spec.confirm to true to do this"
 
 
 @dataclass(frozen=True, slots=True)
 class ForcedBootstrap:
-    """What servers read when they start, see ``onedb prepare``.
+    """The request that ``onedb prepare`` reads before a server starts.
 
     Attributes:
-        id: a server carries each rebuild out once.
-        server: who founds the zone; empty when that is done, and all others still begin empty.
-        source: URL of a backup, None for the server's own database.
-        target: with one, the source is an archive. It is written only while there is a server.
-        inactive: the zone stays inactive whatever it finds. Likewise.
+        id: identifies the rebuild, which each server carries out once.
+        server: the server to rebuild on. Empty once it has done so; the others still start empty.
+        source: URL of a backup, or None for the server's own database.
+        target: the point to restore, if the source is an archive. Written only with a server.
+        inactive: keep the zone inactive in any case. Written only with a server.
     """
 
     id: str
@@ -69,7 +68,7 @@ class ForcedBootstrap:
 
 
 def keeps_volumes(observed: ObservedZone) -> bool:
-    """Whether pods go and come for a rebuild: their volumes stay whatever the policy says."""
+    """Whether a rebuild is scaling the pods, so that volumes are kept regardless of the policy."""
     task = active_task(observed)
     return task is not None and task.is_started and task.spec.type in _TYPES
 
@@ -77,7 +76,7 @@ def keeps_volumes(observed: ObservedZone) -> bool:
 def plan_previews(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Write what a task that was not confirmed yet would do, where that is not written."""
+    """Write the preview of an unconfirmed task, if it has changed."""
     for task in observed.tasks:
         if task.is_finished or task.is_started or task.spec.confirm or not task.shows_first:
             continue
@@ -91,7 +90,7 @@ def plan_previews(
 def plan_forced_bootstrap(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
 ) -> Step | None:
-    """The next step of the active task, if it is of this kind. None to let the plan go on."""
+    """Plan the next step of an active RecoverQuorum or Restore. None lets the plan continue."""
     task = active_task(observed)
     if task is None or task.spec.type not in _TYPES:
         return _plan_left_over(zone, observed, diagnosis, shape)
@@ -106,9 +105,6 @@ def plan_forced_bootstrap(
     if live != request.text():
         return _plan_stop(zone, observed, request, shape)
     return _plan_start(zone, observed, diagnosis, request, shape)
-
-
-# --- deciding ------------------------------------------------------------------------------
 
 
 def _begin(
@@ -133,7 +129,7 @@ def _begin(
 def _outlook(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> tuple[str, list[str]]:
-    """Why it cannot be done now, or what will be done and what may be lost."""
+    """Return why the task cannot start now, or else the sentences of its preview."""
     if zone.spec.hibernated:
         return "The zone is hibernated: wake it first (spec.hibernated)", []
     if task.spec.type == "RecoverQuorum":
@@ -238,7 +234,7 @@ def _founder(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: 
 
 
 def _answering(observed: ObservedZone, diagnosis: Diagnosis) -> list[ServerReport]:
-    """Voters that answer with a database that can be used."""
+    """Return the reports of voters with a usable database."""
     voters = {member.name for member in diagnosis.voters}
     return [
         each
@@ -260,9 +256,6 @@ def _backup_name(task: OneZoneTask) -> str:
     return task.spec.backup_ref.name if task.spec.backup_ref is not None else ""
 
 
-# --- doing ---------------------------------------------------------------------------------
-
-
 def _live_request(zone: OneZone, observed: ObservedZone) -> str:
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
     return str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
@@ -271,7 +264,7 @@ def _live_request(zone: OneZone, observed: ObservedZone) -> str:
 def _plan_stop(
     zone: OneZone, observed: ObservedZone, request: ForcedBootstrap, shape: Shape
 ) -> Step:
-    """Stop every server, then say who founds: none may read it late or not at all."""
+    """Stop all servers before writing the request, so that each reads it when it starts."""
     assert observed.statefulset is not None
     if observed.statefulset.replicas:
         manifest = build_sized_stateful_set(zone, replace(shape, replicas=0))
@@ -280,8 +273,8 @@ def _plan_stop(
         names = ", ".join(sorted(pod.name for pod in observed.pods))
         return Wait("PodTerminating", f"Waiting until {names} is gone, to rebuild the zone")
     if observed.route is not None and observed.route.term:
-        # The new zone goes on with the term of its log, perhaps one that is long past: the leader
-        # Service would stay with the last leader of the former zone.
+        # The rebuilt zone continues with the term of its log, which may be much lower. Reset the
+        # route's term, or the leader Service would keep pointing at the old leader.
         manifest = build_forgotten_route(zone, observed.objects)
         name = f"{manifest['kind']}/{manifest['metadata']['name']}"
         return ApplyObjects((manifest,), (f"{name}: no former leader is left",))
@@ -295,7 +288,7 @@ def _plan_start(
     request: ForcedBootstrap,
     shape: Shape,
 ) -> Step:
-    """Start the server that founds, and those whose pods come before its own."""
+    """Start the server to rebuild on, and therefore all pods with lower ordinals."""
     assert observed.statefulset is not None
     ordinal = naming.server_ordinal(zone.name, request.server)
     assert ordinal is not None
@@ -308,15 +301,15 @@ def _plan_start(
         trouble = f": {pod.trouble}" if pod is not None and pod.trouble else ""
         message = f"Waiting for {request.server} to rebuild the zone{trouble}"
         return Wait("Founding", message, is_trouble=bool(trouble))
-    # All servers were stopped before this was named, so that whoever leads is of the new zone. One
-    # that loses its volume from now on must join the zone, not found it again.
+    # All servers were stopped before the request was written, so any leader belongs to the rebuilt
+    # zone. From now on, a server that loses its volume must join, not rebuild again.
     return _name(zone, replace(request, server=""), shape, f"{request.server} has rebuilt it")
 
 
 def _plan_rest(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> Step | None:
-    """The plan of members brings the other servers back; then it is over."""
+    """Finish the task once the membership plan has brought the other servers back."""
     ready = {pod.name for pod in observed.pods if pod.ready and not pod.is_terminating}
     voters = {member.name for member in diagnosis.voters}
     is_complete = (
@@ -335,7 +328,7 @@ def _plan_rest(
 def _plan_left_over(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """Somebody deleted the task half-way: what it named must not be founded once more."""
+    """Clear the request of a task that was deleted midway, so that it is not carried out again."""
     try:
         found = json.loads(_live_request(zone, observed) or "{}")
         left = ForcedBootstrap(found["id"], found["server"], found["source"])

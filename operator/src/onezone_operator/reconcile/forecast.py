@@ -1,8 +1,7 @@
-"""What the plan would do, step by step, if every step went well: the dry run of a change.
+"""The dry run of a change: the steps that the plan would take if all of them succeeded.
 
-The plan itself is asked again and again; what is simulated is the world that it looks at. So a
-forecast can be wrong about servers that fail on the way, never about what the operator would do
-with the facts that it is shown.
+The real plan is called repeatedly on simulated facts. A forecast cannot foresee failing servers,
+but it is exact about what the operator would do with those facts.
 """
 
 from __future__ import annotations
@@ -58,16 +57,14 @@ from onezone_operator.resources.drift import find_drift
 __all__ = ["STEPS_MAX", "forecast"]
 
 STEPS_MAX = 100
-"""Steps that are forecast: growing from one server to nine takes half of them."""
+"""Longest forecast. Scaling from one server to nine takes half as many steps."""
 
 _CERTIFICATE = timedelta(days=3650)
 _NEW = "forecast"
 
 
 def forecast(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[Step, ...]:
-    """The steps up to the first at which the operator would rest: done, or waiting for something
-    that only the world can bring.
-    """
+    """Return the steps until the operator is done, or waits for something external."""
     steps: list[Step] = []
     for _ in range(STEPS_MAX):
         step = plan(zone, observed, now)
@@ -81,7 +78,7 @@ def forecast(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[Step
 
 @dataclass(frozen=True, slots=True)
 class _World:
-    """What a step is carried out in."""
+    """The state in which a step is simulated."""
 
     zone: OneZone
     observed: ObservedZone
@@ -90,10 +87,9 @@ class _World:
 
 @singledispatch
 def _after(_step: Step, _world: _World) -> ObservedZone | None:
-    """The facts once a step was carried out and the servers followed.
+    """Return the facts after a step has taken effect.
 
-    None to end here: nothing follows, or it takes the world's time, as with every kind of step
-    that has no function below.
+    None ends the forecast. That is the default for steps without a function below.
     """
     return None
 
@@ -166,7 +162,7 @@ def _(step: DeleteObject, world: _World) -> ObservedZone:
 @_after.register(SetReplicas)
 @_after.register(RecreateStatefulSet)
 def _(step: SetReplicas | RecreateStatefulSet, world: _World) -> ObservedZone:
-    """Recreated it has the same template, so that its pods are no older ones."""
+    """A recreated StatefulSet has the same template, so its pods do not become outdated."""
     return _with_object(world.observed, step.manifest, world.now)
 
 
@@ -292,10 +288,9 @@ def _with_object(observed: ObservedZone, manifest: Manifest, now: datetime) -> O
 
 
 def _is_new_template(manifest: Manifest, live: Manifest | None) -> bool:
-    """Whether pods of the live StatefulSet are outdated by the manifest.
+    """Whether the manifest makes the pods of the live StatefulSet outdated.
 
-    A field that shall be gone shows in the hash alone, and then it is one of the template: there
-    is nothing else in a StatefulSet that is taken away.
+    If only the hash differs, a field was removed, and only the template has removable fields.
     """
     drift = find_drift(manifest, live)
     if live is None or any(each.startswith("spec.template") for each in drift):
@@ -304,7 +299,7 @@ def _is_new_template(manifest: Manifest, live: Manifest | None) -> bool:
 
 
 def _with_pods(observed: ObservedZone, manifest: Manifest, now: datetime) -> ObservedZone:
-    """The pods that the StatefulSet's controller would keep, make or take away."""
+    """Create and delete pods as the StatefulSet's controller would."""
     assert observed.statefulset is not None
     zone = manifest["metadata"]["name"]
     wanted = [naming.server_name(zone, each) for each in range(observed.statefulset.replicas)]
@@ -333,7 +328,7 @@ def _with_pods(observed: ObservedZone, manifest: Manifest, now: datetime) -> Obs
 
 
 def _with_new_pod(observed: ObservedZone, server: str) -> ObservedZone:
-    """The pod comes back from the present template."""
+    """Recreate a pod from the current template."""
     revision = observed.statefulset.update_revision if observed.statefulset else _NEW
     pods = tuple(
         replace(each, uid=f"{_NEW}-{server}", ready=True, revision=revision, trouble=None)
@@ -346,7 +341,7 @@ def _with_new_pod(observed: ObservedZone, server: str) -> ObservedZone:
 
 
 def _with_fence(observed: ObservedZone, server: str, *, is_fenced: bool) -> ObservedZone:
-    """A fenced server leads and follows nobody; how it comes back is not forecast."""
+    """Fence a server, which gives up leadership. Its return to the zone is not simulated."""
     pods = tuple(
         replace(each, is_fenced=is_fenced) if each.name == server else each
         for each in observed.pods
@@ -394,7 +389,7 @@ def _without_member(observed: ObservedZone, server: str) -> ObservedZone:
 
 
 def _with_seed(zone: OneZone, observed: ObservedZone) -> ObservedZone:
-    """The first server has made the database and leads alone."""
+    """Let the first server create the database and lead alone."""
     assert observed.authority is not None
     name = naming.server_name(zone.name, 0)
     scheme = zone.spec.tls.scheme
@@ -435,7 +430,7 @@ def _learner(observed: ObservedZone, server: str, endpoint: str) -> Member:
 
 
 def _with_members(observed: ObservedZone, members: tuple[Member, ...]) -> ObservedZone:
-    """Every server with a pod knows these members and follows the leader."""
+    """Let every server with a pod report these members and follow the leader."""
     leader = _leader(observed)
     if leader is None:
         return observed
@@ -461,7 +456,7 @@ def _with_members(observed: ObservedZone, members: tuple[Member, ...]) -> Observ
 
 
 def _merged(live: Any, desired: Any) -> Any:
-    """Server-side apply, as far as drift can tell: what is desired, over what is there."""
+    """Approximate server-side apply, closely enough for drift detection."""
     if isinstance(live, dict) and isinstance(desired, dict):
         return {**live, **{key: _merged(live.get(key), each) for key, each in desired.items()}}
     return desired

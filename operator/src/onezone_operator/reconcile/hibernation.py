@@ -1,8 +1,8 @@
-"""Put a zone to sleep: its pods go one by one, its volumes and its members stay.
+"""Plans hibernation: the pods are stopped one by one, and volumes and members are kept.
 
-The StatefulSet takes the pod with the highest number each time; one that leads hands over as it
-goes, so the last to go is the first server, and nobody is elected in between for longer than it
-takes. Waking needs no step of its own: members without pods get their pods back, all at once.
+The StatefulSet removes the highest ordinal first. A leader transfers leadership when it stops, so
+the first server is the last to go. Waking needs no step of its own: members without pods get them
+back, all at once.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ __all__ = ["is_asleep", "plan_hibernation"]
 
 
 def is_asleep(zone: OneZone, observed: ObservedZone) -> bool:
-    """Whether the zone shall sleep, and no pod of it is left."""
+    """Whether the zone is hibernated and all its pods are gone."""
     statefulset = observed.statefulset
     return (
         zone.spec.hibernated
@@ -30,10 +30,9 @@ def is_asleep(zone: OneZone, observed: ObservedZone) -> bool:
 
 
 def plan_hibernation(zone: OneZone, observed: ObservedZone, shape: Shape) -> Step | None:
-    """One pod less, or rest; None when the zone shall not sleep.
+    """Stop the next pod, or wait. Return None unless spec.hibernated is set.
 
-    Asked for by the user and undone by a word, so it needs neither quorum nor leader: what is on
-    the volumes is what there will be afterwards.
+    This needs neither a quorum nor a leader: it is reversible, and the volumes do not change.
     """
     if not zone.spec.hibernated:
         return None

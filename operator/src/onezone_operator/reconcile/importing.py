@@ -31,7 +31,7 @@ __all__ = [
 
 
 def pending_import(zone: OneZone, observed: ObservedZone) -> ImportSource | None:
-    """What the zone has yet to import."""
+    """Return the source to import, unless the zone already has a database."""
     return None if is_bootstrapped(zone, observed) else zone.pending_import
 
 

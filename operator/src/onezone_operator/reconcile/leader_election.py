@@ -1,10 +1,8 @@
-"""Which of several operators is at work: what one of them does about the Lease.
+"""Decides what a replica of the operator does with the Lease.
 
-No clock of another machine is trusted. An operator measures, with its own monotonic clock, for how
-long the Lease that it sees has not been written; the holder measures for how long it has not
-managed to write it, and gives up well before anybody else may take over:
-
-    last renewal ──── RENEW_DEADLINE: the holder writes nothing more ──── LEASE: others may take it
+No other machine's clock is trusted. A standby measures on its own monotonic clock how long the
+Lease has been unchanged. The holder measures how long it has failed to renew it, and stops writing
+(``RENEW_DEADLINE_SECONDS``) well before others may take over (``LEASE_SECONDS``).
 """
 
 from __future__ import annotations
@@ -26,24 +24,25 @@ __all__ = [
 ]
 
 RENEW_DEADLINE_SECONDS = 10.0
-"""A holder that could not renew for so long stops. The difference to ``LEASE_SECONDS`` is what a
-call that is under way then may still take."""
+"""A holder that cannot renew for this long stops.
+
+The margin to ``LEASE_SECONDS`` covers requests that are still in flight.
+"""
 RENEW_SECONDS = 5.0
-"""Between two renewals."""
 RETRY_SECONDS = 2.0
-"""Between two looks at a Lease that somebody else holds, and two attempts to renew."""
+"""Interval for polling another holder's Lease, and for retrying a renewal."""
 
 
 @dataclass(frozen=True, slots=True)
 class Acquire:
-    """Take the Lease, if it still is what was read."""
+    """Take the Lease, unless it has changed since it was read."""
 
     transitions: int
 
 
 @dataclass(frozen=True, slots=True)
 class Renew:
-    """Write the Lease again."""
+    """Renew the Lease."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +56,7 @@ Intent = Acquire | Renew | Stand
 
 
 def decide(lease: LeaseFacts | None, *, me: str, unchanged_seconds: float) -> Intent:
-    """What to do.
+    """Decide whether to acquire the Lease, renew it, or stand by.
 
     Args:
         lease: as it was read, None if there is none.
@@ -70,7 +69,7 @@ def decide(lease: LeaseFacts | None, *, me: str, unchanged_seconds: float) -> In
         return Renew()
     if not lease.holder:
         return Acquire(lease.transitions + 1)
-    # A holder of another version of the operator may have promised to renew less often.
+    # The holder may have declared a longer duration than ours.
     left = max(lease.seconds, LEASE_SECONDS) - unchanged_seconds
     if left <= 0:
         return Acquire(lease.transitions + 1)

@@ -1,7 +1,7 @@
-"""The level of a zone: what all its servers know. Held, they can go back to the former release.
+"""Plans and reports the hold on the zone's level, which keeps a downgrade possible.
 
-The zone itself remembers that its level is held: it is true for every leader, for servers that
-were away, and is released without a restart, which a setting of the servers could not be.
+The hold is stored in the zone, not in oned.conf. So it applies to every leader and to servers that
+were down, and can be released without a restart.
 """
 
 from __future__ import annotations
@@ -15,15 +15,14 @@ from onezone_operator.reconcile.steps import HoldLevel, Wait
 __all__ = ["build_level_status", "plan_level", "plan_lone_server"]
 
 _FIRST = 1
-"""Of a release that knows no levels."""
+"""The level of a server that reports none."""
 
 
 def plan_level(zone: OneZone, diagnosis: Diagnosis) -> HoldLevel | None:
     """Hold or release the level if that differs from the spec.
 
-    To be planned before a pod is replaced for a change. A leader of a release that knows no levels
-    cannot hold one. It is replaced last, once its successor holds it, and until then the level
-    cannot rise.
+    This must be planned before a rollout. A leader without levels cannot hold one, but it is
+    replaced last, after its successor has set the hold, and until then the level cannot rise.
     """
     wanted, leader = zone.spec.update_strategy.hold_level, diagnosis.leader
     if wanted is None or leader is None or leader.level is None:
@@ -34,7 +33,7 @@ def plan_level(zone: OneZone, diagnosis: Diagnosis) -> HoldLevel | None:
 
 
 def plan_lone_server(zone: OneZone, diagnosis: Diagnosis) -> Wait | None:
-    """Keep a zone's only server if nobody could hold the level before it rises."""
+    """Block the rollout of a single server that cannot hold the level before it would rise."""
     leader = diagnosis.leader
     if not zone.spec.update_strategy.hold_level or leader is None or leader.level is not None:
         return None
@@ -47,7 +46,7 @@ def plan_lone_server(zone: OneZone, diagnosis: Diagnosis) -> Wait | None:
 
 
 def build_level_status(observed: ObservedZone, diagnosis: Diagnosis) -> LevelStatus | None:
-    """What the leader and the other members say."""
+    """Summarize the levels that the members report."""
     leader = diagnosis.leader
     if leader is None or leader.level is None:
         return None

@@ -1,8 +1,8 @@
-"""Grow and shrink, one server at a time: members first, pods after.
+"""Plans scaling, one server at a time: first the membership changes, then the pods.
 
-Members are the truth. A pod without a member, or a member without a pod, is a step half done,
-and is finished before the wished-for number is looked at. So flipping 5 → 3 → 5 visits nothing
-in between but the one step under way.
+The membership is the source of truth. A pod without a member, or a member without a pod, is an
+unfinished step, and is completed before ``spec.replicas`` is considered. So changing 5 → 3 → 5 only
+finishes the step that is in progress.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ __all__ = [
 
 
 def own_members(zone: OneZone, members: tuple[Member, ...]) -> dict[int, Member]:
-    """Members that are this operator's servers, by ordinal. Others are counted, never touched."""
+    """Return the members that this operator runs, by ordinal. Others count, but are not changed."""
     found: dict[int, Member] = {}
     for member in members:
         ordinal = naming.server_ordinal(zone.name, member.name)
@@ -45,7 +45,7 @@ def own_members(zone: OneZone, members: tuple[Member, ...]) -> dict[int, Member]
 
 
 def known_size(zone: OneZone, diagnosis: Diagnosis) -> int:
-    """Pods that the known members need; the status remembers them when no server answers."""
+    """Return how many pods the members need, from the last status if no server answers."""
     ordinals = [*own_members(zone, diagnosis.members)]
     if not diagnosis.members:
         ordinals = [
@@ -58,8 +58,9 @@ def known_size(zone: OneZone, diagnosis: Diagnosis) -> int:
 
 
 def lacks_pods(zone: OneZone, diagnosis: Diagnosis, replicas: int) -> bool:
-    """Whether a voter has no pod to come: the zone wakes, or someone scaled the StatefulSet. One
-    that was only just added has no vote yet.
+    """Whether a voter is beyond the replica count, after hibernation or a manual scale-down.
+
+    A newly added member has no vote yet, and does not count.
     """
     if not diagnosis.members:
         return replicas < known_size(zone, diagnosis)
@@ -70,14 +71,14 @@ def lacks_pods(zone: OneZone, diagnosis: Diagnosis, replicas: int) -> bool:
 def plan_lost_quorum(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """The one thing done without a quorum: give members back the pods that someone took.
+    """Restore the pods of members, which is the only scaling that is done without a quorum.
 
-    That cannot harm: whoever is a member has its vote already, and whoever is none gets none.
+    It is safe, because it does not change who votes.
     """
     assert observed.statefulset is not None
     needed = known_size(zone, diagnosis)
     if observed.statefulset.replicas == 0:
-        # Asleep until now; volumes tell how many there were if the status does not.
+        # Waking from hibernation: the volumes give the size if the status does not.
         needed = max(needed, initial_replicas(zone, observed))
     if observed.statefulset.replicas < needed:
         return _resize(zone, observed.statefulset.replicas, needed, shape)
@@ -87,9 +88,9 @@ def plan_lost_quorum(
 def plan_membership(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """Finish what is half done, else take one step towards ``spec.replicas``.
+    """Finish a pending change, or else take one step towards ``spec.replicas``.
 
-    Only to be called with a quorum. None when the number of servers is as it shall be.
+    Requires a quorum. Returns None if the zone has the desired size.
     """
     assert observed.statefulset is not None
     assert diagnosis.leader is not None
@@ -116,9 +117,9 @@ def plan_membership(
 def _unfinished(
     zone: OneZone, observed: ObservedZone, members: dict[int, Member], diagnosis: Diagnosis
 ) -> Step | None:
-    """A learner that has not caught up, or a pod that is still going or coming.
+    """Wait for a learner to catch up, or for a pod to start or terminate.
 
-    A learner that shall go anyway is not waited for.
+    A learner that is about to be removed is not waited for.
     """
     for ordinal, member in sorted(members.items()):
         if member.voter:
@@ -137,7 +138,7 @@ def _unfinished(
     if beyond:
         return Wait("PodTerminating", f"Waiting until the pod of {beyond[0]} is gone")
     if zone.spec.replicas > len(members):
-        # Growing may go on with a server away, but not past one that is only just starting.
+        # Scaling up continues while a server is down, but waits for one that is starting.
         for member in members.values():
             pod = observed.pod(member.name)
             is_starting = pod is None or (not pod.ready and pod.trouble is None)
@@ -147,9 +148,9 @@ def _unfinished(
 
 
 def _grow(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, size: int) -> Step:
-    """Add the next server, if that leaves as many losses to spare as there are now.
+    """Add the next server, if the healthy voters are a quorum of the larger zone.
 
-    It gets its vote only once it has caught up, so it counts as healthy in the larger quorum.
+    The new server counts as healthy, because it votes only once it has caught up.
     """
     name = naming.server_name(zone.name, size)
     volume = naming.volume_name(zone.name, size)

@@ -1,5 +1,6 @@
-"""The Events that users see when a status changes: once for each transition, never for a state
-that lasts. Steps have their own (``Step.notice``).
+"""Derives Events from a change of the status: one per transition, none for a lasting state.
+
+Steps have their own Events (``Step.notice``).
 """
 
 from __future__ import annotations
@@ -20,18 +21,20 @@ CHANGES: dict[str, tuple[str, str, str]] = {
     "CertificatesReady": ("CertificatesReady", "CertificatesNotReady", ""),
     "Degraded": ("ZoneDegraded", "ZoneRecovered", ""),
 }
-"""Condition -> the reason of the Event when it becomes True, False and Unknown; none where it is
-empty. Waiting for volumes has no Event: each of its steps has one, and so has a refusal."""
+"""For each condition, the Event's reason when it becomes True, False and Unknown; empty for no
+Event.
+
+Volumes need none while they are out of sync, because each step and refusal has its own.
+"""
 
 _BAD_WHEN_TRUE = frozenset({"Degraded"})
 
 
 def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Notice, ...]:
-    """Events for what became different between two statuses."""
     notices = []
     asleep = after.condition("Hibernated")
     if asleep is not None and asleep.status != "False":
-        # Asked for: nothing of it is a warning.
+        # Hibernation is requested, so its side effects are not warnings.
         known = before.condition("Hibernated")
         is_new = asleep.status == "True" and known is not None and known.status != "True"
         return (Notice("Normal", "Hibernated", asleep.message),) if is_new else ()

@@ -1,8 +1,7 @@
-"""``plan``: the facts of one reconciliation → exactly one step.
+"""Chooses exactly one step from the facts of a reconciliation.
 
-Order: what is half done is repaired first; without a leader and a quorum nothing is changed; then
-the route, the number of servers, and last the pods of an older template. What is not done yet is
-said by the step that is.
+Unfinished changes come first. Without a leader and a quorum, the plan goes no further. Then follow
+the route, the number of servers, and last the rollout of outdated pods.
 """
 
 from __future__ import annotations
@@ -91,17 +90,11 @@ _AWAITED = {
 _NEEDED_BY_DRY_RUN = frozenset({"ConfigMap", POLICY})
 
 _FORCED_NEVER = frozenset({Health.SPLIT, Health.UNCERTAIN})
-"""What may be better, or worse, than it looks: not even a pod that seems broken is deleted."""
+"""While the zone's state is unclear, not even a pod that seems broken is deleted."""
 
 
 def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
-    """Decide the one step of a reconciliation.
-
-    Args:
-        zone: spec and last status; ``spec.image`` filled in.
-        observed: the facts.
-        now: the time, UTC.
-    """
+    """Choose the next step. ``zone.spec.image`` must be set, and ``now`` is in UTC."""
     if zone.is_deleted:
         return Nothing("Deleted", "The OneZone is being deleted")
     if zone.spec.paused:
@@ -131,7 +124,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
     """The step for a zone whose oned.conf has been chosen."""
     blocked = find_blocked(zone, observed)
     if blocked is not None:
-        # All else is done with the image that the servers have.
+        # Plan everything else with the servers' current image.
         held = _plan_configured(hold_image(zone, observed), observed, now)
         return _blocked(blocked) if isinstance(held, Nothing) else held
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
@@ -141,7 +134,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
     if step is not None:
         return step
     shape = _shape(zone, observed, diagnosis)
-    # What volumes wait for holds up nothing else.
+    # Waiting for volumes must not block other steps.
     volumes = plan_volumes(zone, observed, diagnosis, shape)
     return (
         _plan_broken(zone, observed, diagnosis, now)
@@ -171,8 +164,9 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
 
 
 def _settle(*steps: Step | None) -> Step | None:
-    """The first that changes something, else the first wait: a roll that waits for Saturday, or for
-    a user's word, holds up no certificate.
+    """Return the first step that changes something, or else the first wait.
+
+    A rollout that waits for a maintenance window or an approval must not block certificates.
     """
     found = [step for step in steps if step is not None]
     return next((step for step in found if not isinstance(step, Rest)), next(iter(found), None))
@@ -192,7 +186,7 @@ def _plan_objects(
     diagnosis: Diagnosis,
     now: datetime,
 ) -> Step | None:
-    """Secrets first, then all other objects: each is what its builder says, or is written."""
+    """Create missing Secrets, then apply every other object that differs from its manifest."""
     if (dry_run := plan_dry_run(zone, observed)) is not None:
         children = build_children(zone, _shape(zone, observed, diagnosis))
         needed = (each for each in children if each["kind"] in _NEEDED_BY_DRY_RUN)
@@ -206,7 +200,7 @@ def _plan_objects(
 
 
 def _plan_console(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Last of all: a quota or a webhook that refuses these objects must hold up no repair."""
+    """Plan the console last: a quota or a webhook that refuses its objects must block no repair."""
     if not is_bootstrapped(zone, observed):
         return None
     wanted = build_console(zone, ready_only=wants_ready_only(observed))
@@ -229,7 +223,7 @@ def _plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest
 
 
 def _servers(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> int:
-    """How many servers need a certificate: those that are, and those that shall be."""
+    """Return how many servers need a certificate: the existing and the desired ones."""
     pods = observed.statefulset.replicas if observed.statefulset is not None else 0
     return max(zone.spec.replicas, pods, known_size(zone, diagnosis))
 
@@ -237,7 +231,7 @@ def _servers(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> int
 def _plan_certificates(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """What has time: the zone serves, and all its servers are there."""
+    """Plan certificate work that is not urgent, only while all members are healthy."""
     if any(member.name not in diagnosis.healthy for member in diagnosis.members):
         return None
     return (
@@ -248,7 +242,7 @@ def _plan_certificates(
 
 
 def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape:
-    """What the objects depend on. The number of pods is what it is: membership changes it."""
+    """Collect the builders' inputs. The replica count is kept: only the steps that scale set it."""
     statefulset = observed.statefulset
     replicas = initial_replicas(zone, observed) if statefulset is None else statefulset.replicas
     bootstrapped = is_bootstrapped(zone, observed)
@@ -339,7 +333,7 @@ def _plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) ->
                 is_trouble=True,
             )
     if observed.statefulset is not None and not observed.statefulset.is_current:
-        # Whether pods are of an older template is not known yet: the roll may be still to come.
+        # It is not known yet whether pods are outdated, so a rollout may still follow.
         return Wait(
             "StatefulSetNotObserved",
             "Waiting for the StatefulSet's controller to observe the last change",

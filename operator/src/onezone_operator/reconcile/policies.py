@@ -1,4 +1,4 @@
-"""NetworkPolicies: what they must let through for backups, and when they go."""
+"""Finds the backup storages that NetworkPolicies must allow, and deletes disabled policies."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ __all__ = ["backup_storages", "plan_spare_policy"]
 
 
 def backup_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStorage, ...]:
-    """Where Jobs of the zone's backups go: for those to come, and those that may be deleted."""
+    """Return the storages that backup Jobs need: of future backups, and of those to be deleted."""
     schedule = zone.spec.backup
     found = [schedule.storage if schedule is not None else None]
     for backup in observed.backups:
@@ -22,7 +22,7 @@ def backup_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStorag
 
 
 def plan_spare_policy(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Delete what a zone without policies has left of them, one after the other."""
+    """Delete the next leftover policy of a zone that has disabled them."""
     if zone.spec.network_policy.enabled:
         return None
     for name in policy_names(zone.name):

@@ -1,8 +1,7 @@
-"""Diagnosis: who leads, who are the members, and is there a quorum of them.
+"""Diagnoses a zone: its leader, its members, and whether they have a quorum.
 
-The same words stand in plan, status and events. Two sources must agree before anything is done:
-what the leader knows of its followers, and what a majority of the servers say themselves. What
-is uncertain is called so, and nothing is forced.
+Two sources must agree before anything is changed: the leader's view of its followers, and the
+reports of a majority of the servers. Otherwise the zone is Uncertain, and nothing is forced.
 """
 
 from __future__ import annotations
@@ -16,8 +15,10 @@ from onezone_operator.models.observed import Member, ObservedZone, ServerReport
 __all__ = ["Diagnosis", "Health", "diagnose", "majority"]
 
 CONTACT_SECONDS = 5.0
-"""A follower that the leader has not heard of for so long counts as away. Heartbeats are
-answered several times a second, so this is far beyond a slow answer."""
+"""A follower without contact to the leader for this long counts as down.
+
+Heartbeats are answered several times a second, so this is far more than a slow response.
+"""
 
 CATCH_UP_LAG = 1000
 """Entries. A voter further behind than this would slow down or stop commits if it were needed."""
@@ -27,14 +28,16 @@ _NO_SERVER = -1
 
 
 class Health(StrEnum):
-    """The state of a zone in one word: the reason of the condition Quorate, ``status.diagnosis``
-    and what the command line shows. ``reconcile.diagnosis`` has the sentence to each.
+    """The state of a zone in one word.
+
+    It is the reason of the condition Quorate, and is shown in ``status.diagnosis`` and by the
+    plugin.
     """
 
     NOT_BOOTSTRAPPED = "NotBootstrapped"
-    """The zone's database was never made: there is nothing that could be lost."""
+    """The zone's database was never created, so nothing can be lost."""
     HIBERNATED = "Hibernated"
-    """No server runs, or not enough of them any more, as the user wishes."""
+    """The user has hibernated the zone, and too few servers are left for a quorum."""
     HEALTHY = "Healthy"
     """One leader, and every member follows it."""
     PARTIAL = "Partial"
@@ -42,27 +45,27 @@ class Health(StrEnum):
     NO_LEADER = "NoLeader"
     """A quorum answers, but no server leads: an election, or trouble between the servers."""
     NO_QUORUM = "NoQuorum"
-    """Fewer servers answer than a quorum takes."""
+    """Fewer servers answer than a quorum needs."""
     SPLIT = "SplitBrain"
-    """Two servers lead in one term, or in two zones, which Raft and certificates rule out:
-    something is badly wrong.
+    """Two servers lead in the same term, or in different zones.
+
+    Raft and the certificates should make this impossible.
     """
     UNCERTAIN = "Uncertain"
-    """A server leads, or is said to, but a quorum does not confirm it, or could not be asked."""
+    """A server claims or is reported to lead, but no quorum confirms it."""
     UNKNOWN = "Unknown"
     """No server answered."""
 
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """What the reports add up to.
+    """The conclusion from all servers' reports.
 
     Attributes:
-        health: in one word.
-        leader: the report of the one leader that a quorum follows; None unless quorate.
-        members: the server set, of the leader, or else of the server that knows most.
+        leader: the report of the leader that a quorum follows; None without a quorum.
+        members: as the leader reports them, or else the most up-to-date server.
         healthy: names of members that answer, follow this leader and are not far behind.
-        is_settled: no membership change is under way.
+        is_settled: no membership change is in progress.
     """
 
     health: Health
@@ -83,7 +86,6 @@ class Diagnosis:
 
     @property
     def healthy_voters(self) -> int:
-        """Voters that could lead, or make a quorum, now."""
         return sum(member.name in self.healthy for member in self.voters)
 
 
@@ -93,12 +95,7 @@ def majority(voters: int) -> int:
 
 
 def diagnose(observed: ObservedZone, *, zone_uuid: str | None) -> Diagnosis:
-    """Judge the reports.
-
-    Args:
-        observed: the facts.
-        zone_uuid: servers of another zone are not heard.
-    """
+    """Diagnose the zone from the reports of the servers that have its ``zone_uuid``."""
     reports = {
         name: report
         for name, report in observed.reports.items()
@@ -115,9 +112,9 @@ def diagnose(observed: ObservedZone, *, zone_uuid: str | None) -> Diagnosis:
 
 
 def _is_split(reports: Iterable[ServerReport]) -> bool:
-    """Two leaders of one term, or of different zones.
+    """Whether two servers lead in the same term, even an old one, or in different zones.
 
-    Of different terms there may be two for a moment. Of one term never, not even of an older one.
+    Two leaders of different terms are normal for a moment.
     """
     leaders = [each for each in reports if each.initialised and _is_leading(each)]
     terms = {each.term for each in leaders}
@@ -160,8 +157,8 @@ def _without_leader(reports: Mapping[str, ServerReport]) -> Diagnosis:
     if len(answering) >= majority(len(voters)):
         health = Health.NO_LEADER
     else:
-        # A voter forgets its leader before it campaigns. One that still has a leader which does
-        # not answer *us* tells that we may be the one who is cut off.
+        # A voter forgets its leader before it campaigns. If one still has a leader that we cannot
+        # reach, it may be the operator that is partitioned.
         ids = {each.server_id for each in reports.values()}
         led = any(each.leader_id not in {None, _NO_SERVER, *ids} for each in answering)
         health = Health.UNCERTAIN if led else Health.NO_QUORUM
@@ -189,7 +186,7 @@ def _is_in_contact(member: Member, leader: ServerReport) -> bool:
 
 
 def _known_members(reports: Mapping[str, ServerReport]) -> tuple[Member, ...]:
-    """The server set as told by the server with the longest applied history."""
+    """Return the members as reported by the server with the highest term and commit index."""
     told = [each for each in reports.values() if each.members]
     if not told:
         return ()

@@ -1,4 +1,4 @@
-"""A Restore task to a point in the zone's archive: what is checked before the servers stop."""
+"""Checks the target of a point-in-time Restore task before the servers are stopped."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _ADVICE = '"onedb archive-list" in a server\'s pod shows what can be restored'
 def find_unreachable(
     target: RecoveryTarget, leader: ServerReport | None, now: datetime
 ) -> str | None:
-    """Why the archive cannot have the target, as far as the leader tells; None if it may.
+    """Return why the archive cannot contain the target, judging by the leader's report.
 
     A restore that fails leaves the zone stopped, so the task waits instead.
     """

@@ -1,8 +1,7 @@
-"""spec.bootstrap.restore: a new zone begins with a backup.
+"""Plans spec.bootstrap.restore: a new zone that starts from a backup.
 
-The first server founds the zone before it starts, as for a task that restores one in place
-(``reconcile.forced_bootstrap``). That happens only once: a server that loses its
-volume joins like any other.
+The first server restores the backup before it starts, as in a Restore task (``forced_bootstrap``).
+That happens only once: a server that later loses its volume joins like any other.
 """
 
 from __future__ import annotations
@@ -23,13 +22,13 @@ __all__ = ["forced_bootstrap_text", "is_restored", "plan_missing_backup", "resto
 
 
 def is_restored(zone: OneZone) -> bool:
-    """Whether the zone shall begin with a backup, which may be an import's result."""
+    """Whether the zone starts from a backup, which may be the result of an import."""
     bootstrap = zone.spec.bootstrap
     return bootstrap is not None and (bootstrap.restore or bootstrap.import_) is not None
 
 
 def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Wait for the backup before anything is made of the zone."""
+    """Wait for the backup before any of the zone's objects is created."""
     if not is_restored(zone) or is_bootstrapped(zone, observed):
         return None
     if any(volume.zone_uuid for volume in observed.volumes) and observed.authority is None:
@@ -49,9 +48,9 @@ def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
-    """What the ConfigMap says of who founds the zone.
+    """Return the ``ForcedBootstrap`` request for the ConfigMap, as JSON; empty if there is none.
 
-    What a task has written stays: a volume that comes back late must still read it.
+    A task's request is kept, because a server whose volume returns late must still read it.
     """
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
     text = str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
@@ -61,7 +60,7 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
         except ValueError:
             return text
         if found.get("id") == zone.metadata.uid and found.get("server"):
-            # The zone exists, founded by this: whoever has not read it yet has no part in it.
+            # The restore is done. Clear the server, so that it is not carried out again.
             return ForcedBootstrap(zone.metadata.uid, "", found.get("source")).text()
         return text
     source = source_of_zone(zone, observed)
@@ -76,7 +75,7 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
 
 
 def restore_storage(zone: OneZone, observed: ObservedZone) -> BackupStorage | None:
-    """What the servers' pods mount while one of them is to begin with a backup."""
+    """Return the storage that the servers' pods mount while one of them restores a backup."""
     if not is_bootstrapped(zone, observed):
         source = source_of_zone(zone, observed)
         return source.storage if source is not None else None

@@ -1,9 +1,8 @@
-"""Replace pods of an older template, one at a time: broken ones first, the leader last.
+"""Plans the rollout of outdated pods, one at a time: broken ones first, the leader last.
 
-The pod is deleted, not evicted: an eviction would wait behind the disruption budget exactly when
-it is needed. The leader hands over first, as a step of its own: the pod that is deleted is a
-follower's, to which calls on an old route are still sent and which passes them on. A leader that
-does not manage to hand over keeps its pod.
+Pods are deleted, not evicted: the disruption budget would block an eviction exactly when it is
+needed. The leader first transfers leadership in a step of its own, so that it can still forward
+calls that arrive on the old route. If the transfer fails, it keeps its pod.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from onezone_operator.reconcile.windows import find_opening
 __all__ = ["outdated_pods", "plan_broken_pod", "plan_rollout"]
 
 BROKEN_AFTER = timedelta(seconds=30)
-"""A pod that is neither ready nor answering is given so long to start."""
+"""How long a pod that is neither ready nor answering may take to start."""
 
 
 def outdated_pods(observed: ObservedZone) -> tuple[ObservedPod, ...]:
@@ -37,10 +36,10 @@ def outdated_pods(observed: ObservedZone) -> tuple[ObservedPod, ...]:
 
 
 def plan_broken_pod(observed: ObservedZone, now: datetime) -> Step | None:
-    """Replace an outdated pod that takes no part in the zone.
+    """Replace an outdated pod that is neither ready nor answering.
 
-    That costs no availability, so it is done without a quorum too: it is how a zone gets up again
-    after its only or most of its servers were given a template that cannot run.
+    That costs no availability, so it needs no quorum. It is how a zone recovers after most of its
+    servers got a template that cannot run.
     """
     for pod in outdated_pods(observed):
         if pod.is_fenced:
@@ -55,10 +54,10 @@ def plan_broken_pod(observed: ObservedZone, now: datetime) -> Step | None:
 def plan_rollout(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Replace the next outdated pod if every other member is healthy; None if there is none.
+    """Replace the next outdated pod, if any, once every other member is healthy.
 
-    Planned, not a repair: it waits for a maintenance window, and the leader, if the user wishes,
-    for an approval.
+    Unlike a repair, this waits for a maintenance window, and for the leader's approval if the spec
+    requires it.
     """
     assert diagnosis.leader is not None
     outdated = [pod for pod in outdated_pods(observed) if not pod.is_fenced]
@@ -105,8 +104,9 @@ def plan_rollout(
 
 
 def _wait_for_window(zone: OneZone, server: str, now: datetime) -> Wait | None:
-    """The only look at the windows: servers are restarted here for no other reason than a change
-    of the spec. All else repairs, restarts nobody, or was asked for now.
+    """Wait for a maintenance window.
+
+    Only rollouts do: every other step is a repair, restarts nothing, or was explicitly requested.
     """
     opening = find_opening(zone.spec.update_strategy.maintenance_windows, now)
     if opening.is_open:

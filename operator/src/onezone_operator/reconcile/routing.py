@@ -1,7 +1,7 @@
-"""Whether the leader Service leads to the leader, and when that is the operator's to repair.
+"""Checks that the leader Service routes to the leader, and plans its repair.
 
-The route is the leader's to write, and it writes it within moments. The operator only repairs
-what stays wrong, and never against a later term.
+Normally the leader writes the route itself, within moments. The operator only repairs a route that
+stays wrong, and never overwrites one from a later term.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from onezone_operator.reconcile.steps import RepairRoute, Step
 __all__ = ["plan_route", "route_difference"]
 
 GRACE = timedelta(seconds=3)
-"""The leader's own hook is given so long; it retries by itself."""
+"""Time for the leader's own hook, which retries by itself."""
 
 
 def route_difference(observed: ObservedZone, diagnosis: Diagnosis) -> str | None:
-    """What is wrong with the route, None when it is right. Only to be asked with a quorum."""
+    """Return what is wrong with the route, or None. Requires a quorum."""
     assert diagnosis.leader is not None
     leader = diagnosis.leader
     route = observed.route
@@ -38,7 +38,7 @@ def route_difference(observed: ObservedZone, diagnosis: Diagnosis) -> str | None
 def plan_route(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Repair a route that has been wrong for longer than its grace."""
+    """Repair a route that has been wrong for longer than ``GRACE``."""
     assert diagnosis.leader is not None
     leader = diagnosis.leader
     pod = observed.pod(leader.name)

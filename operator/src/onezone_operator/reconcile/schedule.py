@@ -1,4 +1,4 @@
-"""When a scheduled backup is due, and which ones are not kept. Pure: the time is given."""
+"""Computes when scheduled backups are due, and which of them have expired."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from onezone_operator.models.onezonebackup import OneZoneBackup
 __all__ = ["FAILED_KEPT", "Calendar", "find_expired", "kept", "read_calendar"]
 
 FAILED_KEPT = 3
-"""The newest scheduled backups that failed are kept to look at, so many of them."""
+"""Number of failed scheduled backups that are kept for inspection."""
 
 
 @dataclass(frozen=True, slots=True)
 class Calendar:
-    """A schedule around now, in UTC.
+    """The scheduled times around now, in UTC.
 
     Attributes:
-        latest: the last time up to now; None when there never was one.
+        latest: the last time up to now, if any.
         before: the one before it.
         following: the next one.
-        trouble: why the schedule cannot be understood; then there are no times.
+        trouble: why the schedule is invalid; then there are no times.
     """
 
     latest: datetime | None = None
@@ -36,12 +36,12 @@ class Calendar:
 
 
 def read_calendar(schedule: BackupSchedule, now: datetime) -> Calendar:
-    """Look up a schedule. Without one there are no times."""
+    """Evaluate the cron expression. Without one there are no times."""
     if schedule.schedule is None:
         return Calendar()
     try:
         local = now.astimezone(ZoneInfo(schedule.time_zone))
-        # A time that is this very second has come.
+        # Include the current second.
         past = CronSim(schedule.schedule, local + timedelta(seconds=1), reverse=True)
         latest, before = next(past, None), next(past, None)
         following = next(CronSim(schedule.schedule, local), None)
@@ -53,10 +53,10 @@ def read_calendar(schedule: BackupSchedule, now: datetime) -> Calendar:
 def kept(
     backups: Sequence[OneZoneBackup], retention: Retention, time_zone: str = "UTC"
 ) -> frozenset[str]:
-    """Names of the scheduled backups that succeeded and are kept.
+    """Return the names of the successful scheduled backups that are retained.
 
-    The newest that a server was started on is always among them. Days and weeks are counted by the
-    backups that there are, not back from now: when no backup is taken any more, none is deleted.
+    The newest verified one always is. Only days and weeks with a backup are counted, so nothing is
+    deleted when backups stop.
     """
     try:
         zone: ZoneInfo | None = ZoneInfo(time_zone)
@@ -85,7 +85,7 @@ def kept(
 def find_expired(
     backups: Iterable[OneZoneBackup], retention: Retention, time_zone: str = "UTC"
 ) -> tuple[OneZoneBackup, ...]:
-    """Scheduled backups that are over and not kept, the oldest first."""
+    """Return the finished scheduled backups that are not retained, oldest first."""
     scheduled = sorted(
         (each for each in backups if each.scheduled_for is not None and each.is_finished),
         key=lambda each: (str(each.scheduled_for), each.name),

@@ -1,7 +1,7 @@
-"""The beginning of a zone: identity, secrets, and the one server that makes the database.
+"""Plans a new zone: its identity, its Secrets, and the seed server that creates the database.
 
-A zone is made once. After that it is known by the CA's Secret, by the status and by every
-volume; as long as one of them remains, no server may make a database again.
+A zone is bootstrapped once. The CA's Secret, the status and every volume record that, and while any
+of them exists, no server may create a database again.
 """
 
 from __future__ import annotations
@@ -40,29 +40,29 @@ __all__ = [
 
 
 def zone_uuid(zone: OneZone, observed: ObservedZone) -> str | None:
-    """The zone's identity: the CA's, which is made with it, else the status's."""
+    """Return the zone's UUID from the CA's Secret, or else from the status."""
     if observed.authority is not None and observed.authority.zone_uuid:
         return observed.authority.zone_uuid
     return zone.status.zone_uuid
 
 
 def is_bootstrapped(zone: OneZone, observed: ObservedZone) -> bool:
-    """Whether the zone's database was ever made. Either record is enough."""
+    """Whether the zone's database was ever created. Either record is enough."""
     return zone.status.bootstrapped or (
         observed.authority is not None and observed.authority.bootstrapped
     )
 
 
 def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
-    """Pods of a StatefulSet that does not exist (any more).
+    """Return the replica count for a StatefulSet that is created or recreated.
 
-    One for a new zone. Otherwise as many as the zone is known to have had, and none less than there
-    are: fewer would be no quorum, and pods of servers that are no members do no harm.
+    A new zone gets one. Others get as many as they are known to have had, and at least the existing
+    pods: fewer might be no quorum, while pods of non-members do no harm.
     """
     if not is_bootstrapped(zone, observed):
         return 1
     if zone.spec.hibernated:
-        # Neither wake those that sleep, nor stop the others all at once.
+        # Keep the running pods: neither wake stopped servers, nor stop the rest at once.
         running = [naming.server_ordinal(zone.name, pod.name) for pod in observed.pods]
         return max((each for each in running if each is not None), default=-1) + 1
     ordinals = [
@@ -87,14 +87,7 @@ def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
 def plan_secrets(
     zone: OneZone, observed: ObservedZone, *, servers: int, now: datetime
 ) -> Step | None:
-    """Make what is missing of CA, credentials, SSH key and certificates.
-
-    Args:
-        zone: the zone.
-        observed: the facts.
-        servers: how many servers need a certificate.
-        now: the time.
-    """
+    """Create the missing CA, credentials, SSH key, and certificates for ``servers`` servers."""
     if observed.authority is None or observed.authority.fingerprint is None:
         return _plan_authority(zone, observed)
     credentials = _plan_credentials(zone, observed) or _plan_ssh_key(zone, observed)
@@ -106,9 +99,9 @@ def plan_secrets(
 
 
 def plan_record(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Record that the zone's database exists, before anything else is done with it.
+    """Record that the zone's database exists, before any other step.
 
-    Until then a seed that loses its volume would make a second zone.
+    Until then, a seed that loses its volume would create a second zone.
     """
     authority = observed.authority
     if authority is None or authority.fingerprint is None or authority.bootstrapped:
@@ -128,7 +121,7 @@ def plan_record(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def plan_bootstrap(zone: OneZone, observed: ObservedZone, shape: Shape) -> Step | None:
-    """Wait for the seed's database, with the seed's pod alone. None once it was recorded."""
+    """Run only the seed's pod, and wait until its database is recorded."""
     assert observed.statefulset is not None
     if is_bootstrapped(zone, observed):
         return None
@@ -156,7 +149,7 @@ def _plan_authority(zone: OneZone, observed: ObservedZone) -> Step:
             f"Volumes of several earlier zones exist: {', '.join(kept)}. Delete those not needed",
             is_trouble=True,
         )
-    # A kept volume without its CA is an earlier OneZone of this name: it is taken up.
+    # Adopt retained volumes without a CA: they are from an earlier OneZone of this name.
     adopted = known is None and bool(kept)
     return CreateAuthority(
         kept[0] if adopted else known,

@@ -1,4 +1,4 @@
-"""Where the backup is that a zone begins with: its URL, and how a pod reaches it."""
+"""Resolves the source of a restore: its URL, and the storage through which a pod reaches it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ __all__ = ["Source", "source_of_task", "source_of_zone"]
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A backup, or with a target an archive. Without a storage, the pod reaches it as it is."""
+    """A backup, or an archive if there is a target.
+
+    Without a storage, the pod needs only the URL.
+    """
 
     location: str
     storage: BackupStorage | None
@@ -25,7 +28,7 @@ class Source:
 
 
 def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
-    """What spec.bootstrap says; None while the backup that it names has not succeeded."""
+    """Resolve spec.bootstrap. Return None while the backup that it names has not succeeded."""
     if zone.pending_import is not None:
         return Source(CONVERTED, None)
     restore = zone.spec.bootstrap.restore if zone.spec.bootstrap is not None else None
@@ -42,8 +45,9 @@ def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
 
 
 def source_of_task(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> Source | None:
-    """What a task says; None while the backup that it names has not succeeded. A location is
-    looked for in the storage of the zone's own backups, if it is of the same sort.
+    """Resolve a task's source. Return None while the backup that it names has not succeeded.
+
+    A location uses the zone's own backup storage, if both are S3 or both are volumes.
     """
     if task.spec.backup_ref is not None:
         return _stored(observed, task.spec.backup_ref.name)

@@ -1,8 +1,7 @@
-"""The status of a zone, from the same facts and diagnosis that the plan was made of.
+"""Builds a zone's status from the same facts and diagnosis as the plan.
 
-Everything here can be derived again, but two things that are carried over: the zone's uuid and
-that it was bootstrapped. Values that move all the time (lag, last contact) are shown coarsely, so
-that a zone at rest is never written.
+Everything can be derived again, except the zone's UUID and that it was bootstrapped. Values that
+keep changing (lag, last contact) are rounded, so that a stable zone's status is never rewritten.
 """
 
 from __future__ import annotations
@@ -39,7 +38,7 @@ HISTORY_MAX = 20
 _MESSAGE_MAX = 1024
 
 _SAME_CONTACT = timedelta(seconds=10)
-"""Two computed moments of one last contact differ by less than this."""
+"""The computed time of one last contact varies by less than this."""
 
 
 def timestamp(moment: datetime) -> str:
@@ -83,7 +82,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
 
 
 def _history(before: OneZoneStatus, planned: PlanStatus, now: datetime) -> list[PastStep]:
-    """A step that is tried again is the same step."""
+    """Append the step to the history, unless it is a retry."""
     if planned == before.plan:
         return before.history
     message = planned.message[:_MESSAGE_MAX]
@@ -109,7 +108,7 @@ def _condition(zone: OneZone, kind: str, verdict: Verdict, now: datetime) -> Con
 def _servers(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> list[ServerStatus]:
-    """Members and pods; what no server tells now is kept from the last status."""
+    """List members and pods. If no server reports members, keep those of the last status."""
     before = {server.name: server for server in zone.status.servers}
     told = {member.name: member for member in diagnosis.members}
     names = set(told) | {pod.name for pod in observed.pods}
@@ -163,7 +162,7 @@ def _server(
 def _last_contact(
     member: Member | None, diagnosis: Diagnosis, before: ServerStatus | None, now: datetime
 ) -> str | None:
-    """When a silent member was last heard; computed again, it differs by a moment each time."""
+    """Return the last contact with an unreachable member, keeping the old value despite jitter."""
     known = before.last_contact if before is not None else None
     if diagnosis.leader is None or member is None:
         return known

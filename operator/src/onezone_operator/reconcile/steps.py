@@ -1,7 +1,7 @@
 """The steps. A reconciliation takes exactly one of them.
 
-A new kind is a class here; how it is done is a method in ``execute.executor``, and what comes of it
-a function in ``forecast``.
+A new step needs a class here, a method in ``execute.executor`` that executes it, and a function in
+``forecast`` that simulates it.
 """
 
 from __future__ import annotations
@@ -55,21 +55,22 @@ __all__ = [
 ]
 
 BEST_SERVER = -1
-"""In place of a server's id in a transfer."""
+"""The server ID that lets the leader choose its successor."""
 
 _LAG_SHOWN = 64
 
 
 def rounded_lag(lag: int) -> int:
-    """A lag as it is shown: 0 below 64, else the next power of two, so that a busy zone's status
-    is not rewritten in every reconciliation.
+    """Round a lag to 0 below 64, else up to a power of two.
+
+    Otherwise a busy zone's status would be rewritten in every reconciliation.
     """
     return 0 if lag < _LAG_SHOWN else 1 << (lag - 1).bit_length()
 
 
 @dataclass(frozen=True, slots=True)
 class Notice:
-    """One Event."""
+    """A Kubernetes Event."""
 
     type: Literal["Normal", "Warning"]
     reason: str
@@ -82,7 +83,7 @@ class Step(ABC):
     __slots__ = ()
 
     event: ClassVar[str] = ""
-    """The reason of the Event that tells users of it; empty for what only prepares."""
+    """The reason of the step's Event; empty if it has none."""
 
     @property
     @abstractmethod
@@ -91,24 +92,24 @@ class Step(ABC):
 
     @property
     def notice(self) -> Notice | None:
-        """The Event once it was carried out."""
+        """The Event to record once the step has been executed."""
         return Notice("Normal", self.event, self.sentence) if self.event else None
 
     @property
     def awaited(self) -> str | None:
-        """What must happen before there is anything to do, in one word; None when nothing must."""
+        """What the operator waits for, in one word; None if it does not wait."""
         return None
 
 
 class Rest(Step):
-    """Nothing is changed now."""
+    """A step that changes nothing."""
 
     __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
 class CreateAuthority(Step):
-    """Make the zone's CA, and with it, unless known, the zone's uuid."""
+    """Create the zone's CA, and generate the zone's UUID unless it is given."""
 
     zone_uuid: str | None
     bootstrapped: bool
@@ -120,7 +121,7 @@ class CreateAuthority(Step):
 
 @dataclass(frozen=True, slots=True)
 class CreateCredentials(Step):
-    """Make oneadmin's credentials."""
+    """Generate oneadmin's credentials."""
 
     owned: bool
 
@@ -155,7 +156,7 @@ class WriteConfigSecret(Step):
 
 @dataclass(frozen=True, slots=True)
 class SetCredentialsOwner(Step):
-    """Let a Secret with credentials go with the OneZone, or stay with the volumes."""
+    """Set whether a Secret is deleted with the OneZone, or retained like the volumes."""
 
     secret: str
     owned: bool
@@ -182,7 +183,7 @@ class IssueCertificates(Step):
 
 @dataclass(frozen=True, slots=True)
 class DropCertificates(Step):
-    """Take the certificates of servers that are no more out of the Secret."""
+    """Remove the certificates of removed servers from the Secret."""
 
     servers: tuple[str, ...]
 
@@ -205,12 +206,12 @@ class IssueApiCertificate(Step):
 
 @dataclass(frozen=True, slots=True)
 class AnnounceAuthority(Step):
-    """Make the zone's next CA, which is trusted from now on and issues nothing yet."""
+    """Create the zone's next CA, which is trusted from now on but issues nothing yet."""
 
     event = "AuthorityChanges"
 
     fingerprint: str
-    """Of the present one."""
+    """The current CA's fingerprint."""
     now: datetime
     reason: str
 
@@ -226,7 +227,7 @@ class PromoteAuthority(Step):
     event = "AuthorityChanges"
 
     fingerprint: str
-    """Of the next one."""
+    """The next CA's fingerprint."""
 
     @property
     def sentence(self) -> str:
@@ -240,7 +241,7 @@ class RetireAuthority(Step):
     event = "AuthorityChanges"
 
     fingerprint: str
-    """Of the one before."""
+    """The previous CA's fingerprint."""
 
     @property
     def sentence(self) -> str:
@@ -249,7 +250,7 @@ class RetireAuthority(Step):
 
 @dataclass(frozen=True, slots=True)
 class ApplyObjects(Step):
-    """Write the objects that differ from what they shall be."""
+    """Apply the objects that differ from their manifests."""
 
     manifests: tuple[Manifest, ...]
     reasons: tuple[str, ...]
@@ -276,7 +277,7 @@ class DeleteObject(Step):
 
 @dataclass(frozen=True, slots=True)
 class RecordBootstrap(Step):
-    """Note for ever that the zone's database exists."""
+    """Record permanently that the zone's database exists."""
 
     zone_uuid: str
 
@@ -322,7 +323,7 @@ class RemoveMember(Step):
 
 @dataclass(frozen=True, slots=True)
 class SetReplicas(Step):
-    """Let the pods follow the members."""
+    """Scale the StatefulSet."""
 
     event = "PodsResized"
 
@@ -337,7 +338,7 @@ class SetReplicas(Step):
 
 @dataclass(frozen=True, slots=True)
 class ReplacePod(Step):
-    """Delete a server's pod, so that it comes back from the present template."""
+    """Delete a server's pod, so that it is recreated from the current template."""
 
     event = "PodReplaced"
 
@@ -353,7 +354,7 @@ class ReplacePod(Step):
 
 @dataclass(frozen=True, slots=True)
 class FenceServer(Step):
-    """Mark a server's pod, so that the server takes no part in the zone; or take the mark away."""
+    """Fence or unfence a server, by an annotation on its pod."""
 
     event = "FenceChanged"
 
@@ -387,10 +388,10 @@ class RepairRoute(Step):
 
 @dataclass(frozen=True, slots=True)
 class HandOver(Step):
-    """Let another server lead: this one, or whoever takes over soonest (None, ``BEST_SERVER``)."""
+    """Transfer leadership to a server, or to the best one (None, ``BEST_SERVER``)."""
 
     task: OneZoneTask | None
-    """Who asked for it; None for a leader whose pod is replaced next."""
+    """The task that requested it; None in a rollout."""
     leader: str
     server: str | None
     server_id: int
@@ -404,9 +405,7 @@ class HandOver(Step):
 
 @dataclass(frozen=True, slots=True)
 class HoldLevel(Step):
-    """Keep the zone's level, so that its servers can go back to the former release, or let it
-    rise.
-    """
+    """Hold the zone's level, so that its servers can be downgraded, or release it."""
 
     event = "LevelHoldChanged"
 
@@ -421,7 +420,7 @@ class HoldLevel(Step):
 
 @dataclass(frozen=True, slots=True)
 class DeleteVolume(Step):
-    """Delete the PVC of a server that is no member any more, and its pod, which holds it."""
+    """Delete the PVC of a removed member, and the pod that mounts it."""
 
     event = "VolumeDeleted"
 
@@ -438,7 +437,7 @@ class DeleteVolume(Step):
 
 @dataclass(frozen=True, slots=True)
 class ExpandVolume(Step):
-    """Let a server's PVC ask for another size than its volume has."""
+    """Request a larger size for a server's PVC."""
 
     event = "VolumeExpands"
 
@@ -456,12 +455,15 @@ class ExpandVolume(Step):
 
 @dataclass(frozen=True, slots=True)
 class RecreateStatefulSet(Step):
-    """Delete the StatefulSet and leave its pods and volumes. The plan of objects makes it again."""
+    """Delete the StatefulSet, but not its pods and volumes.
+
+    The next reconciliation recreates it.
+    """
 
     event = "StatefulSetRecreated"
 
     manifest: Manifest
-    """What it will be then."""
+    """The StatefulSet as it will be recreated."""
     uid: str
     version: str
     reason: str
@@ -473,7 +475,7 @@ class RecreateStatefulSet(Step):
 
 @dataclass(frozen=True, slots=True)
 class ReportTask(Step):
-    """Write a task's status: it was looked at, is started, or is over."""
+    """Write a task's status."""
 
     task: OneZoneTask
     status: OneZoneTaskStatus
@@ -484,7 +486,7 @@ class ReportTask(Step):
 
     @property
     def notice(self) -> Notice | None:
-        """A task began, or is over. What it waits for is in its status alone."""
+        """An Event when the task starts or finishes, but not while it waits."""
         text = f"{self.task.name} ({self.task.spec.type}): {self.status.message}"
         if self.status.completed_at is not None:
             if self.status.outcome is not None and self.status.outcome.status == "True":
@@ -496,7 +498,7 @@ class ReportTask(Step):
 
 @dataclass(frozen=True, slots=True)
 class CreateObject(Step):
-    """Make an object that is the operator's only as long as it is not there."""
+    """Create an object that the operator never updates, such as a Job."""
 
     manifest: Manifest
     purpose: str
@@ -510,7 +512,7 @@ class CreateObject(Step):
 
 @dataclass(frozen=True, slots=True)
 class ReportBackup(Step):
-    """Write a backup's status: it is begun, is tried again, or is over."""
+    """Write a backup's status."""
 
     backup: OneZoneBackup
     status: OneZoneBackupStatus
@@ -521,7 +523,7 @@ class ReportBackup(Step):
 
     @property
     def notice(self) -> Notice | None:
-        """A backup is over, or an attempt failed."""
+        """An Event when the backup finishes or is retried."""
         text = f"{self.backup.name}: {self.status.message}"
         if self.status.completed_at is not None:
             if self.status.outcome is not None and self.status.outcome.status == "True":
@@ -533,7 +535,7 @@ class ReportBackup(Step):
 
 @dataclass(frozen=True, slots=True)
 class WaitForCatchUp(Rest):
-    """A server that was added copies the zone's state and becomes a voter by itself."""
+    """Wait until a new server has caught up, after which it becomes a voter by itself."""
 
     server: str
     lag: int | None
@@ -550,7 +552,7 @@ class WaitForCatchUp(Rest):
 
 @dataclass(frozen=True, slots=True)
 class Wait(Rest):
-    """Something must happen that is not the operator's to do."""
+    """Wait for something outside the operator's control."""
 
     reason: str
     message: str
@@ -567,7 +569,7 @@ class Wait(Rest):
 
 @dataclass(frozen=True, slots=True)
 class Nothing(Rest):
-    """All is as it shall be."""
+    """Do nothing: the zone is as desired, or the operator must leave it alone."""
 
     reason: str
     message: str

@@ -1,7 +1,7 @@
-"""OneZoneTasks: which one is carried out, and the next step of it. One at a time, the oldest first.
+"""Plans OneZoneTasks, one at a time and oldest first.
 
-A task's status holds what it was started with, so that the facts tell at any moment what is done
-already. A task that only shows what it would do keeps no other from being carried out.
+A task's status records the parameters that it started with, so its progress can always be observed.
+An unconfirmed task does not block others.
 """
 
 from __future__ import annotations
@@ -41,14 +41,14 @@ __all__ = [
 ]
 
 HAND_OVER_WITHIN = timedelta(minutes=2)
-"""A transfer that takes longer has failed: the user should not wait for it any more."""
+"""A leadership transfer that takes longer fails."""
 
 _TEXT_MAX = 1024
 """Characters of a sentence in a task's status."""
 
 
 def active_task(observed: ObservedZone) -> OneZoneTask | None:
-    """The task that is carried out now: one that was started, else the oldest that may be."""
+    """Return the running task, or else the oldest one that may start."""
     ready = [
         task
         for task in observed.tasks
@@ -61,7 +61,7 @@ def active_task(observed: ObservedZone) -> OneZoneTask | None:
 
 
 def plan_finished_tasks(observed: ObservedZone, now: datetime) -> Step | None:
-    """Delete the next task that was over for as long as it said."""
+    """Delete the next finished task whose TTL has expired."""
     for task in observed.tasks:
         seconds, ended = task.spec.ttl_seconds_after_finished, task.status.completed_at
         if not task.is_finished or seconds is None or ended is None:
@@ -75,10 +75,9 @@ def plan_finished_tasks(observed: ObservedZone, now: datetime) -> Step | None:
 def plan_task(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """The next step of a transfer or a replacement.
+    """Plan the next step of a HandOver or ReplaceServer task.
 
-    Only to be called with a quorum. None when there is no such task, or the rest of the plan is
-    to go on for it.
+    Requires a quorum. Returns None if there is no such task, or if it needs the rest of the plan.
     """
     task = active_task(observed)
     if task is None or diagnosis.leader is None:
@@ -88,9 +87,6 @@ def plan_task(
     if task.spec.type == "ReplaceServer":
         return _plan_replacement(zone, observed, diagnosis, task, now)
     return None
-
-
-# --- handing over ------------------------------------------------------------------------
 
 
 def _plan_hand_over(task: OneZoneTask, diagnosis: Diagnosis, now: datetime) -> Step | None:
@@ -129,9 +125,6 @@ def _hand_over_fault(wanted: str | None, diagnosis: Diagnosis) -> str:
     return f"{wanted} is not a member of the zone, which has {', '.join(sorted(voters))}"
 
 
-# --- replacing a server ------------------------------------------------------------------
-
-
 def _plan_replacement(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> Step | None:
@@ -159,7 +152,7 @@ def _plan_replacement(
     if step is not None:
         return step
     if member is None:
-        # Not left to the plan of members: for the last server it would take the pod away first.
+        # Register it here: for the last server, the membership plan would remove the pod first.
         return build_registration(zone, diagnosis, ordinal)
     pod = observed.pod(server)
     if member.voter and server in diagnosis.healthy and pod is not None and pod.ready:
@@ -202,7 +195,7 @@ def _begin_replacement(
 def _plan_emptying(
     observed: ObservedZone, task: OneZoneTask, *, ordinal: int, zone: OneZone, leader: str
 ) -> Step | None:
-    """Delete the old PVC; None once it is gone. Its pod must go with it, or it would stay."""
+    """Delete the old PVC, and the pod that blocks its deletion. Return None once it is gone."""
     server = str(task.spec.server)
     volume = observed.volume(naming.volume_name(zone.name, ordinal))
     if volume is None or not task.status.volume_uid or volume.uid != task.status.volume_uid:
@@ -216,7 +209,7 @@ def _plan_emptying(
 
 
 def _replacement_veto(diagnosis: Diagnosis, server: str) -> str:
-    """Why the server cannot go now: the others must be a quorum of themselves."""
+    """Return why the server cannot be removed now: the other voters must keep a quorum."""
     others = [member for member in diagnosis.voters if member.name != server]
     healthy = sum(member.name in diagnosis.healthy for member in others)
     needed = majority(len(others))
@@ -234,16 +227,13 @@ def _unfinished(diagnosis: Diagnosis, server: str) -> str:
     return f"Waiting until {', '.join(learners)} has caught up" if learners else ""
 
 
-# --- a task's status -----------------------------------------------------------------------
-
-
 def timestamp(moment: datetime) -> str:
     """A moment as Kubernetes writes it."""
     return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def start(task: OneZoneTask, message: str, now: datetime, **record: Any) -> ReportTask:
-    """Note what it begins with; the zone is changed only afterwards."""
+    """Record the task's parameters, before the zone is changed."""
     record = {"started_at": timestamp(now), **record}
     return _written(task, "Unknown", "Running", message, now, record)
 
@@ -259,7 +249,7 @@ def fail(task: OneZoneTask, message: str, now: datetime) -> ReportTask:
 def report(
     task: OneZoneTask, message: str, now: datetime, *, preview: Sequence[str] | None = None
 ) -> ReportTask | None:
-    """Say what is awaited, or would be done; None when it was said already."""
+    """Report what the task waits for, or its preview, unless its status already says so."""
     record: dict[str, Any] = {} if preview is None else {"preview": list(preview)}
     reason = "Waiting" if preview is None else "Preview"
     step = _written(task, "Unknown", reason, message, now, record)

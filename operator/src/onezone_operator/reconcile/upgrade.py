@@ -1,9 +1,8 @@
-"""Which version may follow which: the paths of upgrade, as a table in code.
+"""Checks the upgrade path from the running version of oned to the requested image.
 
-Pure. The version of an image is told by its tag; one that tells none (a branch, a digest) is not
-held back. What servers run is told by themselves, and while none answers by the image that they
-were given. An image without a path is not written into the StatefulSet at all: a pod that is lost
-must not come back with it.
+An image's version is in its tag; an image without one (a branch, a digest) is not checked. The
+running version is what the servers report, or the StatefulSet's image if none answers. A blocked
+image is not written to the StatefulSet at all, so that a lost pod is not recreated with it.
 """
 
 from __future__ import annotations
@@ -20,15 +19,19 @@ __all__ = ["LAST_MINORS", "LOG_FORMATS", "Version", "find_blocked", "hold_image"
 _VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
 
 LOG_FORMATS: dict[tuple[int, int], int] = {(0, 1): 1, (0, 2): 2, (0, 3): 2, (0, 4): 2}
-"""The format of log and database that a minor version writes. A server goes back to an older minor
-version only within one format; a version that is not listed is taken to have one of its own."""
+"""The log and database format of each minor version.
+
+A downgrade is allowed only within one format, and an unlisted version is assumed to have its own.
+"""
 
 ZONE_LEVELS: dict[tuple[int, int], int] = {(0, 2): 3, (0, 3): 4, (0, 4): 5}
 """The highest zone level that a minor version can open."""
 
 LAST_MINORS: dict[int, int] = {}
-"""The last minor version of each major one: from it, and only from it, the next major one follows.
-A major version without an entry has no path out of it yet."""
+"""The last minor version of each major one, from which alone the next major version can be reached.
+
+A major version without an entry has no such path yet.
+"""
 
 
 @dataclass(frozen=True, order=True, slots=True)
@@ -44,7 +47,7 @@ class Version:
 
     @classmethod
     def parse(cls, text: str) -> Version | None:
-        """None when the text tells no version."""
+        """Parse a version, or return None."""
         match = _VERSION.match(text)
         return None if match is None else cls(*(int(part) for part in match.groups()))
 
@@ -60,7 +63,7 @@ _AMBIGUOUS, _RELEASE_0_2 = Version(0, 1, 0), Version(0, 2, 0)
 
 
 def judge_path(running: Version, wanted: Version) -> str | None:
-    """Why this version may not follow that one; None when it may."""
+    """Return why ``wanted`` may not follow ``running``, or None if it may."""
     before, after = (running.major, running.minor), (wanted.major, wanted.minor)
     if before == after:
         return None
@@ -122,7 +125,7 @@ def _judge_level(observed: ObservedZone, wanted: Version) -> str | None:
 
 
 def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
-    """The zone with the image that its servers have, while the one asked for is blocked."""
+    """Return the zone with the StatefulSet's current image, if the requested one is blocked."""
     if find_blocked(zone, observed) is None:
         return zone
     image = _live_image(observed.objects["StatefulSet", zone.name])
@@ -130,7 +133,7 @@ def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
 
 
 def _running(observed: ObservedZone, live: Manifest) -> list[Version]:
-    """The versions that servers say they are, the oldest and the newest of them."""
+    """Return the oldest and the newest running version."""
     told = [_release(report) for report in observed.reports.values()]
     known = sorted(version for version in told if version is not None)
     if known:

@@ -1,13 +1,12 @@
-"""Volumes follow ``spec.storage``: they grow, one server at a time, and never shrink.
+"""Plans changes of ``spec.storage``: volumes grow one server at a time, and never shrink.
 
-First the PVCs ask for more, the leader's last; each has what it asked for before the next one
-asks. Nothing is restarted. Then the StatefulSet, whose PVC template cannot be changed, is
-deleted without its pods and made again, so that servers which come later get what the spec says.
-A template that differs from the spec is therefore a change that is not finished, and the volumes
-themselves tell how far it is: nothing else is remembered.
+First the PVCs are expanded, the leader's last, each after the previous one has finished. Nothing is
+restarted. Then the StatefulSet, whose PVC template is immutable, is recreated without deleting its
+pods, so that later servers get the new size. No progress is stored: a template that differs from
+the spec means an unfinished change, and the volumes show how far it has got.
 
-Another storage class, and a size that Kubernetes refuses to give a volume, go into the template
-alone: servers get it when they are replaced (OneZoneTask ReplaceServer).
+A new storage class, or a size to which Kubernetes refuses to expand, only changes the template.
+Servers get it when they are replaced (OneZoneTask ReplaceServer).
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ REFUSALS = frozenset({REFUSED, SHRUNK})
 """Reasons of the condition that ask a user to do something."""
 
 _FULL = "full"
-"""What a server says of its database when its disk is."""
+"""The database state that a server reports when its disk is full."""
 
 _ADVICE = (
     "Set storage.size back, or replace the servers one at a time (OneZoneTask ReplaceServer): new "
@@ -60,11 +59,8 @@ class VolumesVerdict:
     message: str
 
 
-# --- facts -----------------------------------------------------------------------------------
-
-
 def _template(zone: OneZone, observed: ObservedZone) -> tuple[str, str | None] | None:
-    """Size and storage class that the StatefulSet makes volumes with; None without one."""
+    """Return size and storage class of the StatefulSet's PVC template, if there is one."""
     live = observed.objects.get(("StatefulSet", zone.name))
     if live is None:
         return None
@@ -91,9 +87,7 @@ def _template_difference(zone: OneZone, observed: ObservedZone) -> str | None:
 def _servers_volumes(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> dict[str, ObservedVolume]:
-    """The volume of each server, by the server's name; those that go or have no disk yet do not
-    count.
-    """
+    """Return each server's volume by its name, except unbound and terminating ones."""
     found = {}
     for ordinal in range(known_size(zone, diagnosis)):
         volume = observed.volume(naming.volume_name(zone.name, ordinal))
@@ -103,7 +97,7 @@ def _servers_volumes(
 
 
 def _size(volume: ObservedVolume) -> str:
-    """Empty where it is not known: nothing is concluded from that."""
+    """Return the volume's size, or an empty string if it is unknown."""
     return volume.capacity or volume.requested or ""
 
 
@@ -118,7 +112,7 @@ def _has_other_class(zone: OneZone, volume: ObservedVolume) -> bool:
 
 
 def _must_grow(zone: OneZone, volume: ObservedVolume) -> bool:
-    """One of another class does not: its server is to be replaced."""
+    """Whether it is too small. One of another storage class is replaced, not expanded."""
     return _is_less(_size(volume), zone.spec.storage.size) and not _has_other_class(zone, volume)
 
 
@@ -129,11 +123,10 @@ def _is_asked(zone: OneZone, volume: ObservedVolume) -> bool:
 def _is_shrunk(
     zone: OneZone, observed: ObservedZone, volumes: Iterable[ObservedVolume]
 ) -> str | None:
-    """Why the size cannot be had; None if it can.
+    """Return a refusal if the spec would shrink the volumes, else None.
 
-    A size that some server still has takes an expansion back which did not come about: that is
-    no shrinking, and the larger volumes of others stay. Neither is a volume that somebody made
-    larger by hand.
+    Going back to a size that some server still has only cancels an unfinished expansion, and the
+    larger volumes stay. A volume that was enlarged by hand does not count either.
     """
     template, size = _template(zone, observed), zone.spec.storage.size
     if template is None or not _is_less(size, template[0]):
@@ -149,9 +142,9 @@ def _is_shrunk(
 
 
 def _refusal(zone: OneZone, observed: ObservedZone) -> str:
-    """Why Kubernetes refuses the present spec's size: said now, or before and kept in the status.
+    """Return why Kubernetes refused to expand a volume, just now or according to the status.
 
-    Another spec is asked for again.
+    A refusal in the status applies only to the spec's generation that caused it.
     """
     if observed.refusal:
         return f"{observed.refusal}. {_ADVICE}"
@@ -161,14 +154,8 @@ def _refusal(zone: OneZone, observed: ObservedZone) -> str:
     return known.message if known.observed_generation == zone.metadata.generation else ""
 
 
-# --- plan ------------------------------------------------------------------------------------
-
-
 def plan_terminating_stateful_set(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Wait until a StatefulSet that is being deleted is gone; then it is made again.
-
-    Nothing that was written into it would last.
-    """
+    """Wait until a terminating StatefulSet is gone, since any change to it would be lost."""
     live = observed.objects.get(("StatefulSet", zone.name))
     if live is None or not live["metadata"].get("deletionTimestamp"):
         return None
@@ -176,10 +163,10 @@ def plan_terminating_stateful_set(zone: OneZone, observed: ObservedZone) -> Step
 
 
 def plan_full_volume(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step | None:
-    """Let the volume of a server grow whose disk is full.
+    """Expand the volume of a server whose disk is full.
 
-    It takes no part in the zone, so that it has nothing to lose: neither a quorum nor another
-    server is waited for. Full disks may be why there is no quorum.
+    That server is out of service anyway, so this waits for neither a quorum nor other servers. Full
+    disks may be the reason why there is no quorum.
     """
     if _refusal(zone, observed) and not observed.asks_again:
         return None
@@ -194,10 +181,10 @@ def plan_full_volume(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 def plan_volumes(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """The next step towards the spec's size and class, or what it waits for; None without any.
+    """Plan the next step towards the spec's size and storage class, if any.
 
-    Planned while every server is healthy: trouble with storage costs one server at most. Nothing
-    is restarted, so that it waits for no maintenance window.
+    All servers must be healthy, so that a storage failure costs one server at most. Nothing is
+    restarted, so no maintenance window is needed.
     """
     volumes = _servers_volumes(zone, observed, diagnosis)
     statefulset = observed.statefulset
@@ -221,10 +208,10 @@ def plan_volumes(
 
 
 def releases_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> bool:
-    """Whether the StatefulSet is about to be deleted without its volumes.
+    """Whether the StatefulSet is about to be recreated, and must stop owning its volumes.
 
-    Where volumes go with their StatefulSet they belong to it, in the eyes of the garbage
-    collector; its controller might claim one again in the very moment in which it goes.
+    With whenDeleted: Delete, it owns the PVCs, and its controller could adopt one again just as it
+    is being deleted. The garbage collector would then delete that PVC.
     """
     if _template_difference(zone, observed) is None or not _is_healthy(observed, diagnosis):
         return False
@@ -295,15 +282,12 @@ def _plan_template(
 
 
 def _build_new(zone: OneZone, shape: Shape) -> Manifest:
-    """What the plan of objects will make in place of the old one."""
+    """Build the StatefulSet that will replace the old one."""
     return build_sized_stateful_set(zone, shape.with_new_claims())
 
 
-# --- condition -------------------------------------------------------------------------------
-
-
 def judge_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> VolumesVerdict:
-    """Whether every server has what the spec says, and new ones will."""
+    """Evaluate the condition VolumesInSync: existing and future volumes match the spec."""
     volumes = _servers_volumes(zone, observed, diagnosis)
     if _template(zone, observed) is None and not volumes:
         return VolumesVerdict("Unknown", "NotCreated", "There are no volumes yet")

@@ -1,6 +1,6 @@
-"""When running servers may be restarted for a change: maintenance windows.
+"""Evaluates the maintenance windows, in which a rollout may restart servers.
 
-Pure: the time is given. A window that cannot be understood never opens, and says why.
+An invalid window never opens, and the result says why.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Opening:
 
 
 def find_opening(windows: Sequence[MaintenanceWindow], now: datetime) -> Opening:
-    """Look at all windows. Without any, it is always open."""
+    """Evaluate all windows. Without any, maintenance is always allowed."""
     if not windows:
         return Opening(True)
     following: list[datetime] = []
@@ -36,13 +36,13 @@ def find_opening(windows: Sequence[MaintenanceWindow], now: datetime) -> Opening
         try:
             zone = ZoneInfo(window.time_zone)
             local = now.astimezone(zone)
-            # What began at this very second is a beginning too.
+            # Include the current second.
             began = next(CronSim(window.schedule, local + timedelta(seconds=1), reverse=True), None)
             begins = next(CronSim(window.schedule, local), None)
         except (CronSimError, ZoneInfoNotFoundError, ValueError, OSError) as error:
             troubles.append(f"{window.schedule!r} in {window.time_zone}: {error}")
             continue
-        # Hours are counted in UTC: a night in which clocks change has windows of the same length.
+        # Add the duration in UTC, so that daylight saving time does not change it.
         length = timedelta(minutes=window.duration_minutes)
         if began is not None and now < began.astimezone(UTC) + length:
             return Opening(True)

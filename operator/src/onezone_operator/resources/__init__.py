@@ -1,5 +1,5 @@
-"""Pure builders: OneZone → Kubernetes objects, and why an object differs from what it shall be.
+"""Pure builders of a zone's Kubernetes objects, and drift detection.
 
-Neighbours: ``reconcile`` asks for what shall be, ``kube`` applies it. No I/O, no clock and no
-randomness: secrets are made elsewhere, once, and are never rendered here.
+``reconcile`` calls them, and ``kube`` applies the result. There is no I/O, clock or randomness
+here, so Secrets are generated in ``kube`` and ``execute`` instead.
 """

@@ -1,7 +1,7 @@
-"""The Jobs of a OneZoneBackup: one takes it and stores it, one deletes its file.
+"""Builds scheduled OneZoneBackups, and the Jobs that take a backup or delete its file.
 
-Their pods are no servers: they carry none of the labels that a zone's Services, budget and
-operator select its servers by.
+The Jobs' pods have none of the labels by which Services, the disruption budget and the operator
+select a zone's servers.
 """
 
 from __future__ import annotations
@@ -21,17 +21,21 @@ from onezone_operator.resources.tls import api_secret_name
 __all__ = ["build_backup_job", "build_delete_job", "build_scheduled_backup"]
 
 FINISHED_SECONDS = 86400
-"""A Job that is over is kept so long: its pod tells what became of the backup, and the operator may
-be away for a while. A backup whose Job is gone before that was read is taken again."""
+"""How long a finished Job is kept.
+
+Its pod has the backup's result, and the operator may be down for a while. If the Job is gone before
+the result is read, the backup is taken again.
+"""
 
 DELETE_SECONDS = 600
 DELETE_TRIES = 3
 DELETE_AGAIN_SECONDS = 3600
-"""A file that cannot be deleted is tried again this often."""
+"""Interval between Jobs for a file that cannot be deleted."""
 
 REACH_SECONDS = 15
-"""A network that enforces policies lets a new pod through after a moment: so long is a server tried
-that takes no connection."""
+"""How long a Job retries its connection: a CNI plugin that enforces policies admits a new pod only
+after a moment.
+"""
 
 _SCRATCH = "/scratch"
 _TRUST = {"name": "ONE_CERT_DIR", "value": "/etc/one/trusted"}
@@ -55,7 +59,8 @@ def build_backup_job(
         location,
         "--server",
         naming.server_endpoint(zone.name, zone.namespace, server, scheme=zone.spec.tls.scheme),
-        # The file is this backup's alone; an attempt before may have stored it, and not told.
+        # The file name is unique to this backup. An earlier attempt may have written it without
+        # reporting success.
         "--force",
         "--scratch",
         _SCRATCH,
@@ -88,7 +93,7 @@ def build_delete_job(zone: OneZone, backup: OneZoneBackup) -> Manifest:
 
 
 def build_scheduled_backup(zone: OneZone, *, stamp: str, moment: str) -> Manifest:
-    """The OneZoneBackup of one time of the schedule. It outlives its zone: it has no owner."""
+    """Build the OneZoneBackup for a scheduled time. It has no owner, so it outlives its zone."""
     schedule = zone.spec.backup
     assert schedule is not None
     assert schedule.storage is not None
@@ -208,7 +213,7 @@ def _trust_volume(zone: OneZone) -> dict[str, Any]:
         "secretName": api_secret_name(zone),
         "defaultMode": 0o440,
         "items": items,
-        # One from a public CA needs none.
+        # A certificate from a public CA needs no ca.crt.
         "optional": True,
     }
     return {"name": "trusted", "secret": secret}

@@ -1,4 +1,4 @@
-"""All objects of a zone together, in the order in which they must come to be."""
+"""Builds all child objects of a zone, in the order in which they must be created."""
 
 from __future__ import annotations
 
@@ -28,21 +28,21 @@ _CLAIMS = "volumeClaimTemplates"
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """What the objects depend on beside the spec.
+    """The builders' inputs other than the spec.
 
     Attributes:
         zone_uuid: identity of the zone.
-        replicas: pods that the StatefulSet shall have.
-        voters: members whose vote counts.
-        bootstrap: the server that may make the zone's database, or empty.
-        live_stateful_set: the StatefulSet as it is.
-        forced_bootstrap: the ConfigMap's word on who rebuilds the zone, or empty.
-        restore_storage: where the backup is that a server begins with before it starts.
-        keeps_volumes: members have no pods for a while: their volumes stay, whatever the policy is
-            for those of servers that are removed.
-        backup_storages: where backups of the zone are stored, or are to be.
-        releases_volumes: the StatefulSet is about to be deleted, and no volume may go with it.
-        import_digest: of the approved import, while the first server is to carry it out.
+        replicas: the StatefulSet's replica count.
+        voters: the number of voting members.
+        bootstrap: the server that may create the zone's database, or empty.
+        live_stateful_set: the existing StatefulSet.
+        forced_bootstrap: the request to rebuild the zone, as JSON, or empty.
+        restore_storage: the storage of the backup that a server restores before it starts.
+        keeps_volumes: members are temporarily without pods, so their volumes are kept regardless of
+            whenScaled.
+        backup_storages: the storages of existing and future backups.
+        releases_volumes: the StatefulSet is about to be deleted, and its volumes must survive.
+        import_digest: the digest of the approved import, until the first server has run it.
     """
 
     zone_uuid: str
@@ -90,7 +90,10 @@ def build_found_config_map(zone: OneZone, shape: Shape) -> Manifest:
 
 
 def build_forgotten_route(zone: OneZone, objects: Mapping[ObjectKey, Manifest]) -> Manifest:
-    """The leader's EndpointSlice, unless it changed since, open to a leader of any term."""
+    """Build the leader's EndpointSlice with term 0, so that any leader may overwrite it.
+
+    Applying it fails if the slice has changed since it was observed.
+    """
     manifest = build_leader_slice(zone)
     live = objects[manifest["kind"], manifest["metadata"]["name"]]
     manifest["metadata"] |= {
@@ -115,6 +118,6 @@ def build_sized_stateful_set(zone: OneZone, shape: Shape) -> Manifest:
         restore_storage=shape.restore_storage,
         import_digest=shape.import_digest,
     )
-    # Claims are taken over as the API server spells them, which is no change of the operator's.
+    # Leave out the claims: they are copied as the API server normalizes them, which is no drift.
     hashed = {key: value for key, value in manifest["spec"].items() if key != _CLAIMS}
     return with_digest(manifest, of={**manifest, "spec": hashed})

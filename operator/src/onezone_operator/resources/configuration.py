@@ -1,6 +1,6 @@
-"""oned.conf of a zone's servers, and the ConfigMap that carries it.
+"""Builds the servers' oned.conf, and the ConfigMap that holds it.
 
-Grammar and attributes are OpenNebula's; PEER and ADMIN are this project's (ARCHITECTURE.md).
+Grammar and attributes are OpenNebula's, with additions such as PEER and ADMIN.
 """
 
 from __future__ import annotations
@@ -136,16 +136,16 @@ def _api_tls(zone: OneZone) -> str:
 
 
 def config_digest(zone: OneZone) -> str:
-    """What the pod template carries, so that new text is a new template."""
+    """Return the hash of oned.conf for the pod template, so that a change causes a rollout."""
     return digest(build_oned_conf(zone))
 
 
 def build_config_map(zone: OneZone, *, bootstrap: str, forced_bootstrap: str = "") -> Manifest:
-    """The ConfigMap.
+    """Build the ConfigMap.
 
     Args:
         zone: the zone.
-        bootstrap: the server that may make the zone's database, empty once it exists.
+        bootstrap: the server that may create the zone's database, empty once it exists.
         forced_bootstrap: what ``onedb prepare`` does before a server starts, as JSON.
     """
     return {

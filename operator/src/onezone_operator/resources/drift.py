@@ -1,7 +1,7 @@
-"""Why an object differs from what it shall be.
+"""Detects how a live object differs from its desired manifest.
 
-An object is right when everything in its desired manifest is there (others may add to it) and it
-was last applied from that same manifest (what is desired no more shows only in the hash).
+An object is in sync if it contains everything in the manifest (others may add to it), and was last
+applied from that same manifest (a removed field shows only in the hash).
 """
 
 from __future__ import annotations
@@ -31,10 +31,9 @@ def find_drift(desired: Manifest, live: Manifest | None) -> tuple[str, ...]:
 
 
 def template_difference(zone: OneZone, live: Manifest) -> str | None:
-    """The first thing that the spec wants of the StatefulSet and that is not written there.
+    """Return the first difference between the spec and the live StatefulSet, if any.
 
-    The number of pods does not count, nor do PVCs, nor that volumes are kept for a while: these
-    are other matters.
+    The replica count, the PVC template and a temporary retention of volumes are ignored.
     """
     shape = Shape(
         zone_uuid="",
@@ -48,15 +47,15 @@ def template_difference(zone: OneZone, live: Manifest) -> str | None:
         variant = replace(shape, keeps_volumes=keeps, releases_volumes=releases)
         drifts.append(find_drift(build_sized_stateful_set(zone, variant), live))
         if not drifts[-1]:
-            return None  # nearly always the first, and this is asked in every reconciliation
-    # The hash differs too, and tells a reader nothing.
+            return None  # Usually the first variant matches; this runs in every reconciliation.
+    # The hash differs too, but means nothing to a user.
     telling = [each for each in drifts[0] if naming.DESIRED_ANNOTATION not in each]
     return [*telling, *drifts[0]][0]
 
 
 def _differences(desired: Any, live: Any, path: str) -> Iterator[str]:
     if isinstance(desired, dict | list) and desired == live:
-        return  # most of an object, most of the time
+        return  # the common case
     if isinstance(desired, dict):
         if not isinstance(live, dict):
             if desired:

@@ -1,4 +1,4 @@
-"""Metadata that every object of a zone has, and the hash that tells what was applied."""
+"""The metadata of a zone's objects: labels, owner, and the hash of the applied manifest."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ __all__ = ["build_metadata", "build_owner", "digest", "has_zone_label", "is_fore
 
 
 def build_owner(zone: OneZone) -> dict[str, Any]:
-    """The reference by which the garbage collector takes children away with their zone."""
+    """Build the owner reference, by which children are garbage-collected with their zone."""
     return {
         "apiVersion": naming.API_VERSION,
         "kind": naming.KIND,
@@ -70,6 +70,6 @@ def is_foreign(zone: OneZone, live: Manifest) -> bool:
 
 
 def has_zone_label(zone: OneZone, live: Manifest) -> bool:
-    """All that marks what other controllers create for a zone: PVCs, and cert-manager's Secret."""
+    """Whether it has the zone's label, the only mark on PVCs and on cert-manager's Secret."""
     labels = live.get("metadata", {}).get("labels") or {}
     return bool(labels.get(naming.ZONE_LABEL) == zone.name)

@@ -1,4 +1,4 @@
-"""The pod of a server: what it runs, with what, and what it may do (contract: ARCHITECTURE.md)."""
+"""Builds the servers' pod template."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ GRACE_SECONDS = 30
 """A leader transfers leadership when it is asked to stop; this is far more than it needs."""
 
 ROUTE_SECONDS = 2
-"""kube-proxy takes in a change of routes within one second, and needs a moment to write it."""
+"""kube-proxy picks up a changed route within one second, and needs a moment to apply it."""
 
 TOKEN_SECONDS = 3600
 """Life of the hook's token, renewed by the kubelet long before."""
@@ -41,12 +41,11 @@ TOKEN_SECONDS = 3600
 def build_pod_template(
     zone: OneZone, restore_storage: BackupStorage | None = None, *, import_digest: str = ""
 ) -> dict[str, Any]:
-    """Template of the StatefulSet. ``zone.spec.image`` must be set.
+    """Build the StatefulSet's pod template. ``zone.spec.image`` must be set.
 
-    A change of anything here makes servers be replaced one by one, so nothing may be in it that
-    differs from pass to pass. A storage of backups is there only while a server is to begin with
-    one: a PVC that one node alone can mount must not hold the servers together. The same goes for
-    the source of an import, which ``import_digest`` approves.
+    Any change causes a rollout, so the result must be the same in every reconciliation. A backup
+    storage is mounted only during a restore, because a ReadWriteOnce PVC would tie all servers to
+    one node. The same goes for the source of an import, which ``import_digest`` approves.
     """
     archive = build_archive_access(zone)
     access = share_claim(build_access_to(restore_storage, read_only=True), archive)
@@ -79,11 +78,11 @@ def build_pod_template(
 
 
 def _spread(zone: OneZone) -> dict[str, Any]:
-    """Servers on different nodes.
+    """Spread the servers over nodes.
 
     maxSkew 1 with DoNotSchedule puts three servers on three nodes and five on three as 2, 2, 1,
-    where anti-affinity would refuse the fourth. Nodes that are cordoned or tainted are no places
-    to count, so that a drained node does not keep its server from running elsewhere.
+    where anti-affinity would refuse the fourth. Cordoned and tainted nodes are not counted, so a
+    drained node does not keep its server from running elsewhere.
     """
     scheduling = zone.spec.scheduling
     required = scheduling.spread == "Required"
@@ -140,7 +139,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
 
 
 def _preparation(zone: OneZone, access: Access) -> dict[str, Any]:
-    """What is done with the database before the server starts, if a rebuild is under way."""
+    """Build the init container that prepares the database during a forced bootstrap."""
     forced_bootstrap = {
         "name": "ONED_FOUNDING",
         "valueFrom": _key(zone, naming.FORCED_BOOTSTRAP_KEY),
@@ -176,7 +175,7 @@ def _key(zone: OneZone, key: str) -> dict[str, Any]:
 
 
 def _environment(zone: OneZone) -> list[dict[str, Any]]:
-    # The kubelet resolves $(VARIABLE) only of variables that stand above.
+    # The kubelet expands $(VARIABLE) only for variables that are defined earlier.
     server = "$(ONED_POD_NAME)"
     scheme = zone.spec.tls.scheme
     return [
@@ -252,7 +251,7 @@ def _tls_mounts(zone: OneZone) -> list[dict[str, Any]]:
 def _tls_volumes(zone: OneZone) -> list[dict[str, Any]]:
     secret: dict[str, Any] = {"secretName": api_secret_name(zone), "defaultMode": 0o440}
     if zone.spec.tls.secret_ref is not None:
-        # A user's Secret may hold anything: the servers get what is theirs.
+        # A user's Secret may hold other keys: mount only those that servers need.
         secret["items"] = [{"key": key, "path": key} for key in naming.TLS_KEYS]
     return [{"name": "tls", "secret": secret}] if zone.spec.tls.enabled else []
 

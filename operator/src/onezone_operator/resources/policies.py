@@ -1,6 +1,6 @@
-"""NetworkPolicies of a zone: exactly what its servers, and the Jobs of its backups, need.
+"""Builds the NetworkPolicies for a zone's servers and its backup Jobs.
 
-Policies of one pod add up, so that whoever needs more makes another one beside these.
+They allow only what is needed. Policies are additive, so users can allow more with their own.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ POLICY = "NetworkPolicy"
 # the pod's port.
 _DNS_PORTS = (53, 5353)
 _KUBERNETES_PORTS = (443, 6443)
-"""Of the API server, which no selector can name: it runs on nodes, or outside of the cluster."""
+"""The API server's ports. No selector can match it: it runs on nodes, or outside the cluster."""
 _SSH_PORT = 22
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 _NAMESPACE_LABEL = "kubernetes.io/metadata.name"
@@ -33,7 +33,7 @@ _OPERATOR_LABELS = {
     "app.kubernetes.io/name": naming.OPERATOR,
     "app.kubernetes.io/component": "operator",
 }
-"""Of the pods that the chart makes."""
+"""The labels that the chart gives the operator's pods."""
 
 
 def policy_names(zone: str) -> tuple[str, str]:
@@ -66,7 +66,7 @@ def build_policies(
         "ingress": _into_servers(zone),
         "egress": [
             _dns(),
-            # A follower sends calls on to the leader.
+            # Followers forward calls to the leader.
             _rule((naming.PEER_PORT, naming.API_PORT), to=[_servers(zone)]),
             # The leader's hook writes the route.
             _rule(_KUBERNETES_PORTS),
@@ -101,7 +101,7 @@ def build_policies(
 
 
 def find_operator_namespace(live: Manifest | None) -> str | None:
-    """The operator's namespace as its own policy has it; for whoever is not the operator."""
+    """Read the operator's namespace from the servers' policy, for the plugin."""
     for rule in ((live or {}).get("spec") or {}).get("ingress") or []:
         for peer in rule.get("from") or []:
             if (peer.get("podSelector") or {}).get("matchLabels") == _OPERATOR_LABELS:
@@ -111,7 +111,7 @@ def find_operator_namespace(live: Manifest | None) -> str | None:
 
 
 def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
-    """Who may come in. The kubelet's probes come from the pod's own node: that is always let in."""
+    """Build the ingress rules. The kubelet's probes need none: the pod's node is always allowed."""
     policy, operator = zone.spec.network_policy, _operator(zone)
     clients = [_peer(each) for each in policy.clients_from]
     if clients:
@@ -168,7 +168,7 @@ def _backup_labels(zone: OneZone) -> dict[str, str]:
 
 
 def _operator(zone: OneZone) -> dict[str, Any]:
-    """The operator's pods; of any namespace where nobody knows which is its own."""
+    """Select the operator's pods, in any namespace if its own is unknown."""
     namespace = zone.spec.network_policy.operator_namespace
     labels = {"matchLabels": {_NAMESPACE_LABEL: namespace}} if namespace else {}
     return {"namespaceSelector": labels, "podSelector": {"matchLabels": dict(_OPERATOR_LABELS)}}
@@ -182,7 +182,7 @@ def _dns() -> dict[str, Any]:
 
 
 def _to_stores(storages: Sequence[BackupStorage]) -> list[dict[str, Any]]:
-    """S3 by its port: where its names lead is not known. Claims need no network of the pod's."""
+    """Allow S3 by port, since its addresses are unknown. PVCs need no rule."""
     ports = {_url_port(each.s3.endpoint or "https://") for each in storages if each.s3 is not None}
     return [_rule(tuple(sorted(ports)))] if ports else []
 
@@ -191,7 +191,7 @@ def _url_port(text: str) -> int:
     url = urlsplit(text)
     try:
         port = url.port
-    except ValueError:  # no Job gets there either, and says so
+    except ValueError:  # The Job cannot use this URL either, and reports that.
         port = None
     return port or _DEFAULT_PORTS[url.scheme]
 
@@ -202,7 +202,7 @@ def _rule(
     origin: list[dict[str, Any]] | None = None,
     to: list[dict[str, Any]] | None = None,
 ) -> dict[str, Any]:
-    """TCP ports, from or to some; without any, from or to everywhere."""
+    """Build a rule for TCP ports. Without peers, it allows any address."""
     rule: dict[str, Any] = {"ports": [{"port": port, "protocol": "TCP"} for port in ports]}
     if origin:
         rule["from"] = origin
@@ -225,7 +225,7 @@ def _peer(peer: NetworkPeer) -> dict[str, Any]:
 
 
 def _selector(selector: LabelSelector) -> dict[str, Any]:
-    """Without what is empty: the API server leaves that out."""
+    """Build a selector without empty fields, which the API server would drop."""
     labels = {"matchLabels": dict(selector.match_labels)}
     conditions = [
         {

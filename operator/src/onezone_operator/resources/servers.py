@@ -1,4 +1,4 @@
-"""The StatefulSet of the servers, and the budget that keeps evictions from costing the quorum."""
+"""Builds the servers' StatefulSet, and the PodDisruptionBudget that protects the quorum."""
 
 from __future__ import annotations
 
@@ -25,19 +25,18 @@ def build_stateful_set(
     restore_storage: BackupStorage | None = None,
     import_digest: str = "",
 ) -> Manifest:
-    """The StatefulSet.
+    """Build the StatefulSet.
 
     Args:
         zone: the zone, its image filled in.
-        replicas: pods, which is not ``spec.replicas``: membership goes before pods.
-        zone_uuid: stamped on each volume, so that a kept volume tells whose it is.
-        live: the StatefulSet as it is. Claims cannot be changed in one, so they are taken over
-            as they are; ``reconcile.volumes`` sees to what this leaves undone.
-        restore_storage: mounted in front of the servers, while one of them is to begin with a
-            backup that is there.
-        import_digest: of the approved import, while the first server is to carry it out.
-        keeps_volumes: a pod that goes leaves its volume behind, whatever the policy says.
-        releases_volumes: the StatefulSet itself leaves them behind.
+        replicas: the number of pods, which follows the membership, not ``spec.replicas``.
+        zone_uuid: written on each volume, to identify it if it is retained.
+        live: the existing StatefulSet. Its PVC templates are immutable, so they are copied;
+            ``reconcile.volumes`` handles changes to them.
+        restore_storage: mounted in the init container during a restore.
+        import_digest: the digest of the approved import, until the first server has run it.
+        keeps_volumes: retain volumes on a scale-down, regardless of the policy.
+        releases_volumes: retain volumes when the StatefulSet is deleted.
     """
     policy = zone.spec.storage.persistent_volume_claim_retention_policy
     claims = [_claim(zone, zone_uuid)]
@@ -67,11 +66,10 @@ def build_stateful_set(
 
 
 def build_disruption_budget(zone: OneZone, *, voters: int) -> Manifest:
-    """The budget: as many servers may be away as the quorum allows.
+    """Build the PodDisruptionBudget: as many servers may be down as the quorum allows.
 
-    A pod that is not ready may be evicted only while the others make a quorum
-    (IfHealthyBudget): during an election all are unready for a moment, and AlwaysAllow would let
-    them all go then.
+    An unready pod may be evicted only while the others are a quorum (IfHealthyBudget). During an
+    election all are briefly unready, and AlwaysAllow would let all of them be evicted.
     """
     return {
         "apiVersion": "policy/v1",
@@ -86,8 +84,9 @@ def build_disruption_budget(zone: OneZone, *, voters: int) -> Manifest:
 
 
 def tolerated_losses(voters: int) -> int:
-    """Servers that may be away. A single server may be evicted: nobody was promised that it
-    stays, and a drain that can never end helps nobody.
+    """Return how many servers may be down.
+
+    A single server may be evicted: it is not highly available anyway, and would block every drain.
     """
     return max((voters - 1) // 2, 0) if voters > 1 else 1
 

@@ -1,4 +1,4 @@
-"""Services of a zone, the slice behind the leader's, and what a pod may do to it."""
+"""Builds a zone's Services, the leader's EndpointSlice, and the servers' access to it."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _METALLB = "metallb.io"
 
 
 def build_leader_service(zone: OneZone) -> Manifest:
-    """The Service that leads to the leader: no selector, its slice is written by the leader."""
+    """Build the leader Service. It has no selector, because the leader writes its slice."""
     endpoint = zone.spec.endpoint
     annotations = dict(endpoint.annotations)
     spec: dict[str, Any] = {"type": endpoint.type, **_family(zone)}
@@ -76,9 +76,9 @@ def build_any_service(zone: OneZone) -> Manifest:
 
 
 def build_servers_service(zone: OneZone) -> Manifest:
-    """The headless Service that gives servers their names.
+    """Build the headless Service that gives servers their DNS names.
 
-    Addresses are published before a server is ready: servers must find each other to become so.
+    It publishes unready pods too: servers must find each other to become ready.
     """
     return {
         "apiVersion": "v1",
@@ -124,7 +124,7 @@ def build_leader_slice(zone: OneZone) -> Manifest:
     metadata["labels"] = {
         **metadata["labels"],
         naming.SERVICE_NAME_LABEL: naming.leader_service_name(zone.name),
-        # Any other name than the slice controller's: that one deletes what it did not make.
+        # Any name but the slice controller's, which would delete a slice that it did not create.
         naming.SLICE_MANAGED_BY_LABEL: naming.OPERATOR,
     }
     return {

@@ -18,7 +18,7 @@ _KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """Parts of a pod."""
+    """The variables, mounts and volumes that a container needs to reach something."""
 
     environment: tuple[dict[str, Any], ...] = ()
     mounts: tuple[dict[str, Any], ...] = ()
@@ -41,7 +41,7 @@ def file_location(storage: BackupStorage, zone: str, file: str) -> str:
 
 
 def build_access_to(storage: BackupStorage | None, *, read_only: bool = False) -> Access:
-    """What a container needs to read and write there. Keys come from their Secret alone."""
+    """Build a container's access to a storage. S3 keys are only referenced in their Secret."""
     if storage is None:
         return Access()
     if storage.volume is not None:

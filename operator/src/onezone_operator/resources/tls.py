@@ -1,4 +1,4 @@
-"""What the API's certificate is for, and the object by which cert-manager is asked for it."""
+"""The names in the API's certificate, and the cert-manager Certificate that requests it."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def api_hosts(zone: OneZone, service: Manifest | None = None) -> tuple[str, ...]
 
 
 def build_certificate(zone: OneZone, hosts: tuple[str, ...]) -> Manifest:
-    """What cert-manager is asked for: a Secret like the one that the operator makes itself."""
+    """Build the cert-manager Certificate. Its Secret has the same form as the operator's own."""
     issuer = zone.spec.tls.issuer_ref
     assert issuer is not None
     name = naming.tls_secret_name(zone.name)
@@ -76,5 +76,5 @@ def is_address(host: str) -> bool:
 
 
 def _normal(host: str) -> str:
-    """An address as certificates spell it."""
+    """Normalize a DNS name or IP address as certificates do."""
     return str(ipaddress.ip_address(host)) if is_address(host) else host.lower()

@@ -1,4 +1,4 @@
-"""The only I/O to a zone's servers: their ``/status``, and XML-RPC to change the server set."""
+"""All I/O to a zone's servers: ``/status``, and the XML-RPC calls that manage the zone."""
 
 from onezone_operator.zone.client import ZoneClient
 from onezone_operator.zone.ports import ApiAddress, ZoneApi

@@ -1,5 +1,6 @@
-"""``ZoneApi`` over aiohttp. Servers are reached at their pods' addresses: names may be slow to
-appear, and a Service might lead elsewhere.
+"""A ``ZoneApi`` on aiohttp.
+
+It connects to pod IPs, because DNS names can be slow to appear and a Service could route elsewhere.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from onezone_operator.zone.ports import ApiAddress
 __all__ = ["ZoneClient"]
 
 _ANSWER_MAX = 1024 * 1024
-"""Bytes: a status of nine servers is a few thousand."""
+"""Largest response, in bytes. The status of nine servers has a few thousand."""
 
 _ZONE_ID = 0
 """The id of a standalone zone within itself."""
@@ -37,9 +38,9 @@ class ZoneClient:
     """Connections to the servers of all zones. Use as an async context manager.
 
     Args:
-        status_seconds: deadline of a question for the status.
-        call_seconds: deadline of an XML-RPC call.
-        may_write: called before each XML-RPC call; raises when this process may not make it.
+        status_seconds: timeout of a request for ``/status``.
+        call_seconds: timeout of an XML-RPC call.
+        may_write: called before each XML-RPC call; raises if this process must not write.
     """
 
     def __init__(
@@ -55,7 +56,7 @@ class ZoneClient:
         self._session: aiohttp.ClientSession | None = None
 
     async def __aenter__(self) -> Self:
-        # Proxies of the environment are not asked: pods are reached directly.
+        # Ignore proxy variables: pods are reached directly.
         self._session = aiohttp.ClientSession(trust_env=False)
         return self
 
@@ -69,7 +70,7 @@ class ZoneClient:
             await self._session.close()
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
-        """See ``ZoneApi``. A server that answers under another name is absent too."""
+        """Read the reports, and drop any in which a server gives another name than expected."""
         names = list(addresses)
         answers = await asyncio.gather(
             *(self._read_report(addresses[name]) for name in names), return_exceptions=True
@@ -87,25 +88,21 @@ class ZoneClient:
     async def add_server(
         self, address: ApiAddress, session: str, *, name: str, endpoint: str, peer: str
     ) -> None:
-        """See ``ZoneApi``."""
         template = build_server_template(name=name, endpoint=endpoint, peer=peer)
         await self._call(address, "one.zone.addserver", session, _ZONE_ID, template)
 
     async def delete_server(self, address: ApiAddress, session: str, *, server_id: int) -> None:
-        """See ``ZoneApi``."""
         await self._call(address, "one.zone.delserver", session, _ZONE_ID, server_id)
 
     async def transfer_leadership(
         self, address: ApiAddress, session: str, *, server_id: int
     ) -> int:
-        """See ``ZoneApi``."""
         answer = await self._call(address, "one.zone.transferleader", session, _ZONE_ID, server_id)
         if not isinstance(answer, int):
             raise ZoneError("one.zone.transferleader answers with no id")
         return answer
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
-        """See ``ZoneApi``."""
         await self._call(address, "one.zone.holdlevel", session, _ZONE_ID, held)
 
     async def _read_report(self, address: str) -> ServerReport:
@@ -166,16 +163,16 @@ class ZoneClient:
 
 
 def _tls(host: str, authority: str) -> dict[str, Any]:
-    """The server is called at its pod's address, and proves the name that it is registered with.
+    """Return TLS options that verify the server's DNS name, although it is called by IP address.
 
     Raises:
-        ZoneError: what it is held against is no certificate.
+        ZoneError: ``authority`` is not a valid CA bundle.
     """
     try:
-        # Not create_default_context: to that, an empty text means the system's CAs.
+        # create_default_context would trust the system's CAs if the bundle were empty.
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(cadata=authority)
-        # As servers among each other: what is there is trusted, be it a root or not.
+        # Trust intermediate CAs in the bundle too, as the servers do.
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     except (ssl.SSLError, ValueError) as error:
         raise ZoneError("ca.crt beside the API's certificate is unusable") from error

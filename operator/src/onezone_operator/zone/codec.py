@@ -1,4 +1,4 @@
-"""XML-RPC calls and answers as OpenNebula makes them, and ``/status`` as facts. Pure."""
+"""Encodes XML-RPC calls, and decodes their responses and ``/status``. Pure."""
 
 from __future__ import annotations
 
@@ -23,16 +23,15 @@ _T = TypeVar("_T")
 
 
 def encode_call(method: str, *parameters: str | int | bool) -> bytes:
-    """The body of a call."""
     return xmlrpc.client.dumps(parameters, method).encode()
 
 
 def decode_answer(body: bytes) -> Any:
-    """The value of OpenNebula's answer ``[success, value or message, code, …]``.
+    """Return the value of an OpenNebula response, ``[success, value or message, code, …]``.
 
     Raises:
-        ZoneRefused: the server says no; its own words.
-        ZoneError: this is no answer of OpenNebula.
+        ZoneRefused: the server returned an error.
+        ZoneError: the response is malformed.
     """
     try:
         (answer,), _ = xmlrpc.client.loads(body)
@@ -48,7 +47,7 @@ def decode_answer(body: bytes) -> Any:
 
 
 def build_server_template(*, name: str, endpoint: str, peer: str) -> str:
-    """The SERVER vector that a server is added with. Names come from Kubernetes: no quotes."""
+    """Build the SERVER vector for addserver. Kubernetes names need no escaping."""
     return f'SERVER = [ NAME = "{name}", ENDPOINT = "{endpoint}", ENDPOINT_PEER = "{peer}" ]'
 
 

@@ -1,4 +1,4 @@
-"""What the operator needs of a zone's servers."""
+"""The operator's interface to a zone's servers."""
 
 from __future__ import annotations
 
@@ -13,13 +13,12 @@ __all__ = ["ApiAddress", "ZoneApi"]
 
 @dataclass(frozen=True, slots=True)
 class ApiAddress:
-    """Where a server's API is called.
+    """Where to call a server's API.
 
     Attributes:
-        address: of its pod.
-        host: its DNS name, which its certificate has.
-        authority: PEM of what the certificate is held against; None for a server that speaks
-            http. An empty one fits no certificate.
+        address: its pod's IP address.
+        host: the DNS name in its certificate.
+        authority: PEM of the trusted CAs, or None for HTTP. An empty bundle trusts nothing.
     """
 
     address: str
@@ -28,10 +27,10 @@ class ApiAddress:
 
 
 class ZoneApi(Protocol):
-    """Calls on servers by the addresses of their pods. Each call has a deadline."""
+    """Calls to servers at their pods' addresses. Each call has a timeout."""
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
-        """``/status`` of these servers (name → address), at once; the silent ones are absent."""
+        """Read ``/status`` concurrently, from name → address. Omit servers that do not answer."""
         ...
 
     async def add_server(
@@ -47,9 +46,9 @@ class ZoneApi(Protocol):
     async def transfer_leadership(
         self, address: ApiAddress, session: str, *, server_id: int
     ) -> int:
-        """Hand over to a server, or to the best (-1); the id of the one that leads then."""
+        """Transfer leadership to a server, or to the best one (-1). Return the new leader's ID."""
         ...
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
-        """Keep the zone's level, or let it rise, through the leader at ``address``."""
+        """Hold or release the zone's level, through the leader at ``address``."""
         ...
