@@ -100,6 +100,8 @@ def _updated(call: Call, cluster: Cluster, old: Template) -> None:
 RESOURCE: Resource[Cluster] = Resource(
     noun="cluster",
     model=Cluster,
+    verbs=("list", "update", "rename", "delete"),
+    long_verbs=("update", "rename"),
     schema=host_settings.CLUSTER,
     before_update=_check_update,
     after_update=_updated,
@@ -113,7 +115,6 @@ MIGRATION = joins.migration(Cluster)
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of clusters."""
     registry.write(
         "one.cluster.allocate",
         _allocate,
@@ -122,10 +123,7 @@ def register(registry: Registry) -> None:
         summary="Create a cluster",
     )
     verbs.register_info(registry, RESOURCE, where=Where.LEADER)
-    verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE, is_long=True)
-    verbs.register_rename(registry, RESOURCE, is_long=True)
-    verbs.register_delete(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, name: str) -> int:

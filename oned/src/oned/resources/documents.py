@@ -14,7 +14,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, lists, ownership, sealing, verbs
+from oned.model.common import checks, footprint, lists, sealing, verbs
 from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource
 from oned.model.pools import names
@@ -41,12 +41,14 @@ class Document(PoolObject):
 
 
 RESOURCE: Resource[Document] = Resource(
-    noun="document", model=Document, quota=partial(footprint.limit, KIND)
+    noun="document",
+    model=Document,
+    verbs=("info", "update", "rename", "delete", "chmod", "chown", "lock"),
+    quota=partial(footprint.limit, KIND),
 )
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of documents."""
     registry.write(
         "one.document.allocate",
         _allocate,
@@ -67,13 +69,7 @@ def register(registry: Registry) -> None:
         *(integer("filter"), integer("start"), integer("end"), integer("type")),
         summary="Documents of a type that the caller may see, as XML",
     )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
-    ownership.register_lock(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument, kind: int) -> int:

@@ -15,7 +15,6 @@ from oned.model.calls.failures import Code, Failure, action_error, internal_erro
 from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.common import usage
 from oned.model.common.resource import Resource
-from oned.model.common.verbs import needed
 from oned.model.pools import objects
 from oned.model.pools.elements import LOCK
 from oned.model.pools.objects import PoolObject
@@ -30,6 +29,10 @@ BITS = tuple(
 )
 _OTHER_BITS = slice(6, 9)
 _ADMIN_BITS = (2, 5, 8)
+
+
+def _manage(resource: Resource[T]) -> tuple[str]:
+    return (f"MANAGE {resource.kind.type.name}",)
 
 
 def set_permissions(call: Call, found: PoolObject, given: Sequence[int]) -> None:
@@ -68,7 +71,7 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
         chmod,
         integer("id"),
         *BITS,
-        rights=needed(Right.MANAGE, resource.kind),
+        rights=_manage(resource),
         summary=f"Change the permissions of a {resource.kind.word}",
     )
 
@@ -122,7 +125,7 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
         integer("id"),
         integer("user_id"),
         integer("group_id"),
-        rights=needed(Right.MANAGE, resource.kind),
+        rights=_manage(resource),
         summary=f"Give a {resource.kind.word} to another user or group",
     )
 
@@ -160,13 +163,13 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         integer("id"),
         integer("level"),
         Parameter("test", Type.BOOLEAN, default=False),
-        rights=needed(Right.MANAGE, resource.kind),
+        rights=_manage(resource),
         summary=f"Lock a {resource.kind.word}: use (1), management (2) or administration (3)",
     )
     registry.write(
         f"one.{resource.noun}.unlock",
         unlock,
         integer("id"),
-        rights=needed(Right.MANAGE, resource.kind),
+        rights=_manage(resource),
         summary=f"Unlock a {resource.kind.word}",
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Generic, Protocol, TypeVar
+from typing import Generic, Literal, Protocol, TypeVar
 
 from oned.model.access.permissions import Right
 from oned.model.accounts.quotas import Usage
@@ -21,6 +21,11 @@ from oned.template.headroom import ceiling
 from oned.template.schema import Schema
 
 T = TypeVar("T", bound=PoolObject)
+
+Verb = Literal[
+    "info", "list", "filtered_list", "update", "rename", "delete", "chmod", "chown", "lock"
+]
+"""A common method. Both lists are ``one.<noun>pool.info``, and ``lock`` includes ``unlock``."""
 
 
 def _no_delete_blocker(_call: Call, _found: PoolObject) -> str | None:
@@ -110,6 +115,8 @@ class Resource(Generic[T]):
     Attributes:
         noun: in the methods' names: ``one.<noun>.info`` and ``one.<noun>pool.info``.
         model: the class of its objects.
+        verbs: the common methods that ``verbs.register`` declares for it.
+        long_verbs: those of update, rename and delete that change many objects: ``long_changes``.
         schema: the attributes that ``update`` checks, if it adds or changes them.
         name_fault: why ``rename`` refuses a name; None when it does not.
         handed_over: removes the former owner's secrets when ``chown`` changes the owner.
@@ -132,6 +139,8 @@ class Resource(Generic[T]):
 
     noun: str
     model: type[T]
+    verbs: tuple[Verb, ...] = ()
+    long_verbs: tuple[Verb, ...] = ()
     schema: Schema = _FREE_FORM
     name_fault: Callable[[str], str | None] = names.check_name
     handed_over: Callable[[T], None] = _unchanged

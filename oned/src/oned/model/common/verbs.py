@@ -1,7 +1,6 @@
-"""The verbs that resources have in common, made from a resource's description.
+"""The methods that resources have in common, built from a ``Resource``.
 
-Each ``register_…`` declares one method. A resource takes the verbs that it has; what only it has
-is in its own module. Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``).
+Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``).
 """
 
 from __future__ import annotations
@@ -31,9 +30,18 @@ from oned.model.calls.failures import (
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
 from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import authorship, checks, dangling, joins, lists, restrictions, sealing
+from oned.model.common import (
+    authorship,
+    checks,
+    dangling,
+    joins,
+    lists,
+    ownership,
+    restrictions,
+    sealing,
+)
 from oned.model.common.lists import Listing
-from oned.model.common.resource import Resource
+from oned.model.common.resource import Resource, Verb
 from oned.model.pools import names, objects
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.entry import Row
@@ -43,6 +51,23 @@ T = TypeVar("T", bound=PoolObject)
 
 REPLACE, APPEND = 0, 1
 DECRYPT = Parameter("decrypt", Type.BOOLEAN, default=False)
+
+
+def register(registry: Registry, resource: Resource[T]) -> None:
+    """Declare the resource's ``verbs``. For one with options, call its ``register_…`` instead."""
+    declare: dict[Verb, Callable[[Registry, Resource[T]], None]] = {
+        "info": register_info,
+        "list": register_pool_info,
+        "filtered_list": register_filtered_pool_info,
+        "update": register_update,
+        "rename": register_rename,
+        "delete": register_delete,
+        "chmod": ownership.register_chmod,
+        "chown": ownership.register_chown,
+        "lock": ownership.register_lock,
+    }
+    for verb in resource.verbs:
+        declare[verb](registry, resource)
 
 
 def needed(right: Right, kind: Kind) -> tuple[str]:
@@ -159,16 +184,9 @@ def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> No
 
 
 def register_update(
-    registry: Registry,
-    resource: Resource[T],
-    *,
-    right: Callable[[Call, str], Right] | None = None,
-    is_long: bool = False,
+    registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
 ) -> None:
-    """``update(id, template, append=0)``; ``right`` overrides the right that it needs.
-
-    Here and in other verbs, ``is_long`` says that many objects may change: see ``long_changes``.
-    """
+    """``update(id, template, append=0)``; ``right`` overrides the right that it needs."""
 
     def update(call: Call, oid: int, given: TemplateArgument, how: int) -> Steps[None]:
         required = right(call, "update") if right else resource.update_right
@@ -208,7 +226,7 @@ def register_update(
 
     registry.write(
         f"one.{resource.noun}.update",
-        long_changes.method(update, is_long=is_long),
+        long_changes.method(update, is_long="update" in resource.long_verbs),
         integer("id"),
         template("template", secret=True),  # or it would be in the log in clear text
         Parameter("append", Type.INT, default=REPLACE),
@@ -268,11 +286,7 @@ def _keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> No
 
 
 def register_rename(
-    registry: Registry,
-    resource: Resource[T],
-    *,
-    right: Callable[[Call, str], Right] | None = None,
-    is_long: bool = False,
+    registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
 ) -> None:
     """``rename(id, name)``; the same name is accepted without any right."""
 
@@ -299,7 +313,7 @@ def register_rename(
 
     registry.write(
         f"one.{resource.noun}.rename",
-        long_changes.method(rename, is_long=is_long),
+        long_changes.method(rename, is_long="rename" in resource.long_verbs),
         integer("id"),
         string("name"),
         rights=needed(resource.rename_right, resource.kind),
@@ -307,7 +321,7 @@ def register_rename(
     )
 
 
-def register_delete(registry: Registry, resource: Resource[T], *, is_long: bool = False) -> None:
+def register_delete(registry: Registry, resource: Resource[T]) -> None:
     """``delete(id)``, with the rules that name the object."""
 
     def delete(call: Call, oid: int) -> Steps[None]:
@@ -320,7 +334,7 @@ def register_delete(registry: Registry, resource: Resource[T], *, is_long: bool 
 
     registry.write(
         f"one.{resource.noun}.delete",
-        long_changes.method(delete, is_long=is_long),
+        long_changes.method(delete, is_long="delete" in resource.long_verbs),
         integer("id"),
         rights=needed(resource.delete_right, resource.kind),
         summary=f"Delete a {resource.kind.word}",

@@ -51,7 +51,6 @@ def _add(draft: Draft, rule: Rule) -> int:
 
 
 def register(registry: Registry) -> None:
-    """Declare the three methods."""
     registry.write(
         "one.acl.addrule",
         _add_rule,

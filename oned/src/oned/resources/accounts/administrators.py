@@ -29,7 +29,6 @@ _RESOURCES = (
 
 
 def register(registry: Registry) -> None:
-    """Declare the two methods."""
     for name, handler, summary in (
         ("addadmin", _add, "Make a member an administrator of its group"),
         ("deladmin", _delete, "Make an administrator an ordinary member again"),

@@ -52,6 +52,7 @@ def _delete_blocker(call: Call, group: Group) -> str | None:
 RESOURCE: Resource[Group] = Resource(
     noun="group",
     model=Group,
+    verbs=("info", "list", "update", "delete"),
     schema=preferences.GROUP,
     update_right=Right.ADMIN,
     delete_right=Right.ADMIN,
@@ -64,7 +65,6 @@ MIGRATION = joins.migration(Group)
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of groups."""
     registry.write(
         "one.group.allocate",
         _allocate,
@@ -72,10 +72,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.CREATE, Group.KIND),
         summary="Create a group",
     )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
     quotas.register(registry, RESOURCE, quota_state.GROUPS)
     with registry.since(vlans.RULES.level):
         registry.write(

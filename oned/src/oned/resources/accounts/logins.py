@@ -18,7 +18,6 @@ _LENGTH_MAX = 1024
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     registry.write(
         "one.user.login",
         _login,

@@ -36,7 +36,6 @@ LOGOUTS = Table("user_logouts", Logouts, level=Level.OPERATIONS)
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     with registry.since(LOGOUTS.level):
         registry.write(
             "one.user.logout",

@@ -18,7 +18,6 @@ DRIVER_MANAGED = frozenset({"ldap", "saml"})
 
 
 def register(registry: Registry) -> None:
-    """Declare the three methods."""
     for name, handler, summary in (
         ("chgrp", _chgrp, "Change a user's primary group"),
         ("addgroup", _add_group, "Make a user a member of another group"),

@@ -58,6 +58,7 @@ def _keep_hidden(call: Call, user: User, new: Template) -> None:
 RESOURCE: Resource[User] = Resource(
     noun="user",
     model=User,
+    verbs=("info", "list", "update", "delete"),
     schema=preferences.USER,
     delete_right=Right.ADMIN,
     self_id=lambda call: call.caller.uid,
@@ -71,7 +72,6 @@ RESOURCE: Resource[User] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of users."""
     registry.write(
         "one.user.allocate",
         _allocate,
@@ -101,10 +101,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.ADMIN, User.KIND),
         summary="Let a user log in, or no longer",
     )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
     quotas.register(registry, RESOURCE, quota_state.USERS)
 
 

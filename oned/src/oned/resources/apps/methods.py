@@ -24,7 +24,6 @@ _MANAGE = verbs.needed(Right.MANAGE, App.KIND)
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of apps."""
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.marketapp.allocate",
@@ -54,12 +53,7 @@ def register(registry: Registry) -> None:
             rights=_MANAGE,
             summary="Give an app of an http or s3 marketplace to another user or group",
         )
-        verbs.register_info(registry, APPS)
-        verbs.register_filtered_pool_info(registry, APPS)
-        verbs.register_update(registry, APPS)
-        verbs.register_rename(registry, APPS)
-        ownership.register_chmod(registry, APPS)
-        ownership.register_lock(registry, APPS)
+        verbs.register(registry, APPS)
 
 
 def _allocate(call: Call, given: TemplateArgument, market_id: int) -> int:

@@ -11,7 +11,7 @@ from oned.model.calls.draft import UPDATED, Draft, save
 from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, ownership, verbs
+from oned.model.common import checks, footprint, verbs
 from oned.model.common.resource import Resource
 from oned.resources.backups.job_runs import members, schedules
 from oned.resources.vm_sets.backupjobs import attributes
@@ -61,6 +61,7 @@ def _shown(call: Call, oid: int, body: str) -> str:
 RESOURCE: Resource[BackupJob] = Resource(
     noun="backupjob",
     model=BackupJob,
+    verbs=("info", "filtered_list", "update", "rename", "delete", "chmod", "chown", "lock"),
     schema=attributes.SCHEMA,
     after_update=_updated,
     cascade=_cascade,
@@ -70,7 +71,6 @@ RESOURCE: Resource[BackupJob] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of backup jobs."""
     given, action = template("template"), integer("sched_id")
     with registry.since(KIND.level):
         registry.write(
@@ -96,14 +96,7 @@ def register(registry: Registry) -> None:
                 rights=verbs.needed(Right.MANAGE, KIND),
                 summary=summary,
             )
-        verbs.register_info(registry, RESOURCE)
-        verbs.register_filtered_pool_info(registry, RESOURCE)
-        verbs.register_update(registry, RESOURCE)
-        verbs.register_rename(registry, RESOURCE)
-        verbs.register_delete(registry, RESOURCE)
-        ownership.register_chmod(registry, RESOURCE)
-        ownership.register_chown(registry, RESOURCE)
-        ownership.register_lock(registry, RESOURCE)
+        verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:

@@ -37,7 +37,6 @@ _OPTIONS = Schema(
 
 
 def register(registry: Registry) -> None:
-    """Declare them."""
     rights = verbs.needed(Right.ADMIN, Vm.KIND)
     with registry.since(Level.OPERATIONS):
         registry.write(

@@ -11,7 +11,7 @@ from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common import checks, sealing, verbs
 from oned.model.common.resource import Resource, at_most
 from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
@@ -129,6 +129,8 @@ def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None
 RESOURCE: Resource[Datastore] = Resource(
     noun="datastore",
     model=Datastore,
+    verbs=("info", "list", "update", "rename", "delete", "chmod", "chown"),
+    long_verbs=("rename",),
     schema=attributes.SCHEMA,
     delete_blocker=_in_use,
     cascade=clusters.leave_all,
@@ -138,7 +140,6 @@ RESOURCE: Resource[Datastore] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of datastores."""
     registry.write(
         "one.datastore.allocate",
         _allocate,
@@ -153,13 +154,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.MANAGE, Datastore.KIND),
         summary="Enable or disable a system datastore for the scheduler",
     )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE, is_long=True)
-    verbs.register_delete(registry, RESOURCE)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
     clusters.register_membership(registry, Datastore)
 
 

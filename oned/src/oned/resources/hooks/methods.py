@@ -11,7 +11,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, wrong_parameter
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, ownership, verbs
+from oned.model.common import checks, verbs
 from oned.model.common.lists import Parts, Stream
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.objects import NO_OID
@@ -28,10 +28,10 @@ _COUNT = rows.search(_KIND.table, "SELECT COUNT(*) FROM hook_pool")
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of hooks."""
     resource: Resource[Hook] = Resource(
         noun="hook",
         model=Hook,
+        verbs=("list", "update", "rename", "delete", "lock"),
         schema=attributes.SCHEMA,
         after_update=lambda call, hook, _old: attributes.normalize(hook, registry, call.config),
         cascade=lambda draft, hook: draft.clear(LOG, hook.oid),
@@ -65,11 +65,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.USE, _KIND),
         summary="Executions of hooks, as XML: failed (-1), all (0) or successful (1)",
     )
-    verbs.register_pool_info(registry, resource)
-    verbs.register_update(registry, resource)
-    verbs.register_rename(registry, resource)
-    verbs.register_delete(registry, resource)
-    ownership.register_lock(registry, resource)
+    verbs.register(registry, resource)
 
 
 def _allocate(resource: Resource[Hook], call: Call, given: TemplateArgument) -> int:

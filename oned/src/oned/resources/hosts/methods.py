@@ -83,6 +83,8 @@ def _show_all(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
 RESOURCE: Resource[Host] = Resource(
     noun="host",
     model=Host,
+    verbs=("info", "list", "update", "rename", "delete"),
+    long_verbs=("rename",),
     schema=_SCHEMA,
     name_fault=_name_fault,
     rename_right=Right.ADMIN,
@@ -98,7 +100,6 @@ RESOURCE: Resource[Host] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of hosts."""
     registry.write(
         "one.host.allocate",
         _allocate,
@@ -113,11 +114,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.ADMIN, Host.KIND),
         summary="Enable (0) or disable (1) a host, or take it offline (2)",
     )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE, is_long=True)
-    verbs.register_delete(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) -> int:

@@ -11,7 +11,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, boolean, integer, string, template
 from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import footprint, joins, ownership, verbs
+from oned.model.common import footprint, joins, verbs
 from oned.resources.datastores import Datastore
 from oned.resources.images import creation, files, progress, snapshots
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
@@ -20,7 +20,6 @@ MIGRATIONS = joins.migration(Image), joins.migration(Datastore)
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of images."""
     registry.write(
         "one.image.allocate",
         _allocate,
@@ -52,13 +51,7 @@ def register(registry: Registry) -> None:
         )
     progress.register(registry)
     snapshots.register(registry)
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_filtered_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
-    ownership.register_lock(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 @RENAMED.of(Datastore)

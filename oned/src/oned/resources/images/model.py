@@ -293,6 +293,7 @@ def _shown(call: Call, _oid: int, body: str) -> str:
 RESOURCE: Resource[Image] = Resource(
     noun="image",
     model=Image,
+    verbs=("info", "filtered_list", "update", "rename", "chmod", "chown", "lock"),
     schema=attributes.TEMPLATE,
     normalize_template=Image.clean_template,
     after_update=_updated,

@@ -13,7 +13,6 @@ from oned.resources.images.model import Image
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     registry.read(
         "one.image.orders",
         _orders,

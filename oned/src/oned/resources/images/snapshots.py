@@ -27,7 +27,6 @@ _DELETE, _REVERT, _FLATTEN, _PURGE = PURPOSES = ("delete", "revert", "flatten", 
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     for purpose, summary in (
         (_DELETE, "Delete a snapshot of an image"),
         (_REVERT, "Give an image the content of one of its snapshots"),

@@ -17,7 +17,6 @@ _METHODS = {
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     for name, parameters in _METHODS.items():
         registry.read(
             f"one.{name}",

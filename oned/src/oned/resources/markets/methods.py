@@ -13,7 +13,7 @@ from oned.model.calls.failures import action_error, internal_error, not_supporte
 from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, ownership, sealing, verbs
+from oned.model.common import checks, footprint, sealing, verbs
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import orders
@@ -76,6 +76,8 @@ def _cascade(draft: Draft, market: Marketplace) -> Steps[None]:
 RESOURCE: Resource[Marketplace] = Resource(
     noun="market",
     model=Marketplace,
+    verbs=("info", "list", "update", "rename", "delete", "chmod", "chown"),
+    long_verbs=("rename", "delete"),
     schema=attributes.MARKETPLACE,
     before_update=_before_update,
     after_update=_updated,
@@ -87,7 +89,6 @@ RESOURCE: Resource[Marketplace] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of marketplaces."""
     registry.write(
         "one.market.allocate",
         _allocate,
@@ -103,13 +104,7 @@ def register(registry: Registry) -> None:
         summary="Enable or disable a marketplace; a disabled one is never contacted",
     )
     federation.register(registry)
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE, is_long=True)
-    verbs.register_delete(registry, RESOURCE, is_long=True)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 @RENAMED.of(Marketplace)

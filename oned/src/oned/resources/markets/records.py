@@ -15,6 +15,7 @@ PUBLISH, CANCEL, REMOVE = "publish", "cancel", "remove"
 APPS: Resource[App] = Resource(
     noun="marketapp",
     model=App,
+    verbs=("info", "filtered_list", "update", "rename", "chmod", "lock"),
     schema=attributes.APP,
     normalize_template=App.follow_template,
     after_update=app_texts.check_update,

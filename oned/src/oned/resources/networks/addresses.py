@@ -30,7 +30,6 @@ from oned.template.schema import Fault
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     text, range_id = template("template"), integer("ar_id")
     force = Parameter("force", Type.BOOLEAN, default=False)
 

@@ -12,7 +12,7 @@ from oned.model.calls.draft import UPDATED, Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, ownership, sealing, verbs
+from oned.model.common import checks, footprint, sealing, verbs
 from oned.model.common.resource import Resource
 from oned.resources import clusters
 from oned.resources.networks import (
@@ -72,6 +72,7 @@ def _cascade(draft: Draft, network: Network) -> None:
 RESOURCE: Resource[Network] = Resource(
     noun="vn",
     model=Network,
+    verbs=("filtered_list", "update", "rename", "delete", "chmod", "chown", "lock"),
     delete_blocker=_delete_blocker,
     cascade=_cascade,
     schema=attributes.NETWORK,
@@ -84,7 +85,6 @@ RESOURCE: Resource[Network] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of virtual networks."""
     registry.write(
         "one.vn.allocate",
         _allocate,
@@ -108,13 +108,7 @@ def register(registry: Registry) -> None:
             summary="Reserve addresses of a virtual network, as a network of the caller",
         )
     verbs.register_info(registry, replace(RESOURCE, show=views.with_leases))
-    verbs.register_filtered_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
-    ownership.register_lock(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
     clusters.register_membership(registry, Network)
     addresses.register(registry)
 

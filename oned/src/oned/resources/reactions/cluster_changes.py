@@ -18,7 +18,6 @@ from oned.resources.vms.model import Vm
 
 
 def register(registry: Registry) -> None:
-    """Declare them."""
     with registry.since(Host.KIND.level):
         for name, handler, summary in (
             ("addhost", _add_host, "Move a host into a cluster"),

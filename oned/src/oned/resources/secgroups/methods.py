@@ -12,7 +12,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.slices import QUERY, Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, ownership, verbs
+from oned.model.common import checks, footprint, verbs
 from oned.model.common.resource import Resource
 from oned.model.pools.objects import NO_OID
 from oned.resources.networks.model import Network
@@ -65,6 +65,7 @@ def _vm_lists(call: Call, oids: list[int]) -> Steps[list[str]]:
 RESOURCE: Resource[SecurityGroup] = Resource(
     noun="secgroup",
     model=SecurityGroup,
+    verbs=("info", "filtered_list", "update", "rename", "delete", "chmod", "chown"),
     schema=rules.SCHEMA,
     delete_blocker=_delete_blocker,
     normalize_template=lambda group: rules.normalize(group.template),
@@ -76,7 +77,6 @@ RESOURCE: Resource[SecurityGroup] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of security groups."""
     registry.write(
         "one.secgroup.allocate",
         _allocate,
@@ -98,13 +98,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.MANAGE, _KIND),
         summary="Have hosts confirm the rules of a security group again",
     )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_filtered_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:

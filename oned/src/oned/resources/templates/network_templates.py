@@ -13,7 +13,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, referenced, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import acting, authorship, checks, footprint, ownership, sealing, verbs
+from oned.model.common import acting, authorship, checks, footprint, sealing, verbs
 from oned.model.common.authorship import Authorship
 from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
@@ -74,6 +74,7 @@ _AUTHORSHIP: Authorship[NetworkTemplate] = Authorship(
 RESOURCE: Resource[NetworkTemplate] = Resource(
     noun="vntemplate",
     model=NetworkTemplate,
+    verbs=("info", "filtered_list", "update", "rename", "delete", "chmod", "chown", "lock"),
     schema=attributes.NETWORK,
     authorship=_AUTHORSHIP,
     after_update=_check,
@@ -82,7 +83,6 @@ RESOURCE: Resource[NetworkTemplate] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of network templates."""
     registry.write(
         "one.vntemplate.allocate",
         _allocate,
@@ -108,14 +108,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.USE, KIND),
         summary="Create a virtual network from a template",
     )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_filtered_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
-    ownership.register_lock(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:

@@ -30,7 +30,6 @@ _OF_ORIGINAL = ("SCHED_ACTION", "SUBMIT_ON_HOLD", "TM_MAD_SYSTEM")
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.vm.save",

@@ -113,6 +113,7 @@ AUTHORSHIP: Authorship[VmTemplate] = Authorship(
 RESOURCE: Resource[VmTemplate] = Resource(
     noun="template",
     model=VmTemplate,
+    verbs=("filtered_list", "update", "rename", "chown", "lock"),
     before_update=lambda call, found, new: client_saves.tidy(call, new, found.template),
     after_update=_updated,
     quota=partial(footprint.limit, KIND),
@@ -125,7 +126,6 @@ def _flag(name: str) -> Parameter:
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of VM templates."""
     use, manage = verbs.needed(Right.USE, KIND), verbs.needed(Right.MANAGE, KIND)
     extra = Parameter("extra", Type.STRING, default="", secret=True, is_template=True)
     registry.write(
@@ -180,11 +180,7 @@ def register(registry: Registry) -> None:
         rights=use,
         summary="One VM template as XML; if extended, with the details of its images and networks",
     )
-    verbs.register_filtered_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
-    ownership.register_lock(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:

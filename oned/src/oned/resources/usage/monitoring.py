@@ -27,7 +27,6 @@ _PART_COST, _READ_COST = 400, 10
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     with registry.since(Level.VMS):
         for kind, model in _MODELS.items():
             registry.read(

@@ -12,7 +12,7 @@ from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, ownership, verbs
+from oned.model.common import checks, footprint, verbs
 from oned.model.common.resource import Resource
 from oned.model.pools.objects import NO_OID
 from oned.resources.vmgroups import rules
@@ -67,6 +67,7 @@ def _delete_members(draft: Draft, group: VmGroup) -> None:
 RESOURCE: Resource[VmGroup] = Resource(
     noun="vmgroup",
     model=VmGroup,
+    verbs=("info", "filtered_list", "update", "rename", "delete", "chmod", "chown", "lock"),
     schema=rules.GROUP,
     after_update=_updated,
     quota=_validator,
@@ -76,7 +77,6 @@ RESOURCE: Resource[VmGroup] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of VM groups."""
     text, role = template("template"), integer("role_id")
     registry.write(
         "one.vmgroup.allocate",
@@ -97,14 +97,7 @@ def register(registry: Registry) -> None:
             rights=verbs.needed(Right.MANAGE, _KIND),
             summary=summary,
         )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_filtered_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
-    ownership.register_lock(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:

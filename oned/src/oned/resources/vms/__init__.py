@@ -21,42 +21,15 @@ actions      the methods that change a VM; ``views`` and ``progress`` are those 
 """
 
 from importlib import import_module
-from pkgutil import iter_modules
+from pkgutil import walk_packages
 
 from oned.model.calls.registry import Registry
-from oned.resources.vms import operations
-from oned.resources.vms.methods import (
-    actions,
-    group_methods,
-    idle_updates,
-    nic_methods,
-    progress,
-    schedule_methods,
-    security_methods,
-    views,
-)
-from oned.resources.vms.scheduler import explanation, migration_methods, plans
 
-_OPERATIONS = [
-    import_module(each.name)
-    for each in iter_modules(operations.__path__, f"{operations.__name__}.")
-]
+_MODULES = [import_module(each.name) for each in walk_packages(__path__, f"{__name__}.")]
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of VMs."""
-    placement = (group_methods, explanation, plans)
-    for module in (
-        *placement,
-        actions,
-        views,
-        progress,
-        migration_methods,
-        idle_updates,
-        nic_methods,
-        schedule_methods,
-        security_methods,
-        *_OPERATIONS,
-    ):
-        if hasattr(module, "register"):
+    """Call the ``register`` of every module below this folder that has one."""
+    for module in _MODULES:
+        if "register" in vars(module):
             module.register(registry)

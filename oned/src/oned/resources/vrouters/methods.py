@@ -84,6 +84,8 @@ def _tear_down(draft: Draft, router: VirtualRouter) -> Steps[None]:
 RESOURCE: Resource[VirtualRouter] = Resource(
     noun="vrouter",
     model=VirtualRouter,
+    verbs=("info", "filtered_list", "update", "rename", "delete", "lock"),
+    long_verbs=("delete",),
     schema=SCHEMA,
     before_update=lambda _call, router, new: interfaces.replace(new, router.nics),
     quota=_validator,
@@ -94,7 +96,6 @@ RESOURCE: Resource[VirtualRouter] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of virtual routers."""
     text = template("template", secret=True)
     instances = (
         *(integer("count"), integer("template_id"), string("name")),
@@ -124,12 +125,7 @@ def register(registry: Registry) -> None:
                 rights=verbs.needed(Right.MANAGE, _KIND),
                 summary=summary,
             )
-        verbs.register_info(registry, RESOURCE)
-        verbs.register_filtered_pool_info(registry, RESOURCE)
-        verbs.register_update(registry, RESOURCE)
-        verbs.register_rename(registry, RESOURCE)
-        verbs.register_delete(registry, RESOURCE, is_long=True)
-        ownership.register_lock(registry, RESOURCE)
+        verbs.register(registry, RESOURCE)
 
 
 def _take_nics(call: Call, given: Template) -> list[dict[str, str]]:

@@ -33,7 +33,6 @@ _NEEDED = ("ADMIN ZONE",)
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     registry.write(
         "one.zone.transferleader",
         _transfer_leader,

@@ -33,7 +33,6 @@ _BETWEEN_ZONES = ("fedreplicate", "updatedb")
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     registry.read(
         "one.zone.raftstatus",
         _status,

@@ -19,7 +19,6 @@ _SECRET = re.compile(r"(PASS(WD|WORD|PHRASE)?|PWD|SECRET|TOKEN|_KEY)$")
 
 
 def register(registry: Registry) -> None:
-    """Declare the two methods."""
     registry.read(
         "one.system.version", _version, where=Where.LEADER, summary="The OpenNebula version"
     )

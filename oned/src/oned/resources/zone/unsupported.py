@@ -10,7 +10,6 @@ _SQL = string("sql", secret=True)
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     for verb, parameters in (("sql", (_SQL, boolean("federate"))), ("sqlquery", (_SQL,))):
         registry.read(
             f"one.system.{verb}",

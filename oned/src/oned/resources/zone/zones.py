@@ -44,6 +44,7 @@ def _check_servers(call: Call, zone: Zone, new: Template) -> None:
 RESOURCE: Resource[Zone] = Resource(
     noun="zone",
     model=Zone,
+    verbs=("info", "list", "update", "rename", "delete"),
     schema=Schema({"ENDPOINT": types.Pattern(r"\S+", "a URL"), **ONLY_FOR_CLUSTERS}),
     before_update=_check_servers,
     after_update=defaults.check_delegated,
@@ -55,7 +56,6 @@ RESOURCE: Resource[Zone] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of zones."""
     registry.write(
         "one.zone.allocate",
         _allocate,
@@ -86,11 +86,7 @@ def register(registry: Registry) -> None:
             rights=verbs.needed(Right.ADMIN, Zone.KIND),
             summary=summary,
         )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:

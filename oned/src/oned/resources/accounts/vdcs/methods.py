@@ -49,6 +49,7 @@ def _cascade(draft: Draft, vdc: Vdc) -> None:
 RESOURCE: Resource[Vdc] = Resource(
     noun="vdc",
     model=Vdc,
+    verbs=("info", "list", "update", "rename", "delete"),
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,
     cascade=_cascade,
@@ -57,7 +58,6 @@ RESOURCE: Resource[Vdc] = Resource(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods of VDCs."""
     registry.write(
         "one.vdc.allocate",
         _allocate,
@@ -65,11 +65,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.CREATE, Vdc.KIND),
         summary="Create a VDC; as in OpenNebula, the cluster has no effect",
     )
-    verbs.register_info(registry, RESOURCE)
-    verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
     for verb, summary in (("add", "Add a {} to a VDC"), ("del", "Remove a {} from a VDC")):
         registry.write(
             f"one.vdc.{verb}group",

@@ -20,7 +20,6 @@ from oned.template.types import BOOLEAN
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     with registry.since(fences.FENCES.level):
         registry.write(
             "one.host.fenced",

@@ -10,6 +10,5 @@ from oned.resources.usage.accounting import records, showback
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     records.register(registry)
     showback.register(registry)

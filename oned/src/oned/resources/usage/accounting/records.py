@@ -38,7 +38,6 @@ ELSE summary END FROM vm_accounting AS each WHERE oid = ?"""
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     with registry.since(LEDGER.level):
         registry.read(
             "one.vmpool.accounting",

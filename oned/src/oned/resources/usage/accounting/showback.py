@@ -72,7 +72,6 @@ _IMPORTED_BEFORE = rows.loose(
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     with registry.since(CALCULATED.level):
         registry.write(
             "one.vmpool.calculateshowback",

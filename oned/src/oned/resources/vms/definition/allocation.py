@@ -24,6 +24,7 @@ from oned.template import Template
 RESOURCE: Resource[Vm] = Resource(
     noun="vm",
     model=Vm,
+    verbs=("chmod", "chown", "lock"),
     usage=demand.usage,
     quota=at_most(spec.SIZE_MAX),
     after_update=spec.updated,

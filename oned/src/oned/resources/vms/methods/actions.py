@@ -9,7 +9,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, referenced
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import acting, ownership, sealing, verbs
+from oned.model.common import acting, sealing, verbs
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
@@ -44,7 +44,6 @@ def names() -> list[str]:
 
 
 def register(registry: Registry) -> None:
-    """Declare them."""
     registry.write(
         "one.vm.allocate",
         _allocate,
@@ -77,9 +76,7 @@ def register(registry: Registry) -> None:
     )
     verbs.register_update(registry, RESOURCE, right=lifecycle.right)
     verbs.register_rename(registry, RESOURCE, right=lifecycle.right)
-    ownership.register_chmod(registry, RESOURCE)
-    ownership.register_chown(registry, RESOURCE)
-    ownership.register_lock(registry, RESOURCE)
+    verbs.register(registry, RESOURCE)
 
 
 def _allocate(call: Call, given: TemplateArgument, hold: bool) -> int:

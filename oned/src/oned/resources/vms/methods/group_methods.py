@@ -15,7 +15,6 @@ from oned.resources.vms.model import Vm
 
 
 def register(registry: Registry) -> None:
-    """Declare them."""
     with registry.since(MEMBERS.level):
         registry.write(
             "one.vm.vmgroupadd",

@@ -17,7 +17,6 @@ from oned.resources.vms.steps.hotplug import devices, methods
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     nic = template("template", secret=True)
     methods.declare(registry, "one.vm.attachnic", _attach, nic, "Add a NIC to a virtual machine")
 

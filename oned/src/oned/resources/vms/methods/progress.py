@@ -18,7 +18,6 @@ from oned.resources.vms.model import Vm
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     for noun, handler in (("orders", _orders), ("operations", _operations)):
         registry.read(
             f"one.vm.{noun}",

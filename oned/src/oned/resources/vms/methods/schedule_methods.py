@@ -21,7 +21,6 @@ from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 
 
 def register(registry: Registry) -> None:
-    """Declare them."""
     rights = verbs.needed(Right.MANAGE, Vm.KIND)
     vm, action, given = integer("id"), integer("sched_id"), template("template")
     with registry.since(Level.OPERATIONS):

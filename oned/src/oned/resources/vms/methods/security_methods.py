@@ -64,7 +64,6 @@ def _update_ports(draft: Draft, vm: Vm) -> None:
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     manage, use = verbs.needed(Right.MANAGE, Vm.KIND), verbs.needed(Right.USE, SecurityGroup.KIND)
     with registry.since(MEMBERS.level):
         for verb, rights, summary in (

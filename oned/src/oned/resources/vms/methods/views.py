@@ -28,7 +28,6 @@ _RECORDS = "<HISTORY_RECORDS>"
 
 
 def register(registry: Registry) -> None:
-    """Declare them."""
     verbs.register_info(registry, replace(RESOURCE, show=_with_history))
     for name, extended in (("info", False), ("infoextended", True)):
         registry.read(

@@ -107,7 +107,6 @@ class AttachDisk(Operation):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     disk = template("template", secret=True)
     methods.declare(registry, "one.vm.attach", _attach, disk, "Add a disk to a virtual machine")
 

@@ -122,7 +122,6 @@ class DetachDisk(Operation):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     summary = "Remove a disk from a virtual machine"
     methods.declare(registry, "one.vm.detach", _detach, integer("disk_id"), summary)
 

@@ -67,7 +67,6 @@ class ResizeDisk(DiskChange):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     summary = "Grow a disk to a size in MB"
     methods.declare(registry, "diskresize", _resize, summary, integer("disk_id"), string("size"))
 

@@ -82,7 +82,6 @@ class SaveDiskAs(DiskChange):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     summary = "Copy a disk or its snapshot to a new image; also needs CREATE IMAGE, USE DATASTORE"
     parameters = integer("disk_id"), string("name"), string("type"), integer("snapshot_id")
     methods.declare(registry, "disksaveas", _save, summary, *parameters)

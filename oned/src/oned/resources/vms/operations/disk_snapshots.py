@@ -171,7 +171,6 @@ class DeleteDiskSnapshot(DiskChange):
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     name, snapshot = string("name"), integer("snapshot_id")
     for verb, handler, summary, parameters in (
         ("create", _create, "Take a snapshot of a disk, and return its ID", (name,)),

@@ -122,7 +122,6 @@ class CancelExec(Operation):
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     rights, vm = verbs.needed(Right.MANAGE, Vm.KIND), integer("id")
     with registry.since(Level.OPERATIONS):
         registry.write(

@@ -99,7 +99,6 @@ class DetachNic(Operation):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     summary = "Remove a NIC from a virtual machine"
     methods.declare(registry, "one.vm.detachnic", _detach, integer("nic_id"), summary)
 

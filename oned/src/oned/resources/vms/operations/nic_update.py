@@ -87,7 +87,6 @@ class UpdateNic(Operation):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.vm.updatenic",

@@ -48,7 +48,6 @@ class DetachPci(Operation):
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     device, number = template("template", secret=True), integer("pci_id")
     methods.declare(registry, "one.vm.attachpci", attach, device, "Add a PCI device to a VM")
     methods.declare(registry, "one.vm.detachpci", detach, number, "Remove a PCI device from a VM")

@@ -131,7 +131,6 @@ def _work(run: Run, old: Size, new: Size) -> guests.Resize:
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.vm.resize",

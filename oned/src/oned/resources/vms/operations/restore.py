@@ -108,7 +108,6 @@ class RestoreBackup(Operation):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.vm.restore",

@@ -227,7 +227,6 @@ def _check_supported(run: Run) -> None:
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     snapshot = integer("snapshot_id")
     for verb, handler, summary, parameter in (
         ("create", _create, "Take a snapshot of memory and disks; returns its ID", string("name")),

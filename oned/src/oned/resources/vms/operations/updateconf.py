@@ -52,7 +52,6 @@ class UpdateContext(Operation):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.vm.updateconf",

@@ -26,7 +26,6 @@ _HOSTS_A_SLICE = 16
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     registry.read(
         "one.vm.why",
         _why,

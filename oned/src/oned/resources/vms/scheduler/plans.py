@@ -48,7 +48,6 @@ _NOT_READY = {
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     with registry.since(PLANS.level):
         for verb, handler, summary in (
             ("optimize", _optimize, "Request a plan that balances or packs a cluster's VMs"),

@@ -64,7 +64,6 @@ class _Status(NamedTuple):
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     registry.write(
         "one.zone.activate",
         _activate,

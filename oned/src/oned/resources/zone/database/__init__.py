@@ -11,7 +11,6 @@ from oned.resources.zone.database import bodies, purging, repair
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     with registry.since(Level.OPERATIONS):
         for module in (bodies, purging, repair):
             module.register(registry)

@@ -23,7 +23,6 @@ _SYNONYMS = {"vnet": "network", "vntemplate": "vn_template"}
 
 
 def register(registry: Registry) -> None:
-    """Declare the methods."""
     registry.read(
         "one.zone.bodies",
         _bodies,

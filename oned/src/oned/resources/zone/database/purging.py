@@ -212,7 +212,6 @@ def purge(call: Call, kind: str, period: Period, first: int, last: int = counter
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     registry.write(
         "one.zone.purge",
         _purge,

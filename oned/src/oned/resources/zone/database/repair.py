@@ -28,7 +28,6 @@ _COUNTER = rows.select("pool_control", "last_oid", by="tablename")
 
 
 def register(registry: Registry) -> None:
-    """Declare the method."""
     registry.write(
         "one.zone.repair",
         _repair,
