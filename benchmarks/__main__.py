@@ -17,11 +17,8 @@ from benchmarks import machine, targets
 from benchmarks.plan import FULL, QUICK
 from benchmarks.run import WORKLOADS, all_systems, run
 from lab.processes import BenchmarkError
-from lab.results import PERFORMANCE, write_between_marks
+from lab.results import BENCHMARKS, save
 
-PAGE = PERFORMANCE
-UNPUBLISHED = (", 16 clients", ", 256 clients")
-"""Endings of the titles of tables that are printed, but left out of the page."""
 CPUS = 2
 
 
@@ -36,9 +33,7 @@ def arguments() -> argparse.ArgumentParser:
     parser.add_argument(
         "--dir", type=Path, help="where databases are made; its disk is what is measured"
     )
-    parser.add_argument(
-        "--write-table", action="store_true", help="put the tables into the documentation, too"
-    )
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     return parser
 
 
@@ -62,9 +57,7 @@ def main() -> None:
     text = "\n\n".join(["\n".join(found.lines()), *map(str, [judged, *results.tables])]) + "\n"
     print(text)
     if asked.write_table:
-        tables = [str(each) for each in results.tables if not each.title.endswith(UNPUBLISHED)]
-        verdict = f"Missed targets: {'; '.join(missed) or 'none'}."
-        write_between_marks(PAGE, "\n\n".join(["\n".join(found.lines()), *tables, verdict]))
+        save(BENCHMARKS / "throughput.md", text)
     minutes = (time.monotonic() - started) / 60
     print(
         f"benchmarks: {met} targets met, {len(missed)} missed"

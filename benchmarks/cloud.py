@@ -23,7 +23,6 @@ from lab.hostlab.lab import VIRSH, temporary
 from lab.processes import BenchmarkError, wait_until
 from oned.model.vm_states import State
 
-PAGE = results.PERFORMANCE
 CONTINUE_SECONDS_MAX = 3.0
 START_RATIO_MAX = 1.5
 
@@ -85,7 +84,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.cloud", description=__doc__)
     parser.add_argument("--faults", type=int, default=20, help="of each kind")
     parser.add_argument("--starts", type=int, default=7, help="of each kind")
-    parser.add_argument("--write-table", action="store_true", help=f"into {PAGE.name}")
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bench-cloud-") as name:
         directory = Path(name)
@@ -117,7 +116,7 @@ def main() -> None:
     ]
     print(*lines, sep="\n")
     if arguments.write_table:
-        results.write_between_marks(PAGE, "\n".join(lines), "vms")
+        results.save(results.BENCHMARKS / "cloud.md", "\n".join(lines))
     if max(median(killed), median(silent)) > CONTINUE_SECONDS_MAX or ratio > START_RATIO_MAX:
         raise BenchmarkError(
             f"the targets are {CONTINUE_SECONDS_MAX} s and {START_RATIO_MAX} times"

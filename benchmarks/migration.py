@@ -92,10 +92,9 @@ def _row(name: str, gaps: list[float]) -> str:
 
 
 def main() -> None:
-    page = results.PERFORMANCE
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--migrations", type=int, default=5, help="of each kind")
-    parser.add_argument("--write-table", action="store_true", help=f"into {page.name}")
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     arguments = parser.parse_args()
     if arguments.migrations < 1:
         parser.error("--migrations must be at least 1")
@@ -118,7 +117,7 @@ def main() -> None:
     ]
     print(*lines, sep="\n")
     if arguments.write_table:
-        results.write_between_marks(page, "\n".join(lines), "migration")
+        results.save(results.BENCHMARKS / "migration.md", "\n".join(lines))
     if extra > EXTRA_MS_MAX:
         raise BenchmarkError(f"the target is at most +{EXTRA_MS_MAX} ms")
     print("pass")

@@ -6,5 +6,5 @@ cloudlab     a zone together with those hypervisors
 operatorlab  the operator on a real API server, with simulated zones
 kindlab      builds kind and Kubernetes where no registry answers
 
-The modules beside them install, build and run programs, and write results into the docs.
+The modules beside them install, build and run programs, and save the results of runs.
 """

@@ -1,4 +1,4 @@
-"""Tables in docs/ that a run writes: between two marks, with date and commit."""
+"""Saves the results of runs, which name their date and commit."""
 
 from __future__ import annotations
 
@@ -8,18 +8,17 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-PERFORMANCE = ROOT / "docs/reference/performance.md"
-DEVELOPMENT = ROOT / "docs/development"
-BEGIN, END = "<!-- table: begin -->", "<!-- table: end -->"
+BENCHMARKS = ROOT / "benchmarks/results"
+PROOF = ROOT / "proof/results"
 
 
 def current_commit() -> str:
-    """The source that is about to run; with ``-dirty`` when it is no commit's.
+    """Return the checked-out commit, with ``-dirty`` if the source has changed.
 
     Recorded results do not count as changes, so that several runs can follow each other.
     """
     commit = _git("describe", "--always") or "unknown"
-    changed = _git("status", "--porcelain", "--", ".", ":!docs", ":!proof/mutants/results.csv")
+    changed = _git("status", "--porcelain", "--", ".", ":!docs", ":!*/results/*")
     return f"{commit}-dirty" if changed else commit
 
 
@@ -36,14 +35,6 @@ def today() -> str:
     return datetime.now(UTC).date().isoformat()
 
 
-def write_between_marks(page: Path, body: str, name: str = "table") -> None:
-    """Replace the text between ``<!-- name: begin -->`` and ``<!-- name: end -->``.
-
-    Raises:
-        ValueError: the page lacks these marks.
-    """
-    before, begin, rest = page.read_text(encoding="utf-8").partition(f"<!-- {name}: begin -->")
-    _, end, after = rest.partition(f"<!-- {name}: end -->")
-    if not end:
-        raise ValueError(f"{page} has no marks named {name!r}")
-    page.write_text(f"{before}{begin}\n{body}\n{end}{after}", encoding="utf-8")
+def save(path: Path, text: str) -> None:
+    """Replace the result of the previous run."""
+    path.write_text(f"{text.strip()}\n", encoding="utf-8")

@@ -78,7 +78,7 @@ def main() -> None:
     parser.add_argument("--old-vms", type=int, default=workload.PAGE, help="its VMs: %(default)s")
     parser.add_argument("--kills", type=int, default=5, help="for each failover: %(default)s")
     how = parser.add_mutually_exclusive_group()
-    how.add_argument("--write-table", action="store_true", help="update the performance page")
+    how.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     how.add_argument("--cpu", action="store_true", help="compare CPU time, on a busy machine")
     asked = parser.parse_args()
     if asked.cpu and asked.vms >= paired.TURNS and asked.hosts > 0:
@@ -96,7 +96,7 @@ def main() -> None:
     judge(table, old, new)
     print(text := "\n".join([*where.lines(), "", str(table)]))
     if asked.write_table:
-        results.write_between_marks(results.PERFORMANCE, text, "scale")
+        results.save(results.BENCHMARKS / "scale.md", text)
 
 
 if __name__ == "__main__":

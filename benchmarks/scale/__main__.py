@@ -13,7 +13,7 @@ from benchmarks import machine
 from benchmarks.scale import bench
 from lab.goprograms import KUBERNETES
 from lab.processes import BenchmarkError
-from lab.results import PERFORMANCE, write_between_marks
+from lab.results import BENCHMARKS, save
 
 
 def main() -> None:
@@ -24,9 +24,7 @@ def main() -> None:
     )
     parser.add_argument("--idle-seconds", type=float, default=bench.Plan().idle_seconds)
     parser.add_argument("--cpus", type=int, default=2, help="CPUs for all of it: %(default)s")
-    parser.add_argument(
-        "--write-table", action="store_true", help="put the table into the documentation, too"
-    )
+    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     asked = parser.parse_args()
     KUBERNETES.binary()
     started = time.monotonic()
@@ -38,7 +36,7 @@ def main() -> None:
     text = "\n\n".join(["\n".join(found.lines()), str(table)]) + "\n"
     print(text)
     if asked.write_table:
-        write_between_marks(PERFORMANCE, f"\n{text}", "operator")
+        save(BENCHMARKS / "operator.md", text)
     minutes = (time.monotonic() - started) / 60
     print(f"bench-operator: {', '.join(missed) or 'nothing'} missed ({minutes:.0f} minutes)")
 

@@ -181,7 +181,7 @@ def main() -> int:
     )
     parser.add_argument("--mariadb", action="store_true", help="one for each server, with faults")
     parser.add_argument("--keep", type=Path, default=None, help="directory to keep all in")
-    parser.add_argument("--write-table", action="store_true", help="into docs/development")
+    parser.add_argument("--write-table", action="store_true", help="into proof/results")
     given = parser.parse_args()
     faults = given.faults.split(",")
     if unknown := set(faults) - FAULTS.keys():

@@ -1,10 +1,9 @@
-"""The table in docs/development/fault-tests.md, between its two marks."""
+"""Saves the latest run in proof/results/chaos.md."""
 
 from __future__ import annotations
 
-from lab.results import DEVELOPMENT, today, write_between_marks
+from lab.results import PROOF, save, today
 
-PAGE = DEVELOPMENT / "fault-tests.md"
 HEAD = (
     "| date | commit | servers | seed | s | acknowledged | failed | unknown | faults | elections"
     " | healed in | verdict |\n"
@@ -13,6 +12,6 @@ HEAD = (
 
 
 def write_table(commit: str, rows: list[list[str]]) -> None:
-    """Put these rows in place of the last run's."""
+    """Replace the rows of the previous run."""
     lines = [HEAD, *(f"| {' | '.join([today(), commit, *row])} |" for row in rows)]
-    write_between_marks(PAGE, "\n".join(lines))
+    save(PROOF / "chaos.md", "\n".join(lines))

@@ -20,8 +20,6 @@ from lab.processes import BenchmarkError
 from proof.cloud import rounds
 from proof.cloud.operations import OPERATIONS, Operation
 
-PAGE = results.DEVELOPMENT / "fault-tests.md"
-
 Passed = dict[tuple[Operation, Fault, Moment], int]
 """The seed of the round in which each case has passed."""
 
@@ -62,7 +60,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m proof.cloud", description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="of the first round")
     parser.add_argument("--rounds", type=int, default=rounds.ROUNDS)
-    parser.add_argument("--write-table", action="store_true", help=f"into {PAGE.name}")
+    parser.add_argument("--write-table", action="store_true", help="into proof/results")
     arguments = parser.parse_args()
     commit, began = results.current_commit(), time.monotonic()
     directory = Path(tempfile.mkdtemp(prefix="chaos-cloud-"))
@@ -76,7 +74,7 @@ def main() -> None:
     )
     if arguments.write_table:
         body = f"{results.today()}, commit {commit}: {summary}."
-        results.write_between_marks(PAGE, body, "vms")
+        results.save(results.PROOF / "cloud.md", body)
     print(f"{_table(passed)}\npass: {summary}")
 
 

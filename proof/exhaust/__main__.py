@@ -53,7 +53,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument(
         "--max-states", type=int, default=1 << 62, help="give up on a search beyond so many"
     )
-    parser.add_argument("--write-table", action="store_true", help="into docs/development")
+    parser.add_argument("--write-table", action="store_true", help="into proof/results")
     return parser.parse_args()
 
 

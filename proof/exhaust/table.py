@@ -1,11 +1,11 @@
-"""The table in docs/development/exhaustive-search.md: a row for each search, of its latest run."""
+"""Saves the latest run of each search as a row in proof/results/exhaust.md."""
 
 from __future__ import annotations
 
-from lab.results import BEGIN, DEVELOPMENT, END, today, write_between_marks
+from lab.results import PROOF, save, today
 from proof.exhaust.search import Found
 
-PAGE = DEVELOPMENT / "exhaustive-search.md"
+RESULTS = PROOF / "exhaust.md"
 HEAD = (
     "| search | date | commit | bounds | states | transitions | depth | s | extent | verdict |\n"
     "|---|---|---|---|---|---|---|---|---|---|"
@@ -30,11 +30,9 @@ def row(commit: str, found: Found) -> list[str]:
 
 
 def rows_of(text: str) -> dict[str, list[str]]:
-    """The rows that a page has, by search."""
-    _, _, rest = text.partition(BEGIN)
-    table, _, _ = rest.partition(END)
-    cells = [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines()]
-    return {found[0]: found for found in cells[3:] if found[0] != "together"}
+    """Parse a table into its rows, by search."""
+    cells = [[cell.strip() for cell in line.strip("|").split("|")] for line in text.splitlines()]
+    return {found[0]: found for found in cells[2:] if found[0] != "together"}
 
 
 def table(rows: list[list[str]]) -> str:
@@ -48,10 +46,10 @@ def table(rows: list[list[str]]) -> str:
 
 
 def write_table(commit: str, found: list[Found], names: list[str]) -> None:
-    """Put this run's numbers in place of these searches' last ones; others keep theirs.
+    """Replace the rows of these searches, and keep the others.
 
-    Rows stand in the order of ``names``; a search that is not one of them has no row.
+    Rows are in the order of ``names``; other searches are dropped.
     """
-    rows = rows_of(PAGE.read_text(encoding="utf-8"))
+    rows = rows_of(RESULTS.read_text(encoding="utf-8"))
     rows |= {each.bounds.name: row(commit, each) for each in found}
-    write_between_marks(PAGE, table([rows[name] for name in names if name in rows]))
+    save(RESULTS, table([rows[name] for name in names if name in rows]))

@@ -11,5 +11,5 @@ catalogue  all of them
 hook       loads the mutated text when the module is imported
 trial      one process: one mutant, seed after seed
 runner     all trials, two at a time, and the verdict
-table      the page in docs/development
+table      saves a run in proof/results
 """

@@ -25,7 +25,7 @@ def main() -> int:
     parser.add_argument("--list", action="store_true", help="names and promises, then stop")
     parser.add_argument("--seeds", type=int, default=SEEDS, help="for each, at most")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
-    parser.add_argument("--write-table", action="store_true", help="into docs/development")
+    parser.add_argument("--write-table", action="store_true", help="into proof/results")
     given = parser.parse_args()
     if given.list:
         for mutant in MUTANTS:

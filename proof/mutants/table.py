@@ -1,16 +1,14 @@
-"""Results of the latest run: a row for each mutant in results.csv, and a summary in the docs."""
+"""Saves the latest run in proof/results: a row for each mutant, and a summary."""
 
 from __future__ import annotations
 
 import csv
-from pathlib import Path
 
-from lab.results import DEVELOPMENT, today, write_between_marks
+from lab.results import PROOF, save, today
 from proof.mutants.catalogue import MUTANTS
 from proof.mutants.runner import Report
 
-PAGE = DEVELOPMENT / "mutants.md"
-RESULTS = Path(__file__).with_name("results.csv")
+RESULTS = PROOF / "mutants.csv"
 
 
 def _read_results() -> dict[str, tuple[str, int]]:
@@ -31,4 +29,4 @@ def write(commit: str, report: Report) -> None:
     with RESULTS.open("w", encoding="utf-8", newline="") as file:
         csv.writer(file, lineterminator="\n").writerows([("mutant", "rule", "seeds"), *rows])
     if len(report.trials) == len(MUTANTS):
-        write_between_marks(PAGE, f"{today()}, commit {commit}. {report.line()}")
+        save(PROOF / "mutants.md", f"{today()}, commit {commit}. {report.line()}")

@@ -28,7 +28,7 @@ def main() -> int:
     parser.add_argument("--hashes", action="store_true", help="print a line a seed: its trace hash")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at the first fault")
     parser.add_argument("--no-shrink", action="store_true", help="do not look for a smaller plan")
-    parser.add_argument("--write-table", action="store_true", help="into docs/development")
+    parser.add_argument("--write-table", action="store_true", help="into proof/results")
     given = parser.parse_args()
     suite = SERIES if given.series else CLOUD if given.cloud else ZONE
     first, _, end = given.seeds.partition(":")

@@ -13,7 +13,7 @@ from proof.sim.trial import Fault
 
 
 class Suite(NamedTuple):
-    """``expected`` has the faults and scenarios that a long run must reach, ``mark`` its result."""
+    """``expected``: faults and scenarios that a long run must reach. ``mark`` names its result."""
 
     command: str
     simulate: Callable[..., run.Result]

@@ -1,11 +1,11 @@
-"""What many seeds came to: the summary line, and the page that keeps it."""
+"""Sums up the results of many seeds, and saves the summary in proof/results."""
 
 from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
 
-from lab.results import DEVELOPMENT, today, write_between_marks
+from lab.results import PROOF, save, today
 from proof.linearizability import Outcome
 from proof.sim.run import Result
 
@@ -67,6 +67,6 @@ class Totals:
 
 
 def write_table(mark: str, commit: str, totals: Totals, seeds: range, seconds: float) -> None:
-    """Replace the result that the simulator's page has under this mark."""
+    """Replace the saved result of the suite with this mark."""
     summary = f"{today()}, commit {commit}. {totals.line(seeds, seconds)}"
-    write_between_marks(DEVELOPMENT / "simulator.md", summary, mark)
+    save(PROOF / f"sim-{mark}.md", summary)

@@ -13,7 +13,6 @@ from typing import Any
 
 import pytest
 
-from lab.results import BEGIN, END
 from oned.raft import elections, following, replication
 from oned.raft.leader_state import Leadership
 from oned.raft.log import Log
@@ -32,7 +31,7 @@ from proof.exhaust.search import Found, Search
 from proof.exhaust.server import AT_ELECTION, AT_HEARTBEAT, AT_ONCE, AT_TIMEOUT, THAWED, Server
 from proof.exhaust.space import Space
 from proof.exhaust.steps import Step
-from proof.exhaust.table import row, rows_of, table
+from proof.exhaust.table import RESULTS, row, rows_of, table
 
 pytestmark = [pytest.mark.spread, pytest.mark.timeout(120)]
 
@@ -241,9 +240,10 @@ def test_a_run_that_was_cut_says_so_and_a_violation_is_a_failure(
 
 def test_rows_of_the_table_are_kept_until_their_search_runs_again() -> None:
     rows = [row("abc", Found(Bounds(name), states=1000, transitions=2)) for name in ("a", "b")]
-    page = f"before {BEGIN}\n{table(rows)}\n{END} after"
-    assert rows_of(page) == {"a": rows[0], "b": rows[1]}
+    assert rows_of(table(rows)) == {"a": rows[0], "b": rows[1]}
     assert table(rows).splitlines()[-1].startswith("| together |  |  |  | 2,000 | 4 |")
+    saved = RESULTS.read_text(encoding="utf-8")
+    assert f"{table(list(rows_of(saved).values()))}\n" == saved
 
 
 # --- teeth --------------------------------------------------------------------------------

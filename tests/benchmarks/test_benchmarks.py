@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from benchmarks import compare, targets
-from benchmarks.__main__ import PAGE
 from benchmarks.generator import HttpCalls
 from benchmarks.measure import Generator
 from benchmarks.plan import QUICK
@@ -18,7 +17,6 @@ from benchmarks.systems.dqlite import Dqlite
 from benchmarks.systems.etcd import Etcd
 from benchmarks.systems.oned import Oned
 from lab.processes import BenchmarkError
-from lab.results import BEGIN, END, write_between_marks
 
 TINY = dataclasses.replace(QUICK, clients=(1, 64), seconds=1.0, warm_up=0.1, applied=2000)
 
@@ -50,25 +48,6 @@ def test_a_peer_is_compared_by_its_best_row() -> None:
     table, _, missed = targets.judge(values)
     assert "times the best row of dqlite" in missed
     assert ("times the best row of dqlite", "≥ 1.00", "0.50", "**missed**") in table.rows
-
-
-def test_only_what_stands_between_the_markers_is_replaced(tmp_path: Path) -> None:
-    page = tmp_path / "page.md"
-    page.write_text(f"before\n{BEGIN}\nold\n{END}\nafter\n")
-    write_between_marks(page, "| new |")
-    write_between_marks(page, "| newer |")
-    assert page.read_text() == f"before\n{BEGIN}\n| newer |\n{END}\nafter\n"
-    assert PAGE.read_text().count(BEGIN) == PAGE.read_text().count(END) == 1
-
-
-def test_a_named_table_leaves_the_others_alone(tmp_path: Path) -> None:
-    page = tmp_path / "page.md"
-    text = f"{BEGIN}\nkept\n{END}\n<!-- vms: begin -->\nold\n<!-- vms: end -->\n"
-    page.write_text(text)
-    write_between_marks(page, "new", "vms")
-    with pytest.raises(ValueError, match="no marks named 'sweep'"):
-        write_between_marks(page, "lost", "sweep")
-    assert page.read_text() == text.replace("old", "new")
 
 
 def test_an_http_answer_in_pieces_is_one_answer() -> None:

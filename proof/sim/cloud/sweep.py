@@ -18,7 +18,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 
-from lab.results import DEVELOPMENT, current_commit, today, write_between_marks
+from lab.results import PROOF, current_commit, save, today
 from oned.resources.vms import lifecycle
 from proof.linearizability import Outcome
 from proof.sim.cloud.catalogue import CASES
@@ -32,7 +32,6 @@ from proof.sim.fork import in_a_copy
 from proof.sim.rules import Broken, Violation
 from proof.sim.run import Result, in_parallel
 
-PAGE = DEVELOPMENT / "simulator.md"
 COMMAND = "python -m proof.sim.cloud.sweep"
 BOUNDARIES_MAX = 500
 
@@ -153,7 +152,7 @@ def main() -> int:
     parser.add_argument("--every", type=int, default=1, help="a sample: one boundary in so many")
     parser.add_argument("--at", type=int, help="with CASE/FAULT: trace this boundary's run")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
-    parser.add_argument("--write-table", action="store_true", help="into docs/development")
+    parser.add_argument("--write-table", action="store_true", help="into proof/results")
     given = parser.parse_args()
     chosen = _choose(given.only)
     if not chosen or (given.at is not None and len(chosen) > 1):
@@ -184,7 +183,7 @@ def main() -> int:
     )
     print(summary)
     if given.write_table:
-        write_between_marks(PAGE, f"{today()}, commit {commit}. {summary}", "sweep")
+        save(PROOF / "sim-sweep.md", f"{today()}, commit {commit}. {summary}")
     return 1 if violations else 0
 
 
