@@ -28,7 +28,8 @@ def files() -> Iterator[tuple[Path, str]]:
         rules = [dict(rule) for rule in getattr(naming, name)]
         yield CHART / "files" / file, head + yaml.safe_dump(rules, sort_keys=False)
     crds = _render_crds()
-    # Helm reads CRDs inside the chart; `kubectl apply -f crds/` needs them outside.
+    # Both folders hold real files because Flux drops symlinks: it would install the chart without
+    # CRDs, or find crds/ empty and prune the CRDs with all their zones.
     for folder in (commands.ROOT / "crds", CHART / "crds"):
         if extra := sorted(path for path in folder.glob("*.yaml") if path.name not in crds):
             commands.fail(f"the operator has no CRD like {extra[0]}", next_command="delete it")
