@@ -17,7 +17,7 @@ from oned.compat import ALIASES
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.vms.model import Vm
-from onezone_operator import aliases as operator_aliases
+from onezone_operator import compat as operator_aliases
 
 
 def python(*arguments: str) -> str:
@@ -107,7 +107,9 @@ def test_each_alias_is_the_current_object():
 def used_paths(path):
     """What a file imports, and the dotted names in its strings and prose."""
     text = path.read_text()
-    for dotted in re.findall(r"(?<![\w./-])(?:oned|proof|benchmarks)(?:\.\w+)+", text):
+    for dotted in re.findall(
+        r"(?<![\w./-])(?:oned|onezone_operator|proof|benchmarks)(?:\.\w+)+", text
+    ):
         yield from (dotted.rsplit(".", cut)[0] for cut in range(dotted.count(".")))
     for module, names in re.findall(r"^ *from ([\w.]+) import (\([^)]*\)|.*)", text, re.MULTILINE):
         for name in re.findall(r"(?:^|[(,])\s*(\w+)", names):
@@ -116,7 +118,7 @@ def used_paths(path):
 
 @pytest.mark.skipif(not history.is_available(), reason="needs a clone")
 def test_the_project_uses_no_former_path():
-    former = (ALIASES | lab_aliases.ALIASES).keys()
+    former = (ALIASES | lab_aliases.ALIASES | operator_aliases.ALIASES).keys()
     about_them = ("compat", "test_aliases.py", "moved_modules.py", "test_upgrade_", "versions.md")
     files = subprocess.check_output(
         ["git", "ls-files", "*.py", "*.md", "*.toml", "Makefile"], cwd=history.ROOT, text=True

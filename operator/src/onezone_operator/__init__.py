@@ -1,5 +1,5 @@
 """The Kubernetes operator for OneZone."""
 
-from onezone_operator import aliases
+from onezone_operator import compat
 
-aliases.install()
+compat.install(__name__)

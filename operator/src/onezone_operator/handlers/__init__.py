@@ -2,3 +2,7 @@
 
 This is the only package that uses kopf. Events only trigger reconciliations.
 """
+
+from onezone_operator import compat
+
+compat.install(__name__)
