@@ -93,7 +93,7 @@ bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-impor
 # Generating and building
 docs: deps ## write the generated pages of docs/reference, and the console's runbooks
 	$(RUN) tools.generate docs runbooks
-generate: deps ## write every generated file: SQL tables, CRDs and those of `make docs`
+generate: deps ## write every generated file: SQL tables, CRDs, moved modules and those of `make docs`
 	$(RUN) tools.generate
 crds tables: deps
 	$(RUN) tools.generate $@

@@ -1,7 +1,7 @@
-"""Shared by every test of the repository.
+"""Hooks and fixtures for every test, proof/tests included. pyproject.toml loads this plugin.
 
-Tests run in parallel: each process of them has a network of its own (``lab.isolation``),
-the tests of a file share a process and its fixtures, and what measures time runs alone.
+Each worker has its own network namespace (``lab.isolation``). The tests of a file share a worker
+and its fixtures. Tests that measure time run alone.
 """
 
 import fcntl
@@ -25,7 +25,7 @@ assert oned.__file__ is not None, "oned is not installed: run make deps"
 
 SLOWEST_FILES = 15
 POLITE_SECONDS = 1800
-"""Limit of each test under ``nice``: it may get next to nothing of the processor for a while."""
+"""Timeout of each test under ``nice``, which may get almost no CPU time for a while."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -38,7 +38,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def programs_of_another_commit(
     pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """Only for processes that tests start: this one has its import path already."""
+    """Apply ``--against`` to the processes that tests start, but not to this one."""
     if commit := pytestconfig.option.against:
         folder = tmp_path_factory.mktemp("against")
         history.extract(commit, folder, "oned/src", "operator/src", "charts")
@@ -48,7 +48,7 @@ def programs_of_another_commit(
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Select the part, keep a file's tests together, and begin with what takes longest."""
+    """Select the part, keep a file's tests together, and start with the slowest."""
     if part := config.option.part:
         items[:] = [
             item
@@ -68,9 +68,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def _sort(items: list[pytest.Item]) -> None:
-    """Groups in the order of their limits, so that no long one is begun when others are through.
+    """Order groups by their total timeout, so that no long one starts when the others are done.
 
-    What must be alone is last: nothing has to wait for it then.
+    Tests that run alone come last, when nothing has to wait for them.
     """
     limits: dict[str, float] = defaultdict(float)
     for item in items:
@@ -109,19 +109,19 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
-    """Let a test that measures time wait until no other one of this run is at work.
+    """Make a test that measures time wait until no other test of this run is running.
 
-    Its own limit begins afterwards.
+    Its timeout starts afterwards.
     """
     if not hasattr(item.config, "workerinput"):
         return (yield)
-    common = item.config._tmp_path_factory.getbasetemp().parent  # noqa: SLF001 - of all workers
-    room = os.open(common, os.O_RDONLY)
+    common = item.config._tmp_path_factory.getbasetemp().parent  # Shared by all workers.
+    lock = os.open(common, os.O_RDONLY)
     try:
-        fcntl.flock(room, fcntl.LOCK_EX if item.get_closest_marker("alone") else fcntl.LOCK_SH)
+        fcntl.flock(lock, fcntl.LOCK_EX if item.get_closest_marker("alone") else fcntl.LOCK_SH)
         return (yield)
     finally:
-        os.close(room)
+        os.close(lock)
 
 
 @pytest.fixture(autouse=True)
@@ -130,7 +130,7 @@ def settings_of_one_test() -> Iterator[None]:
     yield
     structlog.reset_defaults()
     private.release()
-    private._inherited = None  # noqa: SLF001
+    private._inherited = None
 
 
 @contextmanager
@@ -139,19 +139,19 @@ def _skipped_where_not_built() -> Iterator[None]:
         yield
     except NotBuilt as error:
         if os.environ.get("CI") == "true":
-            raise  # a test that does not run there is one that nobody has
+            raise  # CI must not skip tests silently.
         pytest.skip(str(error))
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_setup() -> Iterator[None]:
-    """A fixture may need a program that is not on this machine."""
+    """Skip a test whose fixture needs a program that is not built."""
     with _skipped_where_not_built():
         return (yield)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call() -> Iterator[None]:
-    """So may a test."""
+    """Skip a test that needs a program that is not built."""
     with _skipped_where_not_built():
         return (yield)

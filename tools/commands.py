@@ -1,6 +1,4 @@
-"""Running other programs, for the tools beside this file. Standard library only: they run before
-anything is installed.
-"""
+"""Runs other programs. Imports only the standard library, because it runs before .venv exists."""
 
 from __future__ import annotations
 
@@ -15,18 +13,18 @@ ROOT = Path(__file__).resolve().parent.parent
 
 
 def say(text: str) -> None:
-    """One line of progress, at once (output is often a pipe)."""
+    """Print a line and flush it, since the output is often a pipe."""
     print(text, flush=True)
 
 
 def fail(problem: str, *, next_command: str | None = None) -> NoReturn:
-    """End with the problem and, where one is known, the command to type next."""
+    """Exit with the problem and, if there is one, the command to run next."""
     hint = f"\n  next: {next_command}" if next_command else ""
     sys.exit(f"error: {problem}{hint}")
 
 
 def run(*command: object, quiet: bool = False, env: Mapping[str, str] | None = None) -> None:
-    """Run a command in the repository, and end with its output when it fails."""
+    """Run a command in the repository, and exit with its output if it fails."""
     words = [str(word) for word in command]
     done = subprocess.run(
         words,
@@ -43,7 +41,7 @@ def run(*command: object, quiet: bool = False, env: Mapping[str, str] | None = N
 
 
 def output(*command: object, stdin: str | None = None) -> str:
-    """The standard output of a command that must succeed."""
+    """Return the standard output of a command, and exit if it fails."""
     words = [str(word) for word in command]
     done = subprocess.run(words, cwd=ROOT, check=False, text=True, capture_output=True, input=stdin)
     if done.returncode:
@@ -52,7 +50,7 @@ def output(*command: object, stdin: str | None = None) -> str:
 
 
 def answers(*command: object, seconds: float = 60) -> bool:
-    """Whether a command succeeds within a time; a program that is not there does not."""
+    """Return whether a command exists and succeeds in time."""
     try:
         done = subprocess.run(
             [str(word) for word in command],

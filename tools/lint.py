@@ -19,7 +19,6 @@ CHECKS = {
 
 
 def main() -> None:
-    """Run the checks."""
     failed = []
     for name in sys.argv[1:] or CHECKS:
         program, *arguments = CHECKS[name]

@@ -65,7 +65,7 @@ def python(arguments: Sequence[str], log: IO[str] | None = None) -> int:
 
 
 def pytest(part: Part, outcome: Outcome, log: IO[str] | None) -> None:
-    """Run a part's tests, and once more those that failed."""
+    """Run a part's tests, and retry those that failed."""
     cache = CACHE / part.name
     shutil.rmtree(cache, ignore_errors=True)
     # -P: with the repository first on the path, its directory oned/ would hide the package.
@@ -77,7 +77,7 @@ def pytest(part: Part, outcome: Outcome, log: IO[str] | None) -> None:
         file.unlink(missing_ok=True)
         code = python([*common, *arguments], log)
         names = json.loads(file.read_text()) if code == TESTS_FAILED and file.exists() else {}
-        return sorted(map(without_group, names)) or ([part.name] if code else [])
+        return sorted(names) or ([part.name] if code else [])
 
     workers = part.workers_per_cpu * min(len(os.sched_getaffinity(0)), CPUS_MAX)
     first = outcome.failed = failures(f"-n{workers}", *part.paths)
@@ -88,13 +88,7 @@ def pytest(part: Part, outcome: Outcome, log: IO[str] | None) -> None:
             outcome.flaky = sorted(set(first) - set(outcome.failed))
 
 
-def without_group(test_id: str) -> str:
-    """Remove the `@group` that pytest-xdist appends."""
-    return test_id.rpartition("@")[0] if test_id.rfind("@") > test_id.rfind("]") else test_id
-
-
 def run(part: Part, log: IO[str] | None = None) -> Outcome:
-    """Run a part."""
     print(f"\n== {part.name}", file=log, flush=True)
     outcome, started = Outcome(part.name), time.monotonic()
     if not part.command:
@@ -153,7 +147,6 @@ def report(outcomes: Sequence[Outcome], seconds: float) -> None:
 
 
 def main() -> None:
-    """Run the parts that the command line names."""
     groups = GROUPS | {name: (part,) for name, part in PARTS.items()}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("parts", nargs="+", choices=groups, metavar="PART", help=", ".join(groups))

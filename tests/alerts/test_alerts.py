@@ -28,7 +28,7 @@ QUERIES = [
 def promtool() -> str:
     found = shutil.which("promtool")
     if found is None and os.environ.get("CI") == "true":
-        pytest.fail("promtool is missing: make deps installs it, from Debian's prometheus")
+        pytest.fail("promtool is missing: make prepare installs Debian's prometheus")
     if found is None:
         pytest.skip("no promtool: it is in Debian's package prometheus")
     return found

@@ -90,7 +90,7 @@ def prometheus(
 ) -> Iterator[Prometheus]:
     program = shutil.which("prometheus")
     if program is None and os.environ.get("CI") == "true":
-        pytest.fail("prometheus is missing: make deps installs it, from Debian")
+        pytest.fail("prometheus is missing: make prepare installs it, from Debian")
     if program is None:
         pytest.skip("no prometheus: it is Debian's package of that name")
     directory = tmp_path_factory.mktemp("prometheus")

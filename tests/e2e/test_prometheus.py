@@ -137,7 +137,7 @@ def prometheus(nodes: None, tmp_path_factory: pytest.TempPathFactory) -> Iterato
     """Debian's Prometheus, as a process of the control plane's node."""
     program = shutil.which("prometheus")
     if program is None and os.environ.get("CI") == "true":
-        pytest.fail("prometheus is missing: make deps installs it, from Debian")
+        pytest.fail("prometheus is missing: make prepare installs it, from Debian")
     if program is None:
         pytest.skip("no prometheus: it is Debian's package of that name")
     node, directory = kube.entry_node(), tmp_path_factory.mktemp("prometheus")

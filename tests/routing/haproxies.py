@@ -25,7 +25,7 @@ def haproxy(configuration: str, directory: Path) -> Iterator[None]:
     """Run it; its file and its log are in ``directory``."""
     program = shutil.which("haproxy", path=f"{os.environ['PATH']}:/usr/sbin")
     if program is None and os.environ.get("CI") == "true":
-        pytest.fail("haproxy is missing: make deps installs it, from Debian")
+        pytest.fail("haproxy is missing: make prepare installs it, from Debian")
     if program is None:
         pytest.skip("no haproxy: it is Debian's package of that name")
     path = directory / "haproxy.cfg"

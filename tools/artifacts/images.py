@@ -1,7 +1,7 @@
-"""The two images, built when what they are made of has changed.
+"""Builds the images whose sources have changed, and prints their names.
 
-An image's tag is a digest of its sources, so that a tag never means two things, a node that has it
-needs no pull, and a workload that names it is rolled when the code changed.
+A tag is a digest of the image's sources. So a tag is never reused, a node that has it needs no
+pull, and a change of the code rolls the pods.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from tools.artifacts import wheels
 DEFAULT_BASE_IMAGE = "python:3.13-slim"
 LAB_BASE_IMAGE = "localhost/python:base"
 REPOSITORY = "localhost/onezone"
-"""Where local images live: a name that no engine and no node tries to pull from elsewhere."""
+"""Under localhost/, so that no engine or node tries to pull these images."""
 TARGETS = ("oned", "operator")
 WHEELS = commands.ROOT / "dist" / "wheels"
 DEBS = commands.ROOT / "dist" / "debs"
@@ -29,18 +29,16 @@ PULL_SECONDS = 300
 
 @functools.cache
 def has_default_base() -> bool:
-    """Whether the default base image is here, or a registry has it for us."""
+    """Return whether the default base image is present or can be pulled."""
     if commands.answers("docker", "image", "inspect", DEFAULT_BASE_IMAGE):
         return True
     if commands.answers("docker", "image", "inspect", LAB_BASE_IMAGE):
-        return False  # none had it before
+        return False  # The lab base exists, so an earlier pull failed.
     return commands.answers("docker", "pull", DEFAULT_BASE_IMAGE, seconds=PULL_SECONDS)
 
 
 def base_image() -> str:
-    """BASE_IMAGE if set; else the default where a registry answers, else a Debian base made from
-    packages.
-    """
+    """Return BASE_IMAGE, else the default if it can be pulled, else one built with mmdebstrap."""
     if chosen := os.environ.get("BASE_IMAGE"):
         return chosen
     if has_default_base():
@@ -59,7 +57,7 @@ def base_image() -> str:
 
 
 def sources(target: str) -> list[Path]:
-    """The files that an image is made of."""
+    """Return the files that go into an image."""
     root = commands.ROOT
     files = [root / "Dockerfile", root / "requirements" / "build.txt"]
     files += [root / "requirements" / f"{target}.txt"]
@@ -69,7 +67,7 @@ def sources(target: str) -> list[Path]:
 
 
 def tag(target: str, base: str) -> str:
-    """The name of the image of these sources on this base."""
+    """Return the image's name for the current sources on this base."""
     digest = hashlib.sha256(
         commands.output("docker", "image", "inspect", "-f", "{{.Id}}", base).encode()
     )
@@ -80,10 +78,10 @@ def tag(target: str, base: str) -> str:
 
 
 def collect_wheels(base: str) -> None:
-    """Put every locked dependency into dist/wheels, for the base image's Python.
+    """Download every locked dependency to dist/wheels, for the base image's Python.
 
-    They are fetched outside of the build: this machine's pip knows how to reach a package index, a
-    build container does not, and nothing of that belongs into an image.
+    This happens outside the build: the local pip is configured to reach a package index, and that
+    configuration must stay out of the image.
     """
     version = commands.output(
         "docker", "run", "--rm", "--entrypoint", "python3", base, "-c",
@@ -105,7 +103,7 @@ def collect_novnc() -> None:
 
 
 def build() -> dict[str, str]:
-    """Build what is not there, and return the name of each target's image."""
+    """Build the missing images, and return each target's image name."""
     if not commands.answers("docker", "info"):
         commands.fail(
             "no Docker engine answers", next_command=f"{KINDLAB.relative_to(commands.ROOT)} engine"

@@ -25,7 +25,7 @@ SOURCE = commands.ROOT / "packaging"
 DIST = commands.ROOT / "dist"
 NOVNC = DIST / "novnc"
 HOME = "usr/lib/one/python"
-"""A virtual environment without pip: what is compiled and installed stays together."""
+"""A virtual environment without pip, which holds all code and bytecode."""
 
 LAUNCHER = """\
 #!/{home}/bin/python3 -I
@@ -48,13 +48,13 @@ SCRIPTS = ("postinst", "prerm", "postrm")
 def build(
     debian: str, revisions: Sequence[int] = (1,), *, folder: Path = DIST, effort: int = 9
 ) -> list[Path]:
-    """The package for a release of Debian.
+    """Build the package for a Debian release, and return one file for each revision.
 
     Args:
         debian: 12 or 13.
-        revisions: of the same content; a higher one is an upgrade.
-        folder: where they are put.
-        effort: of compression, 1 to 19.
+        revisions: package revisions, all with the same content; a higher one is an upgrade.
+        folder: where to write the files.
+        effort: zstd level, 1 to 19.
     """
     project = tomllib.loads((commands.ROOT / "oned" / "pyproject.toml").read_text())["project"]
     architecture = commands.output("dpkg", "--print-architecture")
@@ -89,7 +89,7 @@ def build(
 
 
 def settings() -> str:
-    """The oned.conf of a server that is, or will be, in a zone, and logs where OpenNebula does."""
+    """Return the oned.conf of a zone member that logs where OpenNebula does."""
     text = for_member(default_text())
     changed = re.sub(r'^(  SYSTEM +=) "std"', r'\1 "file"', text, count=1, flags=re.MULTILINE)
     assert changed != text, "LOG/SYSTEM is not where it was"
@@ -97,7 +97,7 @@ def settings() -> str:
 
 
 def fetch(debian: str) -> Path:
-    """The locked dependencies for a release of Debian; from then on it can be built offline."""
+    """Download the dependencies for a Debian release, so that its package builds offline."""
     python = PYTHONS[debian]
     folder = DIST / f"wheels-{python}"
     wheels.collect(python, [commands.ROOT / "requirements" / "oned.txt"], folder)
@@ -128,10 +128,10 @@ def _install_python(root: Path, python: str, folder: Path) -> None:
     shutil.rmtree(own)
     foreign = list(packages.glob("*.data"))
     if foreign:
-        commands.fail(f"{foreign[0].name} wants to be installed elsewhere: unpacking is too little")
+        commands.fail(f"{foreign[0].name} needs an installer: unpacking the wheel is not enough")
     compiler = shutil.which(f"python{python}")
     if compiler and commands.answers(compiler, "-c", ""):
-        # Its time is that of the build, and no file of the package is newer.
+        # The packaged sources never change, so Python need not check the bytecode against them.
         options = ("-q", "-j", "0", "-s", root, "-p", "/", "--invalidation-mode", "unchecked-hash")
         commands.run(compiler, "-m", "compileall", *options, packages)
     (home / "bin").mkdir()

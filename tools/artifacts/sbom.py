@@ -1,8 +1,7 @@
-"""Bills of materials: what the images are made of, as CycloneDX, and under which licences.
+"""Writes a CycloneDX bill of materials for each distribution, and a list of licences.
 
-One file a distribution (oned, onezone-operator), from its locked requirements: name, version, the
-hashes that an installation is checked against, the licence and who needs it. Licences are those of
-the packages installed here, which are the locked ones.
+Names, versions, hashes and dependents come from the lock files. Licences come from the installed
+packages, which are the locked ones.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ UNKNOWN = "not said"
 
 @dataclass(slots=True)
 class Package:
-    """A line of a lock file."""
+    """An entry of a lock file."""
 
     name: str
     version: str
@@ -39,12 +38,11 @@ class Package:
 
     @property
     def reference(self) -> str:
-        """Its package URL."""
+        """The package URL."""
         return f"pkg:pypi/{self.name.lower().replace('_', '-')}@{self.version}"
 
 
 def read_lock(path: Path) -> list[Package]:
-    """Packages of a lock file."""
     found: list[Package] = []
     for line in path.read_text().splitlines():
         if match := PIN.match(line):
@@ -57,11 +55,11 @@ def read_lock(path: Path) -> list[Package]:
 
 
 def licence(package: Package) -> str:
-    """As the package says it: its SPDX expression, else its classifiers, else its own words."""
+    """Return the package's SPDX expression, else its classifiers, else its licence field."""
     try:
         metadata = importlib.metadata.metadata(package.name)
     except importlib.metadata.PackageNotFoundError:
-        # For another platform.
+        # It is locked for another platform.
         return UNKNOWN
     if expression := metadata.json.get("license_expression"):
         return str(expression)
@@ -75,7 +73,7 @@ def licence(package: Package) -> str:
 
 
 def build(distribution: str) -> dict[str, Any]:
-    """The bill of one distribution; the same sources give the same bill."""
+    """Return a distribution's bill of materials. The result is reproducible."""
     folder = LOCKS[distribution]
     project = tomllib.loads((commands.ROOT / folder / "pyproject.toml").read_text())["project"]
     lock = commands.ROOT / "requirements" / f"{folder}.txt"
@@ -117,7 +115,7 @@ def _component(package: Package) -> dict[str, Any]:
         "version": package.version,
         "purl": package.reference,
         "licenses": [{"license": {"name": licence(package)}}],
-        # One of these: a lock is for several platforms.
+        # A lock covers several platforms, so any of these hashes may match.
         "externalReferences": [
             {
                 "type": "distribution",
@@ -132,7 +130,7 @@ def _component(package: Package) -> dict[str, Any]:
 
 
 def licences() -> str:
-    """A list for people: what each package is under."""
+    """Return a readable list of all packages and their licences."""
     found = {
         (each.name, each.version, licence(each))
         for folder in LOCKS.values()
@@ -144,7 +142,6 @@ def licences() -> str:
 
 
 def main() -> None:
-    """Write them."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--output", type=Path, default=commands.ROOT / "dist" / "sbom")
     output: Path = parser.parse_args().output

@@ -1,4 +1,4 @@
-"""The locked dependencies as wheels, for another Python than this one."""
+"""Downloads the locked dependencies as wheels for any version of Python."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ GLIBC = ("manylinux2014", "manylinux_2_17", "manylinux_2_28", "manylinux_2_34")
 
 
 def collect(version: str, locks: Sequence[Path], folder: Path) -> None:
-    """Fetch what is locked into ``folder``, unless it is there.
+    """Download the locked wheels to ``folder``, unless it is up to date.
 
-    This machine's pip already knows how to reach a package index (a mirror, a proxy, its CA).
+    This uses the local pip, which knows the mirror, proxy and CA of the package index.
 
     Args:
-        version: of Python, as 3.13.
-        locks: files with hashes.
-        folder: nothing else is left in it.
+        version: Python's version, such as 3.13.
+        locks: requirements files with hashes.
+        folder: emptied before the download.
     """
     content = hashlib.sha256(
         version.encode() + b"".join(lock.read_bytes() for lock in locks)

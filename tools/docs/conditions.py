@@ -1,4 +1,4 @@
-"""The page of conditions, reasons and Events: every word that the operator's source uses."""
+"""Builds the page of the conditions, reasons and Events that the operator's source uses."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def _words_of(tree: ast.Module) -> Iterator[str]:
 
 
 def _explained() -> dict[str, Any]:
-    """What is to be said of each; ends with the difference to the source, if there is any."""
+    """Read reasons.yaml, and exit if it does not match the source."""
     told: dict[str, Any] = yaml.safe_load(EXPLAINED.read_text())
     known = {word for section in told.values() for word in section}
     used = _used()
@@ -72,7 +72,6 @@ def _explained() -> dict[str, Any]:
 
 
 def build_conditions() -> str:
-    """The page."""
     told = _explained()
     parts = [_HEAD]
     parts += [f"| `{k}` | {v['healthy']} | {v['means']} |" for k, v in told["conditions"].items()]

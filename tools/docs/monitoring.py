@@ -1,6 +1,4 @@
-"""What the two programs export, and what alerts and dashboards ask for: for the reference pages and
-for the tests that hold the one against the other.
-"""
+"""Lists the exported metrics and those that alerts and dashboards query, for pages and tests."""
 
 from __future__ import annotations
 
@@ -12,7 +10,7 @@ from typing import Any
 import yaml
 from prometheus_client import REGISTRY, CollectorRegistry
 
-import onezone_operator.cleaner.service  # what they define is in REGISTRY then
+import onezone_operator.cleaner.service  # Importing these registers their metrics.
 import onezone_operator.handlers.metrics  # noqa: F401
 from oned import controller, node
 from oned.api.metrics import Metrics as ApiMetrics
@@ -31,10 +29,10 @@ SUFFIXES = {
     "summary": ("", "_sum", "_count"),
     "info": ("_info",),
 }
-"""Type of a metric -> what its series are called behind its name."""
+"""Type of a metric -> the suffixes of its series."""
 
 PROMETHEUS_OWN = frozenset({"up", "ALERTS"})
-"""Series that Prometheus makes itself."""
+"""Series that Prometheus itself creates."""
 
 _AGGREGATION = re.compile(r"\b(?:by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)")
 _WORDS = frozenset({"and", "or", "unless", "bool", "offset", "inf", "nan", "Inf", "NaN"})
@@ -42,11 +40,11 @@ _NAME = re.compile(r"(?<![\w.$])[A-Za-z_:][\w:]*(?!\w)(?!\s*\()")
 _AGGREGATORS = re.compile(r"\b(?:sum|min|max|avg|count|count_values|topk|bottomk|quantile)\b")
 
 Row = tuple[str, str, tuple[str, ...], str]
-"""Name as one asks for it (a histogram's without suffix), type, labels, meaning."""
+"""Name in queries (without suffix for a histogram), type, labels, meaning."""
 
 
 def registries() -> dict[str, CollectorRegistry]:
-    """Program -> what it exports of its own accord, in order of definition."""
+    """Return each program's own metrics, in order of definition."""
     server = Metrics("server", process=False).registry
     ApiMetrics(server)
     HookMetrics(server)
@@ -57,9 +55,10 @@ def registries() -> dict[str, CollectorRegistry]:
 
 
 def rows(registry: CollectorRegistry) -> Iterator[Row]:
-    """Every metric of ours."""
-    for collector in registry._collector_to_names:  # noqa: SLF001 - labels without series are
-        labels = tuple(getattr(collector, "_labelnames", ()))  # told nowhere else
+    """Yield the project's metrics in a registry."""
+    # No public API lists the labels of a metric that has no series yet.
+    for collector in registry._collector_to_names:  # noqa: SLF001
+        labels = tuple(getattr(collector, "_labelnames", ()))
         for family in collector.collect():
             if family.name.startswith(("oned", "opennebula", "onezone")):
                 suffix = "_total" if family.type == "counter" else ""
@@ -67,7 +66,7 @@ def rows(registry: CollectorRegistry) -> Iterator[Row]:
 
 
 def exported() -> frozenset[str]:
-    """The names of all series, those of a process included."""
+    """Return the names of all series, including the process metrics."""
     full = [*registries().values(), Metrics("server").registry]
     return frozenset(
         f"{family.name}{suffix}"
@@ -95,7 +94,7 @@ def queries(dashboard: dict[str, Any]) -> list[str]:
 
 
 def asked_for(expression: str) -> frozenset[str]:
-    """The names of the series in an expression of Prometheus' language."""
+    """Return the names of the series in a PromQL expression."""
     bare = re.sub(r'"(?:[^"\\]|\\.)*"', '""', expression)
     bare = re.sub(r"\{[^}]*\}|\[[^\]]*\]", " ", bare)
     bare = _AGGREGATORS.sub(" ", _AGGREGATION.sub(" ", bare))

@@ -1,6 +1,4 @@
-"""Builders of the reference pages: each returns the text of one, and reads nothing but the
-sources.
-"""
+"""Builds the reference pages. Each builder returns one page, and reads only the source."""
 
 from __future__ import annotations
 
@@ -40,14 +38,14 @@ PROGRAMS: dict[str, click.Command] = {
 """Every program, and the command behind it."""
 
 WIDTH = 80
-"""Columns of help texts, whatever terminal this runs on."""
+"""Width of help texts, independent of the terminal."""
 
 
 # --- commands ------------------------------------------------------------------
 
 
 def walk(command: click.Command, context: click.Context) -> Iterator[click.Context]:
-    """A command and all below it, each in its context."""
+    """Yield the contexts of a command and of all its visible subcommands."""
     yield context
     if isinstance(command, click.Group):
         for name in command.list_commands(context):
@@ -59,7 +57,7 @@ def walk(command: click.Command, context: click.Context) -> Iterator[click.Conte
 
 
 def make_context(command: click.Command, name: str, parent: click.Context | None) -> click.Context:
-    """The context in which a command is asked for its help."""
+    """Return a context that renders help at a fixed width."""
     width = {"terminal_width": WIDTH, "max_content_width": WIDTH}
     settings: dict[str, Any] = {**command.context_settings, **width}
     return command.context_class(command, info_name=name, parent=parent, **settings)
@@ -104,7 +102,7 @@ def _options(context: click.Context) -> dict[str, Record]:
 
 
 def _shared_options(contexts: list[click.Context]) -> frozenset[Record]:
-    """What all commands of a program have: shown once, not under each."""
+    """Return the options that all commands of a program have, to show them once."""
     each = [
         frozenset(_options(context).values())
         for context in contexts
@@ -155,7 +153,7 @@ def build_resource(plural: str) -> str:
 
 
 def _rows(schema: dict[str, Any], prefix: str, known: dict[str, str]) -> Iterator[str]:
-    """A row for each field. Fields that an earlier one has, too, are not spelled out again.
+    """A row for each field. An object that appeared earlier is referred to, not repeated.
 
     Args:
         schema: of an object.
@@ -300,7 +298,7 @@ def build_rbac() -> str:
 
 
 def build_labels() -> str:
-    """What the project writes on objects under its own domain, and the labels of others it uses."""
+    """List the project's own labels and annotations, and the standard labels that it sets."""
     own = {
         getattr(naming, name): (name.rpartition("_")[2].lower(), _code(meaning))
         for name, meaning in _documented(inspect.getsource(naming)).items()
@@ -322,7 +320,7 @@ def build_labels() -> str:
 
 
 def _documented(source: str) -> dict[str, str]:
-    """Each constant of a module and the string below it; empty where there is none."""
+    """Return the docstring of each annotated constant, or an empty string."""
     meanings = {}
     for each, after in pairwise([*ast.parse(source).body, ast.Pass()]):
         if isinstance(each, ast.AnnAssign) and isinstance(each.target, ast.Name):

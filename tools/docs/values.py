@@ -55,7 +55,6 @@ def _rows(values: dict[str, Any], comments: dict[str, str], prefix: str = "") ->
 
 
 def build_values() -> str:
-    """The page."""
     parts = [
         _HEAD,
         *_rows(yaml.safe_load(VALUES.read_text()), _comments()),

@@ -1,4 +1,4 @@
-"""Two hypervisors on this machine for a zone, and a first VM.
+"""Adds two hypervisors on this machine to a zone, and starts a first VM.
 
     hosts   start the hosts, and let them and the zone's servers trust each other
     up      the same; then register them, start a VM and print its IP
@@ -30,7 +30,7 @@ from tools.envs import clusters, zones
 
 LAB = Lab(DEFAULT_FOLDER)
 OWNER = LAB.folder / "zone"
-"""A file that names the zone which has the hosts."""
+"""Holds the name of the zone that uses the hosts."""
 VM = "lab-vm"
 
 
@@ -83,12 +83,12 @@ class OnKind:
 
 
 def owner() -> str | None:
-    """The name of the zone that has the hosts."""
+    """Return the name of the zone that uses the hosts."""
     return OWNER.read_text() if OWNER.exists() else None
 
 
 def find_zone(name: str | None) -> Local | OnKind | None:
-    """The zone of this name, or one of the usual ones, if it runs."""
+    """Return the named zone, or the first default one, if it is running."""
     for each in [name] if name else [OnKind.name, "zone"]:
         zone = OnKind() if each == OnKind.name else Local(each)
         if zone.is_running():
@@ -97,7 +97,7 @@ def find_zone(name: str | None) -> Local | OnKind | None:
 
 
 def start_hosts() -> Local | OnKind:
-    """Start the hosts unless they run; returns their zone."""
+    """Start the hosts unless they are running, and return their zone."""
     if reason := packages.unsupported():
         commands.fail(reason)
     zone = find_zone(os.environ.get("ZONE") or owner())
@@ -166,7 +166,6 @@ def down() -> None:
 
 
 def main() -> None:
-    """Do what the verb says."""
     verbs = {"hosts": start_hosts, "up": up, "down": down}
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter

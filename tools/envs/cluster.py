@@ -1,13 +1,13 @@
-"""A Kubernetes with a running zone, for people and for tests.
+"""Sets up Kubernetes with a running zone, for `make up` and for tests.
 
-    up          cluster, images, operator, a zone of three servers; waits for it
-    build       compile and fetch all that `prepare` and the tests need; starts none
+    up          create the cluster, images, operator and a zone of three servers
+    build       build and download what `prepare` and the tests need; start nothing
     prepare     like `up`, without a zone and the connection cleaner
-    metallb     MetalLB on a cluster of ours
-    policies    a cluster of ours enforces NetworkPolicies; no-policies: no more
-    load        build the images and give them to the nodes
-    kubeconfig  print what a shell must export: pass it to eval
-    down        take it all away
+    metallb     install MetalLB on a kindlab cluster
+    policies    enforce NetworkPolicies on a kindlab cluster; no-policies stops that
+    load        build the images and load them into the nodes
+    kubeconfig  print the variables for kubectl, to pass to eval
+    down        remove what `up` created
 
 Environment: KUBECONFIG (use that cluster), IMAGE_REGISTRY (push images there), BASE_IMAGE.
 """
@@ -35,12 +35,11 @@ VERBS = (
 
 
 def exports(cluster: clusters.Cluster) -> str:
-    """What a shell needs to use kubectl on the cluster."""
+    """Return the shell command that points kubectl at the cluster."""
     return f"export KUBECONFIG={cluster.kubeconfig} PATH=$PATH:{clusters.LAB_BIN}"
 
 
 def main() -> None:
-    """Do what the verb says."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

@@ -1,9 +1,7 @@
-"""A Kubernetes to try things on: finds one, makes one, gives it the images, installs the operator,
-takes it away.
+"""Finds or creates a Kubernetes cluster, loads the images, installs the operator, and cleans up.
 
-Which cluster: the one of KUBECONFIG when that is set; else one that an earlier run made; else a
-new kind cluster of kind-config.yaml, on kind's own node image where a registry answers and on one
-made from packages (lab/kindlab) where none does.
+It uses the cluster of KUBECONFIG if that is set, else one that an earlier run created, else a new
+kind cluster from kind-config.yaml. Without a registry, lab/kindlab builds the node image.
 """
 
 from __future__ import annotations
@@ -23,7 +21,7 @@ from tools import commands
 from tools.artifacts import images
 
 NAME = "onezone"
-"""kind's name for a cluster of ours."""
+"""The name of the kind cluster that this module creates."""
 NAMESPACE = "onezone-system"
 RELEASE = "onezone-operator"
 CHART = commands.ROOT / "charts" / "onezone-operator"
@@ -39,14 +37,14 @@ LAB_NEEDS = ("dockerd", "mmdebstrap", "go")
 ALLOWED = json.loads((CHART / "values.schema.json").read_text())["properties"]["allowed"][
     "properties"
 ]
-"""The chart's lists of what zones may name."""
+"""The chart's allow lists."""
 CREATE_SECONDS = "180s"
 OPERATOR_SECONDS = "240s"
 
 
 @dataclasses.dataclass(frozen=True)
 class Cluster:
-    """A cluster that answers."""
+    """A reachable cluster."""
 
     kubeconfig: str
     """What KUBECONFIG is set to for kubectl and helm."""
@@ -54,7 +52,7 @@ class Cluster:
     """Whether `down` may delete the cluster itself."""
 
     def use(self) -> None:
-        """Let every command from here on talk to this cluster."""
+        """Point all later commands at this cluster."""
         os.environ["KUBECONFIG"] = self.kubeconfig
 
     @property
@@ -64,31 +62,27 @@ class Cluster:
 
     @property
     def kind_name(self) -> str | None:
-        """Kind's name of the cluster, or None where it is not one of kind's on this machine's
-        engine.
-        """
+        """The cluster's name in kind, or None if it is not a local kind cluster."""
         name = self.context.removeprefix("kind-")
         known = shutil.which("kind") and name in commands.output("kind", "get", "clusters").split()
         return name if known else None
 
 
 def find_programs() -> None:
-    """Put the folder of the programs that were compiled here behind PATH: the machine's own are
-    preferred.
-    """
+    """Append the locally built programs to PATH, so that installed ones take precedence."""
     folders = (os.environ.get("PATH", ""), str(LAB_BIN), "/usr/local/go/bin", "/usr/sbin", "/sbin")
     os.environ["PATH"] = ":".join(folders)
 
 
 def reachable(kubeconfig: str) -> bool:
-    """Whether an API server answers there."""
+    """Return whether the kubeconfig's API server is ready."""
     return commands.answers(
         "kubectl", "--kubeconfig", kubeconfig, "--request-timeout=10s", "get", "--raw", "/readyz"
     )
 
 
 def find() -> Cluster | None:
-    """The cluster that KUBECONFIG names or an earlier run made, if it answers."""
+    """Return the cluster of KUBECONFIG or of an earlier run, if it is reachable."""
     find_programs()
     if named := os.environ.get("KUBECONFIG"):
         if not shutil.which("kubectl"):
@@ -107,7 +101,7 @@ def find() -> Cluster | None:
 
 
 def install_lab_packages() -> None:
-    """Install the Debian packages of an engine and of node images; without root, name them."""
+    """Install the Debian packages for Docker and node images; without root, list them."""
     commands.run(sys.executable, images.KINDLAB, "deps")
 
 
@@ -118,7 +112,7 @@ def can_start_engine() -> bool:
 
 
 def engine() -> None:
-    """See to it that a Docker engine answers."""
+    """Start a Docker engine unless one is running."""
     if commands.answers("docker", "info"):
         return
     if not can_start_engine():
@@ -131,7 +125,7 @@ def engine() -> None:
 
 
 def has_own_nodes() -> bool:
-    """Whether kind's own node image can be had, and with it a cluster without compiling one."""
+    """Return whether kind's stock node image is available, so that none has to be built."""
     return (
         "BASE_IMAGE" not in os.environ
         and all(map(shutil.which, PROGRAMS))
@@ -140,10 +134,10 @@ def has_own_nodes() -> bool:
 
 
 def build() -> None:
-    """Make what takes long, so that no test with a deadline waits for it.
+    """Build the missing programs and images in advance, so that no test's deadline covers them.
 
-    What is present is skipped. No cluster is needed and none is started. Without Go or Docker there
-    is nothing to make: the tests say what that means for them.
+    It needs and starts no cluster. Without Go or Docker it builds nothing, and the tests report
+    what they lack.
     """
     find_programs()
     if not commands.answers("docker", "info") and not can_start_engine():
@@ -160,7 +154,7 @@ def build() -> None:
 
 
 def create() -> Cluster:
-    """A new kind cluster."""
+    """Create a kind cluster."""
     engine()
     if has_own_nodes():
         commands.say(f"creating the kind cluster {NAME}")
@@ -186,14 +180,14 @@ def create() -> Cluster:
 
 
 def ensure() -> Cluster:
-    """A cluster that answers, in use."""
+    """Find or create a cluster, and use it."""
     cluster = find() or create()
     cluster.use()
     return cluster
 
 
 def load(cluster: Cluster, names: dict[str, str]) -> dict[str, str]:
-    """Make the images known to the cluster's nodes; returns the names under which they are."""
+    """Make the images available to the nodes, and return their names there."""
     if registry := os.environ.get("IMAGE_REGISTRY"):
         pushed = {}
         for target, name in names.items():
@@ -217,9 +211,9 @@ def load(cluster: Cluster, names: dict[str, str]) -> dict[str, str]:
 
 
 def install_operator(names: dict[str, str], *, cleaner: bool = False) -> None:
-    """Install the CRDs and the chart, or upgrade them, and wait until the operator answers."""
+    """Install or upgrade the CRDs and the chart, and wait until the operator is ready."""
     commands.say(f"installing the operator into the namespace {NAMESPACE}")
-    # Helm installs CRDs but never upgrades them, so they go their own way.
+    # Helm installs CRDs but never upgrades them, so kubectl applies them.
     commands.run(
         "kubectl",
         "apply",
@@ -229,7 +223,7 @@ def install_operator(names: dict[str, str], *, cleaner: bool = False) -> None:
         commands.ROOT / "crds",
         quiet=True,
     )
-    # A cluster to try things on: its users are its administrators.
+    # Allow everything: a trial cluster's users are its administrators.
     everything = {name: ["*"] for name in ALLOWED}
     settings = ["--set-json", 'watchNamespaces=["*"]']
     settings += ["--set-json", f"allowed={json.dumps(everything)}"]
@@ -247,7 +241,7 @@ def install_operator(names: dict[str, str], *, cleaner: bool = False) -> None:
         "--create-namespace", "--skip-crds", "--wait", "--timeout", OPERATOR_SECONDS, *settings,
         quiet=True,
     )  # fmt: skip
-    # The chart's pods meet the strictest standard: let the cluster hold them to it.
+    # Enforce the strictest Pod Security Standard, which the chart's pods must meet.
     commands.run(
         "kubectl", "label", "--overwrite", "namespace", NAMESPACE,
         "pod-security.kubernetes.io/enforce=restricted", quiet=True,
@@ -255,12 +249,10 @@ def install_operator(names: dict[str, str], *, cleaner: bool = False) -> None:
 
 
 def prepare(*, cleaner: bool = False) -> Cluster:
-    """A cluster with the operator of these sources on it: what `up` and the e2e tests start
-    from.
-    """
+    """Return a cluster with this checkout's operator, for `make up` and the e2e tests."""
     LOCK.parent.mkdir(parents=True, exist_ok=True)
     with LOCK.open("w") as lock:
-        # `make up` in one terminal and `make e2e` in another would trip over each other's Helm.
+        # `make up` in one terminal and `make e2e` in another must not run Helm at once.
         fcntl.flock(lock, fcntl.LOCK_EX)
         cluster = ensure()
         install_operator(load(cluster, images.build()), cleaner=cleaner)
@@ -268,7 +260,7 @@ def prepare(*, cleaner: bool = False) -> Cluster:
 
 
 def metallb(cluster: Cluster) -> None:
-    """Run MetalLB on a cluster of ours that was made from packages, where it is not there yet."""
+    """Install MetalLB on a kindlab cluster, unless it is there."""
     if commands.answers("kubectl", "-n", "metallb-system", "get", "deployment/controller"):
         return
     if cluster.kubeconfig != str(LAB_KUBECONFIG):
@@ -281,10 +273,7 @@ def metallb(cluster: Cluster) -> None:
 
 
 def policies(cluster: Cluster, *, wanted: bool) -> None:
-    """Let the nodes of a cluster that was made from packages enforce NetworkPolicies, or no more.
-
-    Other clusters' networks enforce them or do not; nothing is changed there.
-    """
+    """Turn NetworkPolicy enforcement on or off in a kindlab cluster; leave others alone."""
     if cluster.kubeconfig != str(LAB_KUBECONFIG):
         return
     commands.run(images.KINDLAB, "policies" if wanted else "no-policies", quiet=True)
@@ -313,7 +302,7 @@ def _kind_clusters() -> set[str]:
 
 
 def down(example: Path) -> None:
-    """Take away what `up` made: a cluster of ours whole, else the example zone and the operator."""
+    """Delete the cluster if it is ours, else only the example zone and the operator."""
     cluster = find()
     if cluster is None:
         commands.say("no cluster of ours answers: nothing to take away")
@@ -330,7 +319,7 @@ def down(example: Path) -> None:
             cluster.kubeconfig,
         )
         return
-    # The zone first, while there is someone to look after it.
+    # Delete the zone first, while the operator can still clean up.
     commands.run("kubectl", "delete", "--ignore-not-found", "--timeout=120s", "-f", example)
     commands.run(
         "helm", "uninstall", RELEASE, "--namespace", NAMESPACE, "--ignore-not-found", "--wait"
@@ -343,7 +332,7 @@ def down(example: Path) -> None:
     if kept := commands.output(
         "kubectl", "get", "pvc", "-l", "onezone.dev/zone=zone", "-o", "name"
     ):
-        # Somebody else's cluster: what holds data is theirs to delete.
+        # In somebody else's cluster, leave the data for them to delete.
         commands.say(
             f"volumes are kept ({' '.join(kept.split())}); to delete them and the password:"
         )

@@ -33,7 +33,7 @@ EDITABLE = (PYTHON, "-m", "pip", *INSTALL, "--no-deps", "--no-build-isolation", 
 
 
 def interpreter() -> str:
-    """This interpreter if it is new enough, else a newer one on PATH."""
+    """Return this interpreter if it is new enough, else a newer one on PATH."""
     if sys.version_info >= PYTHON_FLOOR:
         return sys.executable
     for minor in (14, 13, 12, 11):
@@ -45,7 +45,7 @@ def interpreter() -> str:
 
 
 def runtime_digest() -> str:
-    """Changes when oned must be installed again, as after the checkout has moved."""
+    """Return a digest that changes when oned needs reinstalling, as after moving the checkout."""
     digest = hashlib.sha256(os.fsencode(commands.ROOT))
     for name in ("requirements/oned.txt", "oned/pyproject.toml"):
         digest.update((commands.ROOT / name).read_bytes())
@@ -92,7 +92,6 @@ def install_everything() -> None:
 
 
 def main() -> None:
-    """Install what is missing."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--runtime", action="store_true", help="install only what oned needs")
     runtime_only = parser.parse_args().runtime

@@ -1,6 +1,4 @@
-"""Following a OneZone from the outside: waiting until it is Ready, and telling how to reach its
-leader.
-"""
+"""Creates a OneZone, waits until it is Ready, and tells how to reach its leader."""
 
 from __future__ import annotations
 
@@ -13,20 +11,19 @@ from typing import Any
 from tools import commands
 
 NAME = "zone"
-"""Of the zone of `make up`."""
+"""The name of the zone that `make up` creates."""
 READY_SECONDS = 600
 """A zone of three servers needs about one minute; a slow machine that pulls images, several."""
 POLL_SECONDS = 1.0
 
 
 def apply(example: Path) -> None:
-    """Declare the zone."""
     commands.say(f"kubectl apply -f {example.relative_to(commands.ROOT)}")
     commands.run("kubectl", "apply", "-f", example, quiet=True)
 
 
 def observe(name: str) -> dict[str, Any]:
-    """The OneZone as the API server has it now."""
+    """Read the OneZone from the API server."""
     zone: dict[str, Any] = json.loads(
         commands.output("kubectl", "get", "onezone", name, "-o", "json")
     )
@@ -34,13 +31,13 @@ def observe(name: str) -> dict[str, Any]:
 
 
 def condition(zone: dict[str, Any], kind: str) -> dict[str, Any]:
-    """One of the zone's conditions, empty before it was first written."""
+    """Return a condition of the zone, or an empty dict if it is not set yet."""
     found: list[dict[str, Any]] = zone.get("status", {}).get("conditions", [])
     return next((each for each in found if each["type"] == kind), {})
 
 
 def is_ready(zone: dict[str, Any]) -> bool:
-    """Whether the newest spec is what runs."""
+    """Return whether the zone is Ready with its latest spec."""
     status = zone.get("status", {})
     current = status.get("observedGeneration") == zone["metadata"]["generation"]
     complete = len(status.get("servers", [])) == zone["spec"]["replicas"]
@@ -48,7 +45,7 @@ def is_ready(zone: dict[str, Any]) -> bool:
 
 
 def summary(zone: dict[str, Any]) -> str:
-    """What is there and what is awaited, in one line."""
+    """Return the servers' roles and the operator's message, in one line."""
     status = zone.get("status", {})
     servers = " ".join(
         f"{server['name']}={server.get('role', '?')}{'' if server.get('voter') else ' (learner)'}"
@@ -82,7 +79,7 @@ def wait_until_ready(name: str) -> None:
 
 
 def endpoint(name: str) -> str:
-    """The URL of the leader Service: at a node's port, if it has one."""
+    """Return the leader Service's URL, through its NodePort if it has one."""
     service = json.loads(commands.output("kubectl", "get", "service", name, "-o", "json"))
     port = service["spec"]["ports"][0].get("nodePort")
     address = commands.output(
@@ -98,7 +95,7 @@ def endpoint(name: str) -> str:
 
 
 def how_to_reach(name: str, exports: str) -> str:
-    """The lines that lead a person to the leader."""
+    """Return the instructions that `make up` prints."""
     url = endpoint(name)
     direct = f"{url} (inside of the cluster)" if ".svc:" in url else url
     return f"""

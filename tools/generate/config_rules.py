@@ -1,6 +1,6 @@
 """Translates oned's settings into the rules by which the operator validates ``spec.config``.
 
-The rules accept only spellings that release 0.2 reads too, since a zone may still run it.
+The rules accept only spellings that every supported oned reads, since a zone may run an older one.
 """
 
 from __future__ import annotations

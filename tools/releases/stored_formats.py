@@ -1,7 +1,7 @@
 """Records what the newest zone level stores.
 
-tests/releases/levels has one file for each level since release 0.2. A line is a group, a colon, and
-its names. The file of a released level is never rewritten.
+tests/releases/levels has one file for each recorded level. A line is a group, a colon, and its
+names. The file of a released level is never rewritten.
 """
 
 from __future__ import annotations
