@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
+from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step, work
+from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import suspend
+from oned.resources.vms.operations.live_migrate import LiveMigrate
 from oned.resources.vms.steps import power
 from oned.resources.vms.steps.migration import orders
 from oned.resources.vms.steps.migration.move import Move
@@ -156,3 +159,15 @@ class Migrate(Move):
         if is_saved and run.step in ("prepare", "copy", "adopt"):
             return self.leave(run) if self.has_moved else None  # the target needs no source
         return None if run.began_in is State.SUSPENDED else self.give_up_guest(run)
+
+
+def choose(vm: Vm, *, live: bool, mode: int) -> Move:
+    """The operation that migrates a VM in its present state, still without a target."""
+    state = vm.lifecycle_state.without_backup
+    if state not in Migrate.KIND.begins_in:
+        why = ""
+        if state is State.UNKNOWN:
+            command = f"onehost fenced {vm.current_history.hid}"
+            why = f": the VM may still run on its host. If that is powered off, run '{command}'"
+        raise action_error(f"Migrate action is not available for state {state.name}{why}")
+    return LiveMigrate() if live and state is State.RUNNING else Migrate(mode=mode)

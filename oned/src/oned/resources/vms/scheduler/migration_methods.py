@@ -1,4 +1,4 @@
-"""one.vm.migrate, and the same for the scheduler."""
+"""``one.vm.migrate``."""
 
 from __future__ import annotations
 
@@ -9,15 +9,12 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.tables.levels import Level
-from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms import lifecycle
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.model import Vm
-from oned.resources.vms.operations.live_migrate import LiveMigrate
-from oned.resources.vms.operations.migrate import MODES, Migrate
-from oned.resources.vms.steps.migration.move import Move
+from oned.resources.vms.operations.migrate import MODES, choose
 
 
 def register(registry: Registry) -> None:
@@ -56,15 +53,3 @@ def _migrate(  # noqa: PLR0917
     with Draft(call) as draft:
         lifecycle.start(draft, draft.edit(Vm, oid), move)
     return oid
-
-
-def choose(vm: Vm, *, live: bool, mode: int) -> Move:
-    """The operation that migrates a VM in its present state, still without a target."""
-    state = vm.lifecycle_state.without_backup
-    if state not in Migrate.KIND.begins_in:
-        why = ""
-        if state is State.UNKNOWN:
-            command = f"onehost fenced {vm.current_history.hid}"
-            why = f": the VM may still run on its host. If that is powered off, run '{command}'"
-        raise action_error(f"Migrate action is not available for state {state.name}{why}")
-    return LiveMigrate() if live and state is State.RUNNING else Migrate(mode=mode)

@@ -15,8 +15,9 @@ from oned.resources.vms import affinity, lifecycle
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.history import transitions
 from oned.resources.vms.model import Vm
+from oned.resources.vms.operations import migrate
 from oned.resources.vms.operations.migrate import SAVE
-from oned.resources.vms.scheduler import demands, migration_methods
+from oned.resources.vms.scheduler import demands
 from oned.resources.vms.scheduler.choice import NoPlacement, choose
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening
@@ -94,9 +95,7 @@ def carry_out(call: Call, oid: int, host_id: int | None) -> None:
                 host = call.load(Host, host_id)
                 evacuation.move(draft, draft.update(vm), host, enforce=True, by="the scheduler")
                 return
-            move = migration_methods.choose(
-                vm, live=bool(settings.live_rescheds), mode=settings.cold_mode
-            )
+            move = migrate.choose(vm, live=bool(settings.live_rescheds), mode=settings.cold_mode)
             move.host_id, move.enforce = host_id, True
             if lifecycle.accepts(draft, vm, move):
                 lifecycle.start(draft, draft.edit(Vm, oid), move, cause="migrate by the scheduler")
