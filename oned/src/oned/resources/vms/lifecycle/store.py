@@ -11,7 +11,7 @@ from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
 from oned.model.tables.table import Table
-from oned.resources.vms.lifecycle import level3
+from oned.resources.vms.lifecycle import compat
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
 from oned.resources.vms.model import Vm
@@ -26,11 +26,11 @@ def load(draft: Draft, vm: Vm) -> Run:
         return run
     run.placements = draft.find(PLACEMENTS, vm=vm.oid)
     if is_old := run.state.is_on_host and not run.placements:
-        run.placements = [level3.placement(vm)]
+        run.placements = [compat.placement(vm)]
     for host_id, name in _order_names(run).items():
         if row := draft.get(orders.ROWS, name):
             run.orders[host_id] = OpenOrder.parse(row.body)._replace(host_id=host_id)
-    run.open = level3.operation(run) if is_old else draft.get(OPERATIONS, vm.oid)
+    run.open = compat.operation(run) if is_old else draft.get(OPERATIONS, vm.oid)
     return run
 
 
@@ -45,7 +45,7 @@ def editing(draft: Draft, vm: Vm) -> Iterator[Run]:
         draft.delete(orders.ROWS, name)
     for name, order in after.items():
         if order != before.get(name):
-            draft.put(orders.ROWS, (order if has_rows else level3.order(run, order)).row(name))
+            draft.put(orders.ROWS, (order if has_rows else compat.order(run, order)).row(name))
     if not has_rows:
         return
     for each in placements:
