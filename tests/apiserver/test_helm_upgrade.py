@@ -15,7 +15,7 @@ from lab.goprograms import HELM
 from lab.operatorlab.lab import ZONES, Lab
 from onezone_operator.config import Allowed, Settings
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile import allowance
+from onezone_operator.reconcile import allowlist
 from tests.apiserver.rendering import CHART, RENDER_SECONDS
 
 HOME, TEAM = "upgrade-home", "upgrade-team"
@@ -131,7 +131,7 @@ def test_the_chart_asks_for_exactly_what_the_operator_needs(upgrade: Upgrade, la
     needed = {("second", "second-ssh", "allowed.secrets")}
     for name in ("first", "second"):
         spec = OneZone.model_validate(lab.zone(TEAM, name)).spec
-        for use in allowance._uses(spec, IMAGE):
+        for use in allowlist._uses(spec, IMAGE):
             needed.add((name, use.name, f"allowed.{Allowed.model_fields[use.kind].alias}"))
     error = upgrade({"NAMESPACES": TEAM}, watchNamespaces=[TEAM])
     assert asked_for(error) == needed, error

@@ -13,7 +13,7 @@ from hatchling.builders.wheel import WheelBuilder
 from oned import __version__
 from oned.model.tables.levels import LATEST
 from onezone_operator.config import Settings
-from onezone_operator.reconcile.upgrade import LOG_FORMATS, ZONE_LEVELS, Version
+from onezone_operator.reconcile.servers.upgrade import LOG_FORMATS, ZONE_LEVELS, Version
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "charts" / "onezone-operator"

@@ -40,7 +40,7 @@ can also be the operator's current step, such as `ReplacePod`.
 
 def _used() -> set[str]:
     """Every constant in the source that has the form of a reason."""
-    paths = SOURCE.glob("*.py")
+    paths = SOURCE.rglob("*.py")
     return {word for path in paths for word in _words_of(ast.parse(path.read_text()))}
 
 

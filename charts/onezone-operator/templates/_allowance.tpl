@@ -1,5 +1,5 @@
 {{/*
-The operator's check of `allowed` (reconcile/allowance.py), for upgrade-check.yaml. tests/apiserver/test_helm_upgrade.py
+The operator's check of `allowed` (reconcile/allowlist.py), for upgrade-check.yaml. tests/apiserver/test_helm_upgrade.py
 compares the two. spec.config is left out: a zone whose configuration is refused is still managed.
 */}}
 

@@ -302,7 +302,7 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {"apiGroups": [GROUP], "resources": [f"{PLURAL}/status"], "verbs": ["patch"]},
     {"apiGroups": [GROUP], "resources": [TASK_PLURAL], "verbs": ["list", "watch", "delete"]},
     {"apiGroups": [GROUP], "resources": [f"{TASK_PLURAL}/status"], "verbs": ["patch"]},
-    # Deleted only to be recreated for the same pods: see reconcile.volumes.
+    # Deleted only to be recreated for the same pods: see reconcile.servers.volumes.
     {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": [*_CHILD, "delete"]},
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch", "patch", "delete"]},
     # Patched to expand volumes. Deleted only by a task that replaces the server: see

@@ -32,7 +32,9 @@ from hypothesis import strategies as st
 
 from onezone_operator.errors import Conflict, OperatorError
 from onezone_operator.handlers import reconciler
-from onezone_operator.reconcile import certificates, plan, volumes
+from onezone_operator.reconcile import plan
+from onezone_operator.reconcile.objects import certificates
+from onezone_operator.reconcile.servers import volumes
 from onezone_operator.reconcile.steps import (
     ApplyObjects,
     CreateObject,

@@ -11,8 +11,8 @@ import pytest
 from onezone_operator.models.observed import ObservedJob
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.reconcile import plan
-from onezone_operator.reconcile.backup_status import build_backup_status, judge_backups
-from onezone_operator.reconcile.backups import ATTEMPTS_MAX
+from onezone_operator.reconcile.backup.backup_status import build_backup_status, judge_backups
+from onezone_operator.reconcile.backup.backups import ATTEMPTS_MAX
 from onezone_operator.reconcile.steps import (
     CreateObject,
     DeleteObject,

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from onezone_operator import naming
 from onezone_operator.reconcile import build_status, diagnose, plan
 from onezone_operator.reconcile.forecast import forecast
-from onezone_operator.reconcile.rollout import BROKEN_AFTER
+from onezone_operator.reconcile.servers.rollout import BROKEN_AFTER
 from onezone_operator.reconcile.steps import FenceServer, RemoveMember, ReplacePod, Wait
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
 

@@ -9,7 +9,7 @@ import pytest
 from onezone_operator.models.observed import ObservedStatefulSet, ObservedVolume
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.reconcile.notices import notices_of_change
+from onezone_operator.reconcile.reporting.notices import notices_of_change
 from onezone_operator.reconcile.steps import ApplyObjects, Nothing, SetReplicas, Wait
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
 from tests.operator.support.world import World

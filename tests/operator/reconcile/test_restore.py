@@ -16,9 +16,9 @@ from onezone_operator.models.observed import (
 )
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.reconcile.forced_bootstrap import ForcedBootstrap
-from onezone_operator.reconcile.restore import forced_bootstrap_text, restore_storage
-from onezone_operator.reconcile.sources import source_of_task
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import ForcedBootstrap
+from onezone_operator.reconcile.bootstrap.restore import forced_bootstrap_text, restore_storage
+from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.steps import ApplyObjects, CreateAuthority, Wait
 from onezone_operator.resources.children import Shape, build_children
 from tests.operator.reconcile.test_backup_plan import S3, VOLUME, build_backup, build_taken

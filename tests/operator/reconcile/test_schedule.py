@@ -9,7 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from onezone_operator.models.backups import BackupSchedule, Retention
-from onezone_operator.reconcile.schedule import FAILED_KEPT, find_expired, kept, read_calendar
+from onezone_operator.reconcile.backup.schedule import (
+    FAILED_KEPT,
+    find_expired,
+    kept,
+    read_calendar,
+)
 from tests.operator.reconcile.test_backup_plan import build_taken
 
 

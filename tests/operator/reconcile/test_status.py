@@ -10,9 +10,9 @@ import pytest
 from onezone_operator.models.observed import ObservedAuthority, ObservedRoute
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.reconcile.conditions import CONDITIONS
-from onezone_operator.reconcile.notices import notices_of_change
-from onezone_operator.reconcile.status import HISTORY_MAX
+from onezone_operator.reconcile.reporting.conditions import CONDITIONS
+from onezone_operator.reconcile.reporting.notices import notices_of_change
+from onezone_operator.reconcile.reporting.status import HISTORY_MAX
 from onezone_operator.reconcile.steps import RemoveMember, SetReplicas, Wait, rounded_lag
 from tests.operator.support.facts import (
     NOW,

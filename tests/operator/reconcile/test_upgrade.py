@@ -10,9 +10,10 @@ from hypothesis import strategies as st
 
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedStatefulSet, ReportedLevel
-from onezone_operator.reconcile import build_status, plan, upgrade
+from onezone_operator.reconcile import build_status, plan
+from onezone_operator.reconcile.servers import upgrade
+from onezone_operator.reconcile.servers.upgrade import Version, judge_path
 from onezone_operator.reconcile.steps import ApplyObjects, RegisterMember, Wait
-from onezone_operator.reconcile.upgrade import Version, judge_path
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
 from tests.operator.support.world import World
 

@@ -10,8 +10,9 @@ import pytest
 
 from onezone_operator.models.observed import ObservedStatefulSet, ObservedVolume
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.reconcile.notices import notices_of_change
 from onezone_operator.reconcile.quorum import diagnose
+from onezone_operator.reconcile.reporting.notices import notices_of_change
+from onezone_operator.reconcile.servers.volumes import judge_volumes
 from onezone_operator.reconcile.steps import (
     ApplyObjects,
     ExpandVolume,
@@ -20,7 +21,6 @@ from onezone_operator.reconcile.steps import (
     RegisterMember,
     Wait,
 )
-from onezone_operator.reconcile.volumes import judge_volumes
 from tests.operator.support.facts import (
     NOW,
     UUID,

@@ -12,7 +12,8 @@ from hypothesis import strategies as st
 from onezone_operator import naming
 from onezone_operator.models.onezone import MaintenanceWindow
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.reconcile.rollout import BROKEN_AFTER
+from onezone_operator.reconcile.servers.maintenance_windows import find_opening
+from onezone_operator.reconcile.servers.rollout import BROKEN_AFTER
 from onezone_operator.reconcile.steps import (
     AnnounceAuthority,
     FenceServer,
@@ -23,7 +24,6 @@ from onezone_operator.reconcile.steps import (
     ReplacePod,
     Wait,
 )
-from onezone_operator.reconcile.windows import find_opening
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
 from tests.operator.support.world import World
 

@@ -17,8 +17,8 @@ from onezone_operator.config import Allowed
 from onezone_operator.models.observed import ObservedStatefulSet, ReportedArchive
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile import plan
-from onezone_operator.reconcile.allowance import plan_not_allowed
-from onezone_operator.reconcile.restore import forced_bootstrap_text
+from onezone_operator.reconcile.allowlist import plan_not_allowed
+from onezone_operator.reconcile.bootstrap.restore import forced_bootstrap_text
 from onezone_operator.reconcile.steps import ApplyObjects, ReportTask
 from onezone_operator.resources.configuration import build_oned_conf
 from onezone_operator.resources.pod import build_pod_template

@@ -6,7 +6,7 @@ import pytest
 
 from onezone_operator.config import Allowed, Settings
 from onezone_operator.models.backups import BackupStorage
-from onezone_operator.reconcile.allowance import find_refused_storage
+from onezone_operator.reconcile.allowlist import find_refused_storage
 from tests.operator.support.facts import build_observed, build_zone
 
 

@@ -11,7 +11,7 @@ from onezone_operator import naming
 from onezone_operator.handlers.reconciler import Reconciler
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezonebackup import OneZoneBackup
-from onezone_operator.reconcile.policies import backup_storages, plan_spare_policy
+from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
 from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.policies import find_operator_namespace, policy_names
 from tests.operator.convergence.test_model_world import grown

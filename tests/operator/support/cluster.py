@@ -13,7 +13,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, Forbidden, Invalid, NotFound
-from onezone_operator.kube.ports import KINDS
+from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.quantity import amount
 from onezone_operator.resources.metadata import digest
 

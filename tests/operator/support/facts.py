@@ -17,7 +17,7 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.console import wants_ready_only
+from onezone_operator.reconcile.objects.console import wants_ready_only
 from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.console import build_console
 

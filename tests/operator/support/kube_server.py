@@ -16,8 +16,8 @@ from typing import Any
 from aiohttp import web
 
 from onezone_operator.errors import ZoneError
-from onezone_operator.kube.ports import KINDS
-from onezone_operator.zone.ports import ApiAddress
+from onezone_operator.kube.interface import KINDS
+from onezone_operator.zone.interface import ApiAddress
 from tests.operator.support.cluster import merge_patch
 from tests.operator.support.world import NAMESPACE, World
 

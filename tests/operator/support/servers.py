@@ -17,7 +17,7 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 from onezone_operator.models.quantity import amount
-from onezone_operator.zone.ports import ApiAddress
+from onezone_operator.zone.interface import ApiAddress
 from tests.operator.support.certificates import Certificates, check_acceptance, run_kubelet
 from tests.operator.support.cluster import NAMESPACE, ZONE, Cluster, Disk, ViolationError
 

@@ -44,8 +44,8 @@ from onezone_operator.kube.authority import (
 from onezone_operator.kube.backups import create_object, write_backup_status
 from onezone_operator.kube.configuration import write_config_secret
 from onezone_operator.kube.importing import read_imported_key
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import Credentials, secret_data
-from onezone_operator.kube.ports import KubeApi
 from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
@@ -82,7 +82,7 @@ from onezone_operator.reconcile.steps import (
     Step,
     WriteConfigSecret,
 )
-from onezone_operator.zone.ports import ApiAddress, ZoneApi
+from onezone_operator.zone.interface import ApiAddress, ZoneApi
 
 __all__ = ["Executor"]
 

@@ -35,12 +35,12 @@ from onezone_operator.handlers.metrics import (
 )
 from onezone_operator.kube.apply import write_status
 from onezone_operator.kube.events import create_event
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import observe_kubernetes, read_zone
-from onezone_operator.kube.ports import KubeApi
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.reconcile.notices import notices_of_change
+from onezone_operator.reconcile.reporting.notices import notices_of_change
 from onezone_operator.reconcile.steps import (
     ExpandVolume,
     Nothing,
@@ -50,7 +50,7 @@ from onezone_operator.reconcile.steps import (
     Wait,
     WaitForCatchUp,
 )
-from onezone_operator.zone.ports import ZoneApi
+from onezone_operator.zone.interface import ZoneApi
 
 __all__ = ["Outcome", "Reconciler"]
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, FactsChanged, NotFound
-from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.observed import Manifest, ObjectKey
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus

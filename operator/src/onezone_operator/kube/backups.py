@@ -10,7 +10,7 @@ from pydantic import ValidationError
 
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, FactsChanged, NotFound
-from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.observed import Manifest, ObservedJob
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus

@@ -17,7 +17,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import NotFound, Unavailable
-from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.store import Store, version_of
 from onezone_operator.models.observed import Manifest
 

@@ -31,7 +31,7 @@ from onezone_operator.errors import (
     OperatorError,
     Unavailable,
 )
-from onezone_operator.kube.ports import KINDS
+from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
 
 __all__ = ["KubeClient"]

@@ -11,7 +11,7 @@ from dataclasses import replace
 from onezone_operator import naming
 from onezone_operator.errors import BadConfig, FactsChanged
 from onezone_operator.kube.apply import read_secret, replace_secret, secret_data
-from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.observed import Manifest, ObservedConfig
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.zone_config import (

@@ -6,7 +6,7 @@ import uuid
 from datetime import datetime
 
 from onezone_operator import naming
-from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.onezone import OneZone
 
 __all__ = ["create_event"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from onezone_operator import naming
 from onezone_operator.errors import FactsChanged
 from onezone_operator.kube.apply import read_secret, secret_data
-from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.importing import secret_keys
 

@@ -26,7 +26,7 @@ from onezone_operator.kube.certificates import (
 )
 from onezone_operator.kube.configuration import observe_config
 from onezone_operator.kube.importing import find_secret_problem
-from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.observed import (
     Manifest,
     ObjectKey,

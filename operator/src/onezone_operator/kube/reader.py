@@ -19,7 +19,7 @@ from kubernetes.aio.client import Configuration
 from onezone_operator import naming
 from onezone_operator.errors import Forbidden, KubeError, NotFound, OperatorError, Unavailable
 from onezone_operator.kube.client import KubeClient
-from onezone_operator.kube.ports import KINDS
+from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
 
 __all__ = ["KubeReader"]

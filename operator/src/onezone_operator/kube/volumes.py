@@ -15,7 +15,7 @@ from onezone_operator.errors import (
     NotFound,
     VolumeRefused,
 )
-from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.onezone import OneZone
 
 __all__ = ["delete_stateful_set", "expand_volume"]

@@ -210,7 +210,7 @@ class OneZone(Model):
     address_type: Annotated[str, Field(exclude=True)] = "IPv4"
     """Family of the pods' addresses."""
     oned_conf: Annotated[str | None, Field(exclude=True)] = None
-    """The text for the ConfigMap if there is a spec.config; see ``reconcile.configuration``."""
+    """The text for the ConfigMap with a spec.config; see ``reconcile.objects.configuration``."""
 
     @property
     def name(self) -> str:

@@ -4,3 +4,7 @@ It reads the Kubernetes API and, through its pod proxy, the servers, with the us
 then evaluates the facts with the operator's pure code. ``gather`` reads; ``view`` and ``report``
 are pure.
 """
+
+from onezone_operator import compat
+
+compat.install(__name__)

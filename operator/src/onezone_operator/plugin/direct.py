@@ -11,7 +11,7 @@ from onezone_operator.kube import KubeReader
 from onezone_operator.kube.observe import secret_data
 from onezone_operator.plugin.view import Facts
 from onezone_operator.reconcile import diagnose
-from onezone_operator.reconcile.seed import zone_uuid
+from onezone_operator.reconcile.bootstrap.seed import zone_uuid
 from onezone_operator.reconcile.steps import BEST_SERVER
 from onezone_operator.zone.codec import decode_answer, encode_call
 

@@ -1,6 +1,6 @@
 """The entry point of ``kubectl onezone``, and the commands that only read.
 
-Commands that change a zone are in ``plugin.acts``. The docstring of ``main`` has the exit codes.
+Commands that change a zone are in ``plugin.operations``. ``main`` documents the exit codes.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from onezone_operator.errors import (
 )
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
-from onezone_operator.plugin import acts, completion, gather, report, ssh, view
+from onezone_operator.plugin import completion, gather, operations, report, ssh, view
 from onezone_operator.plugin.console import console
 from onezone_operator.plugin.files import name_of, read_text
 from onezone_operator.plugin.session import (
@@ -295,7 +295,7 @@ async def _all_shown(shown: list[Any]) -> int:
     return code
 
 
-for act in (*acts.COMMANDS, *ssh.COMMANDS, console):
+for act in (*operations.COMMANDS, *ssh.COMMANDS, console):
     main.add_command(act)
 
 

@@ -11,7 +11,7 @@ from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import LevelStatus
 from onezone_operator.reconcile import Health, Step, build_status, plan
-from onezone_operator.reconcile.allowance import NOT_ALLOWED
+from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
 from onezone_operator.reconcile.steps import Nothing, Wait
 

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped
 from onezone_operator.reconcile.quorum import Diagnosis, Health, majority
-from onezone_operator.reconcile.seed import is_bootstrapped
 
 __all__ = ["Finding", "explain"]
 

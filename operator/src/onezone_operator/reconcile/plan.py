@@ -12,47 +12,25 @@ from datetime import datetime
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.activation import advice, is_inactive
-from onezone_operator.reconcile.allowance import plan_not_allowed
-from onezone_operator.reconcile.backups import plan_backups, plan_waiting_backup
-from onezone_operator.reconcile.certificates import (
-    plan_certificate_request,
-    plan_rotation,
-    plan_spare_certificates,
-)
-from onezone_operator.reconcile.configuration import (
-    choose_config,
-    plan_config_secret,
-    plan_spare_config_secret,
-)
-from onezone_operator.reconcile.console import is_dispensable, plan_spare_console, wants_ready_only
-from onezone_operator.reconcile.diagnosis import explain
-from onezone_operator.reconcile.fencing import explain_fences, fenced_servers, plan_fence
-from onezone_operator.reconcile.forced_bootstrap import (
+from onezone_operator.reconcile.allowlist import plan_not_allowed
+from onezone_operator.reconcile.backup.backups import plan_backups, plan_waiting_backup
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import (
     keeps_volumes,
     plan_forced_bootstrap,
     plan_previews,
 )
-from onezone_operator.reconcile.hibernation import plan_hibernation
-from onezone_operator.reconcile.importing import approved_digest, plan_dry_run, plan_import_progress
-from onezone_operator.reconcile.level import plan_level
-from onezone_operator.reconcile.membership import (
-    known_size,
-    lacks_pods,
-    plan_lost_quorum,
-    plan_membership,
+from onezone_operator.reconcile.bootstrap.importing import (
+    approved_digest,
+    plan_dry_run,
+    plan_import_progress,
 )
-from onezone_operator.reconcile.policies import backup_storages, plan_spare_policy
-from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
-from onezone_operator.reconcile.restore import (
+from onezone_operator.reconcile.bootstrap.restore import (
     forced_bootstrap_text,
     is_restored,
     plan_missing_backup,
     restore_storage,
 )
-from onezone_operator.reconcile.rollout import plan_broken_pod, plan_rollout
-from onezone_operator.reconcile.routing import plan_route
-from onezone_operator.reconcile.seed import (
+from onezone_operator.reconcile.bootstrap.seed import (
     initial_replicas,
     is_bootstrapped,
     plan_bootstrap,
@@ -60,15 +38,45 @@ from onezone_operator.reconcile.seed import (
     plan_secrets,
     zone_uuid,
 )
-from onezone_operator.reconcile.steps import ApplyObjects, Nothing, Rest, Step, Wait
-from onezone_operator.reconcile.tasks import plan_finished_tasks, plan_task
-from onezone_operator.reconcile.upgrade import find_blocked, hold_image
-from onezone_operator.reconcile.volumes import (
+from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.objects.certificates import (
+    plan_certificate_request,
+    plan_rotation,
+    plan_spare_certificates,
+)
+from onezone_operator.reconcile.objects.configuration import (
+    choose_config,
+    plan_config_secret,
+    plan_spare_config_secret,
+)
+from onezone_operator.reconcile.objects.console import (
+    is_dispensable,
+    plan_spare_console,
+    wants_ready_only,
+)
+from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
+from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
+from onezone_operator.reconcile.reporting.activation import advice, is_inactive
+from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers, plan_fence
+from onezone_operator.reconcile.servers.hibernation import plan_hibernation
+from onezone_operator.reconcile.servers.level import plan_level
+from onezone_operator.reconcile.servers.membership import (
+    known_size,
+    lacks_pods,
+    plan_lost_quorum,
+    plan_membership,
+)
+from onezone_operator.reconcile.servers.rollout import plan_broken_pod, plan_rollout
+from onezone_operator.reconcile.servers.routing import plan_route
+from onezone_operator.reconcile.servers.upgrade import find_blocked, hold_image
+from onezone_operator.reconcile.servers.volumes import (
     plan_full_volume,
     plan_terminating_stateful_set,
     plan_volumes,
     releases_volumes,
 )
+from onezone_operator.reconcile.steps import ApplyObjects, Nothing, Rest, Step, Wait
+from onezone_operator.reconcile.tasks import plan_finished_tasks, plan_task
 from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.console import build_console
 from onezone_operator.resources.drift import find_drift

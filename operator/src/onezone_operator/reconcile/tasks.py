@@ -16,8 +16,8 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 from onezone_operator.models.request import SUCCEEDED
 from onezone_operator.models.status import Condition
-from onezone_operator.reconcile.membership import build_registration, own_members
 from onezone_operator.reconcile.quorum import Diagnosis, majority
+from onezone_operator.reconcile.servers.membership import build_registration, own_members
 from onezone_operator.reconcile.steps import (
     BEST_SERVER,
     DeleteObject,

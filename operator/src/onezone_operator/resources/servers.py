@@ -32,7 +32,7 @@ def build_stateful_set(
         replicas: the number of pods, which follows the membership, not ``spec.replicas``.
         zone_uuid: written on each volume, to identify it if it is retained.
         live: the existing StatefulSet. Its PVC templates are immutable, so they are copied;
-            ``reconcile.volumes`` handles changes to them.
+            ``reconcile.servers.volumes`` handles changes to them.
         restore_storage: mounted in the init container during a restore.
         import_digest: the digest of the approved import, until the first server has run it.
         keeps_volumes: retain volumes on a scale-down, regardless of the policy.

@@ -23,7 +23,7 @@ from onezone_operator.zone.codec import (
     encode_call,
     parse_report,
 )
-from onezone_operator.zone.ports import ApiAddress
+from onezone_operator.zone.interface import ApiAddress
 
 __all__ = ["ZoneClient"]
 

@@ -12,7 +12,7 @@ from datetime import datetime
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.certificates import (
+from onezone_operator.reconcile.objects.certificates import (
     plan_api_certificate,
     plan_peers_certificates,
 )

@@ -18,9 +18,9 @@ from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.request import SUCCEEDED
 from onezone_operator.models.status import Condition
 from onezone_operator.naming import BACKUP_KIND, backup_job_name, delete_job_name
-from onezone_operator.reconcile.allowance import NOT_ALLOWED, find_refused_storage
+from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
+from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar
 from onezone_operator.reconcile.quorum import Diagnosis
-from onezone_operator.reconcile.schedule import find_expired, read_calendar
 from onezone_operator.reconcile.steps import (
     CreateObject,
     DeleteObject,

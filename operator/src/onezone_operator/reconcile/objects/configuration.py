@@ -11,8 +11,8 @@ from onezone_operator.errors import BadConfig
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.zone_config import parse_settings
-from onezone_operator.reconcile.allowance import NOT_ALLOWED, find_refused_settings
-from onezone_operator.reconcile.rollout import outdated_pods
+from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_settings
+from onezone_operator.reconcile.servers.rollout import outdated_pods
 from onezone_operator.reconcile.steps import Step, Wait, WriteConfigSecret
 from onezone_operator.resources.configuration import render_oned_conf
 

@@ -16,8 +16,8 @@ from onezone_operator.models.bootstrap import (
 from onezone_operator.models.import_report import ImportReport, parse_import_report
 from onezone_operator.models.observed import ObservedJob, ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.configuration import choose_config
-from onezone_operator.reconcile.seed import is_bootstrapped
+from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped
+from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.steps import CreateObject, Step, Wait
 from onezone_operator.resources.importing import build_dry_run_job, dry_run_name
 

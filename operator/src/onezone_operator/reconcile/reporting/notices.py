@@ -6,9 +6,9 @@ Steps have their own Events (``Step.notice``).
 from __future__ import annotations
 
 from onezone_operator.models.status import OneZoneStatus
+from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
+from onezone_operator.reconcile.servers.volumes import REFUSALS
 from onezone_operator.reconcile.steps import Notice
-from onezone_operator.reconcile.volumes import CONDITION as VOLUMES
-from onezone_operator.reconcile.volumes import REFUSALS
 
 __all__ = ["CHANGES", "notices_of_change"]
 

@@ -12,9 +12,9 @@ from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.forced_bootstrap import ForcedBootstrap
-from onezone_operator.reconcile.seed import is_bootstrapped
-from onezone_operator.reconcile.sources import source_of_task, source_of_zone
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import ForcedBootstrap
+from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task, source_of_zone
+from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped
 from onezone_operator.reconcile.steps import Step, Wait
 from onezone_operator.reconcile.tasks import active_task
 

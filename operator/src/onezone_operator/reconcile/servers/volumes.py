@@ -19,8 +19,8 @@ from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedVolume, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.quantity import amount, are_equal
-from onezone_operator.reconcile.membership import known_size
 from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.servers.membership import known_size
 from onezone_operator.reconcile.steps import ExpandVolume, RecreateStatefulSet, Step, Wait
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
 

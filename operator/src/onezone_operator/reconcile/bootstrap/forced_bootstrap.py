@@ -16,11 +16,11 @@ from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.recovery import RecoveryTarget
-from onezone_operator.reconcile import recovery
-from onezone_operator.reconcile.allowance import find_refused_location
-from onezone_operator.reconcile.membership import known_size
+from onezone_operator.reconcile.allowlist import find_refused_location
+from onezone_operator.reconcile.bootstrap import point_in_time
+from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.quorum import Diagnosis, Health
-from onezone_operator.reconcile.sources import source_of_task
+from onezone_operator.reconcile.servers.membership import known_size
 from onezone_operator.reconcile.steps import ApplyObjects, ReportTask, SetReplicas, Step, Wait
 from onezone_operator.reconcile.tasks import active_task, fail, report, start, succeed
 from onezone_operator.resources.children import (
@@ -97,7 +97,7 @@ def plan_forced_bootstrap(
     if not task.is_started:
         return _begin(zone, observed, diagnosis, task, now)
     request = ForcedBootstrap(
-        task.uid, str(task.status.server), task.status.location, recovery.target_of(task)
+        task.uid, str(task.status.server), task.status.location, point_in_time.target_of(task)
     )
     live = _live_request(zone, observed)
     if live == replace(request, server="").text():
@@ -119,7 +119,7 @@ def _begin(
     message = f"Rebuilding the zone from {server}"
     location, history = (
         _source(zone, observed, task),
-        recovery.pinned_history(task, diagnosis.leader),
+        point_in_time.pinned_history(task, diagnosis.leader),
     )
     return start(
         task, message, now, server=server, preview=sentences, location=location, history=history
@@ -199,7 +199,7 @@ def _restore_outlook(
     source = found.location
     refused = find_refused_location(source, found.storage, observed.allowed)
     if found.target is not None:
-        refused = refused or recovery.find_unreachable(found.target, diagnosis.leader, now)
+        refused = refused or point_in_time.find_unreachable(found.target, diagnosis.leader, now)
     if refused is not None:
         return refused, []
     server = _founder(zone, observed, diagnosis, task)
@@ -211,7 +211,7 @@ def _restore_outlook(
             f"All servers are stopped. The zone is rebuilt on {server}, at first its only member,"
             f" from {source}."
         ),
-        recovery.describe_loss(found.target)
+        point_in_time.describe_loss(found.target)
         if found.target is not None
         else "Everything that was changed since that backup was taken is lost.",
         (

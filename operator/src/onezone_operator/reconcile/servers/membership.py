@@ -12,8 +12,8 @@ from dataclasses import replace
 from onezone_operator import naming
 from onezone_operator.models.observed import Member, ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.bootstrap.seed import initial_replicas
 from onezone_operator.reconcile.quorum import Diagnosis, majority
-from onezone_operator.reconcile.seed import initial_replicas
 from onezone_operator.reconcile.steps import (
     RegisterMember,
     RemoveMember,

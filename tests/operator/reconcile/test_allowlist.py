@@ -12,7 +12,7 @@ from onezone_operator.config import Allowed
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.reconcile import plan
-from onezone_operator.reconcile.allowance import NOT_ALLOWED
+from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.steps import Wait
 
 IMAGE = "registry.example.org:5000/onezone/oned:0.1.0"

@@ -19,15 +19,15 @@ from onezone_operator.models.status import (
     PlanStatus,
     ServerStatus,
 )
-from onezone_operator.reconcile.backup_status import build_backup_status
-from onezone_operator.reconcile.certificates import certificate_ends
-from onezone_operator.reconcile.conditions import Verdict, judge
-from onezone_operator.reconcile.console import build_console_status
+from onezone_operator.reconcile.backup.backup_status import build_backup_status
+from onezone_operator.reconcile.bootstrap.importing import build_import_status
+from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.diagnosis import explain
-from onezone_operator.reconcile.importing import build_import_status
-from onezone_operator.reconcile.level import build_level_status
+from onezone_operator.reconcile.objects.certificates import certificate_ends
+from onezone_operator.reconcile.objects.console import build_console_status
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, diagnose
-from onezone_operator.reconcile.seed import is_bootstrapped, zone_uuid
+from onezone_operator.reconcile.reporting.conditions import Verdict, judge
+from onezone_operator.reconcile.servers.level import build_level_status
 from onezone_operator.reconcile.steps import Rest, Step, rounded_lag
 
 __all__ = ["build_status", "timestamp"]

@@ -10,8 +10,8 @@ from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.status import BackupStatus
-from onezone_operator.reconcile.backups import zone_backups
-from onezone_operator.reconcile.schedule import read_calendar
+from onezone_operator.reconcile.backup.backups import zone_backups
+from onezone_operator.reconcile.backup.schedule import read_calendar
 
 __all__ = ["BackupVerdict", "build_backup_status", "judge_backups"]
 

@@ -8,27 +8,27 @@ from typing import Literal
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.activation import advice
-from onezone_operator.reconcile.backup_status import judge_backups
-from onezone_operator.reconcile.certificates import certificate_trouble
-from onezone_operator.reconcile.configuration import choose_config
+from onezone_operator.reconcile.backup.backup_status import judge_backups
+from onezone_operator.reconcile.bootstrap.restore import is_restored
+from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped
 from onezone_operator.reconcile.diagnosis import explain
-from onezone_operator.reconcile.fencing import fenced_servers
-from onezone_operator.reconcile.hibernation import is_asleep
+from onezone_operator.reconcile.objects.certificates import certificate_trouble
+from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
-from onezone_operator.reconcile.restore import is_restored
-from onezone_operator.reconcile.rollout import outdated_pods
-from onezone_operator.reconcile.routing import route_difference
-from onezone_operator.reconcile.seed import is_bootstrapped
+from onezone_operator.reconcile.reporting.activation import advice
+from onezone_operator.reconcile.servers.fencing import fenced_servers
+from onezone_operator.reconcile.servers.hibernation import is_asleep
+from onezone_operator.reconcile.servers.rollout import outdated_pods
+from onezone_operator.reconcile.servers.routing import route_difference
+from onezone_operator.reconcile.servers.upgrade import find_blocked
+from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
+from onezone_operator.reconcile.servers.volumes import judge_volumes
 from onezone_operator.reconcile.steps import (
     Nothing,
     Step,
     Wait,
     WaitForCatchUp,
 )
-from onezone_operator.reconcile.upgrade import find_blocked
-from onezone_operator.reconcile.volumes import CONDITION as VOLUMES
-from onezone_operator.reconcile.volumes import judge_volumes
 from onezone_operator.resources.drift import template_difference
 
 __all__ = ["CONDITIONS", "Verdict", "judge"]

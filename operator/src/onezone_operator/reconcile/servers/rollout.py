@@ -12,10 +12,10 @@ from datetime import datetime, timedelta
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedPod, ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.level import plan_lone_server
 from onezone_operator.reconcile.quorum import Diagnosis, majority
+from onezone_operator.reconcile.servers.level import plan_lone_server
+from onezone_operator.reconcile.servers.maintenance_windows import find_opening
 from onezone_operator.reconcile.steps import BEST_SERVER, HandOver, ReplacePod, Step, Wait
-from onezone_operator.reconcile.windows import find_opening
 
 __all__ = ["outdated_pods", "plan_broken_pod", "plan_rollout"]
 

@@ -1,0 +1,1 @@
+"""Plans OneZoneBackups, their schedule and their retention, and reports on them."""

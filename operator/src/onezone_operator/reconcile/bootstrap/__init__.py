@@ -1,0 +1,1 @@
+"""Plans how a zone gets its database: created empty, imported, restored or rebuilt."""

@@ -1,0 +1,1 @@
+"""Plans the supporting objects: certificates, oned.conf, the console and NetworkPolicies."""

@@ -1,0 +1,1 @@
+"""Builds what users see of a zone: its status, conditions and Events."""
