@@ -1,6 +1,6 @@
-"""What is done about a change of leadership outside the server: addresses, routes, services.
+"""Leader hooks: after a change of leadership, move addresses, routes and services.
 
-``runner`` runs the configured hooks in order; ``vip`` and ``kubernetes`` are two that stay
-resident in the daemon, since starting a process costs more than an election. Raft alone decides
-who leads: nothing here can make a server step down, and nothing here is believed by another.
+``runner`` runs the configured hooks in order. ``vip`` and ``kubernetes`` are resident, that is,
+they run inside the daemon, because starting a process takes longer than an election. Only Raft
+decides who leads: a hook cannot make a server step down, and no server relies on another's hook.
 """

@@ -1,7 +1,7 @@
-"""What a floating address and the services beside it need, decided from facts.
+"""Pure planning for floating IPs and the services that run with the leader.
 
-Pure: arguments, the addresses of an interface and the output of ``systemctl show`` go in. What is
-to be done comes out; ``floating`` and ``vip`` do it.
+The inputs are a hook's arguments, an interface's addresses and the output of ``systemctl show``.
+``floating`` and ``vip`` carry out the plans.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ __all__ = [
 ]
 
 Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
-"""An address with the length of its subnet's prefix."""
+"""An address with its prefix length."""
 
 _INTERFACE = re.compile(r"[^\s/]{1,15}")
 
@@ -47,15 +47,18 @@ SERVICES: Mapping[str, tuple[str, ...]] = {
     "opennebula-hem.service": _WHEN_STARTABLE,
     "opennebula-showback.timer": _WHEN_STARTABLE,
 }
-"""OpenNebula's services that run beside the leader only, and the states of their units in which
-the leader starts them. The last two are shipped disabled, and started by the leader alone."""
+"""OpenNebula's services that run only with the leader.
+
+Each has the unit file states in which the leader starts it. The last two are shipped disabled, and
+only the leader starts them.
+"""
 
 _ACTIVE = ("active", "activating", "reloading")
 
 
 @dataclass(frozen=True, slots=True)
 class Floating:
-    """An address that follows the leader, and the interface it belongs on."""
+    """An address that follows the leader, and its interface."""
 
     interface: str
     address: Interface
@@ -63,12 +66,12 @@ class Floating:
 
 @dataclass(frozen=True, slots=True)
 class Present:
-    """An address that an interface has.
+    """An address that is assigned to an interface.
 
     Attributes:
-        permanent: it has no lifetime.
-        secondary: IPv4 only: the kernel removes it with the first address of its subnet, unless the
-            interface promotes secondary addresses.
+        permanent: it never expires.
+        secondary: IPv4 only. The kernel removes it with its subnet's primary address, unless the
+            interface promotes secondaries.
     """
 
     address: Interface
@@ -78,10 +81,10 @@ class Present:
 
 @dataclass(frozen=True, slots=True)
 class Put:
-    """An address to be added or renewed, with a lifetime.
+    """An address to add or renew, with a lifetime.
 
     Attributes:
-        route: whether it brings the route to its subnet.
+        route: whether to add the route to its subnet.
     """
 
     address: Interface
@@ -90,17 +93,17 @@ class Put:
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """What the arguments ask for."""
+    """The parsed arguments of the hook."""
 
     side: Side
     addresses: tuple[Floating, ...]
 
 
 def parse_arguments(arguments: Sequence[str]) -> Request:
-    """Read ``leader|follower [interface ip/cidr]...``.
+    """Parse ``leader|follower [interface ip/cidr]...``.
 
     Raises:
-        ConfigError: with the argument that is wrong and what is allowed.
+        ConfigError: names the wrong argument and the allowed form.
     """
     usage = "ARGUMENTS are leader|follower, then pairs of interface and ip/cidr"
     if not arguments or arguments[0] not in (Side.LEADER, Side.FOLLOWER):
@@ -120,7 +123,7 @@ def parse_arguments(arguments: Sequence[str]) -> Request:
 
 
 def named_addresses(arguments: Sequence[str]) -> tuple[Floating, ...]:
-    """The addresses in the arguments of any program; none if they are not those of ``vip.sh``."""
+    """Return the addresses in a hook's arguments, if these have the form that ``vip.sh`` takes."""
     try:
         return parse_arguments(arguments).addresses
     except ConfigError:
@@ -128,10 +131,11 @@ def named_addresses(arguments: Sequence[str]) -> tuple[Floating, ...]:
 
 
 def plan_puts(floating: Floating, present: Sequence[Present], *, leads: bool) -> list[Put]:
-    """What gets a lifetime now.
+    """Return the addresses whose lifetime to set now.
 
-    A leader's address does, again and again. A permanent one does whoever leads, since only a
-    ``vip.sh`` or a former release can have left it: from then on it expires unless it is renewed.
+    The leader renews its address every time. A permanent address gets a lifetime on any server,
+    because it can only be a leftover, for example of ``vip.sh``. It then expires unless it is
+    renewed.
     """
     wanted = {
         each.address: None
@@ -144,7 +148,7 @@ def plan_puts(floating: Floating, present: Sequence[Present], *, leads: bool) ->
 
 
 def plan_removals(floating: Floating, present: Sequence[Present]) -> list[Interface]:
-    """What a follower removes: the address with any prefix, an older configuration's, too."""
+    """Return what a follower removes: the address with any prefix, also a former one."""
     return [each.address for each in present if each.address.ip == floating.address.ip]
 
 
@@ -156,7 +160,7 @@ def dependents(address: Interface, present: Sequence[Present]) -> list[Interface
 
 
 def _others(address: Interface, present: Sequence[Present]) -> list[Present]:
-    """The other addresses of its subnet."""
+    """Return the other addresses in the same subnet."""
     return [
         each
         for each in present
@@ -165,7 +169,7 @@ def _others(address: Interface, present: Sequence[Present]) -> list[Present]:
 
 
 def parse_units(text: str) -> dict[str, tuple[str, str]]:
-    """``systemctl show -p Id,UnitFileState,ActiveState``: unit → (state of file, state)."""
+    """Parse ``systemctl show -p Id,UnitFileState,ActiveState`` into unit → (file state, state)."""
     units = {}
     for block in text.split("\n\n"):
         fields = dict(line.split("=", 1) for line in block.splitlines() if "=" in line)

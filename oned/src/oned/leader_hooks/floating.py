@@ -1,8 +1,8 @@
-"""Floating addresses that a machine loses unless its server leads.
+"""Floating IPs that expire unless this server leads.
 
-A leader that was killed, stopped or cut off removes nothing. So the kernel does: the address has a
-lifetime, which is renewed only while a majority confirms the leader. Two machines have the address
-for as long as the lifetime at most, and the new leader announces it until that is over.
+A leader that is killed or frozen cannot remove its address, so the kernel does. The address has a
+lifetime, which is renewed only while a majority confirms the leader. Two machines share the address
+for at most one lifetime, and the new leader keeps announcing it until then.
 """
 
 from __future__ import annotations
@@ -26,26 +26,28 @@ if TYPE_CHECKING:
 __all__ = ["FloatingAddresses"]
 
 ANNOUNCE_SECONDS = 5.0
-"""Longer than any machine keeps an address that is not renewed."""
+"""How long to announce a new address. This is longer than any address's lifetime."""
 
 ANNOUNCE_PAUSE_SECONDS = 0.1
-"""Between answers to the question who else has an address, and the next announcement."""
+"""The pause between a probe for other holders and the next announcement."""
 
 SOONER_SECONDS = 0.05
-"""Between attempts while this server leads, and does not have the address."""
+"""The retry interval while this server is the leader but does not have the address yet."""
 
 CONFIRMED_SECONDS = 0.25
-"""A confirmation is that old at most when the kernel gets a renewal: the process may be stopped, or
-the thread may wait for a core, in between."""
+"""The maximum age of a leadership confirmation when the kernel gets the renewal.
+
+In between, the process may be paused, or the thread may wait for a CPU.
+"""
 
 PROBES = 3
-"""A solo server asks so often who has its address."""
+"""How many times a solo server probes for another holder of its address."""
 
 ASK_SECONDS = 2.0
-"""Between questions, once the old leader's machine must have lost the address."""
+"""The interval between probes, once the old leader's address must have expired."""
 
 REPEAT_SECONDS = 60.0
-"""The same trouble is logged again after this time only."""
+"""The minimum interval between log lines about the same problem."""
 
 _TAKEN = (
     "{} is in use by {}: a server with SERVER_ID = -1 does not take an address that another"
@@ -55,14 +57,14 @@ _log = structlog.get_logger()
 
 
 class Doubt(StrEnum):
-    """Why more machines than one may have an address, or none."""
+    """Why an address may be on several machines, or on none."""
 
     ELSEWHERE = "elsewhere"
     """Another machine answers for it, too."""
     NOT_RENEWED = "not_renewed"
-    """This server leads, and cannot give itself the address."""
+    """This server leads, but cannot add or renew the address."""
     PERMANENT = "permanent"
-    """It has no lifetime: the subnet's other addresses would go with it."""
+    """It has no lifetime, because its expiry would remove the subnet's other addresses."""
     NOT_REMOVED = "not_removed"
     """This server does not lead, and cannot remove the address."""
 
@@ -76,14 +78,14 @@ _TROUBLES = {
 
 
 class FloatingAddresses:
-    """Gives addresses to this machine, renews, announces and removes them.
+    """Adds, renews, announces and removes this machine's floating IPs.
 
     Args:
         leads: whether a majority has just confirmed that this server leads, or it is solo.
-        solo: no zone decides whose the addresses are, so none is taken that another machine has.
+        solo: no election decides the owner, so an address that another machine has is refused.
 
     Attributes:
-        known: the addresses that this server has, or should have, or not; and what is wrong.
+        known: each address that this server holds or has a problem with, and that problem.
     """
 
     def __init__(self, leads: Callable[[], bool] = lambda: True, *, solo: bool = False) -> None:
@@ -95,7 +97,7 @@ class FloatingAddresses:
         self.known: dict[Floating, Doubt | None] = {}
 
     async def expire(self, addresses: Sequence[Floating]) -> None:
-        """Give those a lifetime that have none: left by a former release, or by ``vip.sh``."""
+        """Give a lifetime to leftover permanent addresses, such as those that ``vip.sh`` adds."""
         for floating in addresses:
             try:
                 await self._put(floating, wanted=False)
@@ -106,8 +108,8 @@ class FloatingAddresses:
     async def check_unused(self, addresses: Sequence[Floating]) -> None:
         """On a solo server, refuse addresses that another machine answers for.
 
-        A new leader does not ask: the machine of the old one may have the address for as long as
-        its lifetime, and clients wait.
+        An elected leader does not probe. The old leader's machine may keep the address until it
+        expires, and clients are waiting.
 
         Raises:
             HookError: with the Ethernet address of that machine.
@@ -121,10 +123,10 @@ class FloatingAddresses:
     async def hold(self, addresses: Sequence[Floating], *, added: bool = True) -> None:
         """Add, renew and announce addresses until cancelled.
 
-        With ``added=False`` another program adds them, and until then they are waited for.
+        With ``added=False``, another program adds them, and renewal starts once they appear.
 
         Raises:
-            HookError: an interface does not exist, or may not be changed; this server is solo, and
+            HookError: an interface is missing or cannot be changed, or this server is solo and
                 another machine has taken an address.
         """
         tasks = []
@@ -145,7 +147,7 @@ class FloatingAddresses:
         """Remove addresses.
 
         Raises:
-            HookError: one is still there.
+            HookError: an address could not be removed.
         """
         failures = []
         for floating in addresses:
@@ -158,16 +160,17 @@ class FloatingAddresses:
             raise HookError("; ".join(failures))
 
     def report(self) -> dict[str, str | None]:
-        """For ``/status``: the addresses, and what is wrong with each."""
+        """Return each address with its problem, for ``/status``."""
         return {str(each.address): doubt and doubt.value for each, doubt in self.known.items()}
 
     def troubles(self) -> Iterator[str]:
-        """For ``onezone show``: what is wrong, as sentences about this server."""
+        """Describe the problems for ``onezone show``.
+
+        Each sentence has this server as its subject.
+        """
         for floating, doubt in self.known.items():
             if doubt is not None:
                 yield f"{_TROUBLES[doubt]} {floating.address.ip}"
-
-    # --- while leading ----------------------------------------------------------------
 
     async def _renew(self, floating: Floating, held: asyncio.Event, *, wanted: bool) -> None:
         while True:
@@ -190,7 +193,7 @@ class FloatingAddresses:
             await asyncio.sleep(pace.renewal if has or not wanted else SOONER_SECONDS)
 
     async def _tell(self, floating: Floating, held: asyncio.Event) -> None:
-        """Announce an address while another machine may have it, and ask whether one has."""
+        """Announce an address while another machine may still have it, and probe for conflicts."""
         await held.wait()
         while True:
             if not self._leads():
@@ -228,10 +231,8 @@ class FloatingAddresses:
             address = str(floating.address)
             _log.warning("floating address", address=address, trouble=trouble, error=error)
 
-    # --- this machine -----------------------------------------------------------------
-
     async def _put(self, floating: Floating, *, wanted: bool) -> tuple[bool, bool]:
-        """Give a lifetime to what needs one; whether the address was and is on this machine."""
+        """Add or renew the address. Return whether this machine had it before, and has it now."""
         until = time.monotonic() + CONFIRMED_SECONDS
         leads = wanted and self._leads()
         interface = floating.interface

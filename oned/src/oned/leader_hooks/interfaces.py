@@ -1,7 +1,7 @@
-"""A machine's network cards, as a server with or without rights of its own may use them.
+"""Changes and announces the addresses of network interfaces, directly or through ``sudo``.
 
-With ``CAP_NET_ADMIN`` and ``CAP_NET_RAW`` it speaks to the kernel. Else it runs ``ip address`` and
-``arping`` through ``sudo``, which the rules allow that OpenNebula ships.
+With ``CAP_NET_ADMIN`` and ``CAP_NET_RAW``, the server uses netlink and raw sockets. Otherwise it
+runs ``ip address`` and ``arping`` through ``sudo``, as OpenNebula's sudoers rules allow.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ __all__ = ["Cards", "Pace"]
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """How long an address lives, in whole seconds, and how often it is renewed.
+    """The lifetime of an address in whole seconds, and the interval between renewals.
 
     The kernel removes an address up to half a second late. Two renewals may be late or missed.
     """
@@ -43,13 +43,13 @@ class Pace:
 
 DIRECT = Pace(lifetime=2, renewal=0.5)
 SUDO = Pace(lifetime=3, renewal=1.0)
-"""Each renewal is a process, and a line in the log of ``sudo``."""
+"""Slower, because each renewal starts a process and adds a line to the log of ``sudo``."""
 
 ANSWER_SECONDS = 0.4
-"""How long others may take to say that they have an address."""
+"""How long to wait for answers to a probe."""
 
 COMMAND_SECONDS = 5.0
-"""For one ``ip`` or ``arping``."""
+"""The timeout of one ``ip`` or ``arping`` command."""
 
 _SYSCTL = Path("/proc/sys/net/ipv4/conf")
 _log = structlog.get_logger()
@@ -57,15 +57,15 @@ _T = TypeVar("_T")
 
 
 class Cards:
-    """Reads and changes addresses, and talks with neighbours.
+    """This machine's network interfaces: changes their addresses, and announces and probes them.
 
     Attributes:
-        pace: at which addresses are to be renewed.
+        pace: the lifetime and renewal interval to use.
     """
 
     def __init__(self) -> None:
         self.pace = DIRECT
-        # The kernel may keep a caller waiting, for its lock of all network settings above all.
+        # Calls into the kernel can block, mostly on its RTNL lock.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="addresses")
 
     async def addresses(self, interface: str) -> list[Present] | None:
@@ -73,10 +73,10 @@ class Cards:
         return await self._kernel(netlink.list_addresses, interface)
 
     async def put(self, interface: str, put: Put, *, permanent: bool, until: float) -> bool:
-        """Add or renew an address, unless it is later than ``until`` when the kernel gets to it.
+        """Add or renew an address, unless ``until`` passes first. Return whether it was done.
 
         Raises:
-            HookError: it cannot be done.
+            HookError: the kernel or ``ip`` refused.
         """
         lifetime = None if permanent else self.pace.lifetime
 
@@ -104,7 +104,7 @@ class Cards:
         """Remove an address.
 
         Raises:
-            HookError: it cannot be done.
+            HookError: the kernel or ``ip`` refused.
         """
         try:
             await self._kernel(netlink.remove, interface, address)
@@ -112,10 +112,10 @@ class Cards:
             await _sudo_ip("del", str(address), "dev", interface)
 
     async def spare(self, interface: str, address: Interface, present: Sequence[Present]) -> None:
-        """See to it that the subnet's other addresses stay when this one goes.
+        """Ensure that removing this address does not remove the subnet's other addresses.
 
         Raises:
-            HookError: they would not.
+            HookError: the interface cannot be set to promote secondaries.
         """
         others = dependents(address, present)
         if others and not await self._run(_promote, interface):
@@ -125,15 +125,15 @@ class Cards:
             )
 
     async def announce(self, floating: Floating) -> None:
-        """Tell the neighbours that the address is here.
+        """Announce the address to the neighbours.
 
         Raises:
-            HookError: it cannot be done.
+            HookError: the frames cannot be sent.
         """
         interface, address = floating.interface, floating.address.ip
         hardware = netlink.hardware_address(interface)
         if hardware is None:
-            return  # no Ethernet: nobody remembers a place
+            return  # not Ethernet, so there are no neighbour caches to update
         try:
             frames = neighbours.announcements(hardware, address)
             await self._run(neighbours.send, interface, frames)
@@ -146,9 +146,9 @@ class Cards:
             raise HookError(str(error)) from error
 
     async def others(self, floating: Floating, *, sudo: bool = False) -> list[str]:
-        """The Ethernet addresses of other machines that say that they have the address.
+        """Probe for the address, and return the MAC addresses of other machines that answer.
 
-        Without ``CAP_NET_RAW`` nobody is asked, unless ``sudo`` may be used for it.
+        Without ``CAP_NET_RAW``, this probes only if ``sudo`` is set.
         """
         interface, address = floating.interface, floating.address.ip
         hardware = netlink.hardware_address(interface)
@@ -184,7 +184,7 @@ class Cards:
 
 
 def _promote(interface: str) -> bool:
-    """Let the first secondary address take the place of a primary one that goes."""
+    """Enable ``promote_secondaries`` on the interface. Return whether it is enabled."""
     switches = [_SYSCTL / name / "promote_secondaries" for name in (interface, "all")]
     try:
         if not any(switch.read_text().strip() == "1" for switch in switches):

@@ -2,13 +2,13 @@
 
     RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader zone-leader" ]
 
-The Service has no selector; its one EndpointSlice is written here, by the leader, with the pod's
-own token and compare-and-swap. ``route`` decides, this module reads and writes. It asserts the
-slice again and again while the server leads, so that a lost call or a foreign hand is repaired.
+The Service has no selector. The leader writes its only EndpointSlice, with the pod's token and
+compare-and-swap. ``route`` decides, and this module does the I/O. The leader reconciles the slice
+periodically, which repairs a lost write or a change by someone else.
 
-A server that steps down leaves the slice as it is: it forwards calls, and a route that leads
-nowhere until the next leader has written would refuse them. Only a server that ends takes itself
-out, if nobody else has been put in by then.
+A server that steps down leaves the slice unchanged. It can forward calls, whereas an empty slice
+would refuse them until the next leader has written it. Only a server that shuts down removes
+itself, unless it has already been replaced.
 """
 
 from __future__ import annotations
@@ -44,20 +44,23 @@ SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 """Where Kubernetes puts a pod's ``token``, ``ca.crt`` and ``namespace``."""
 
 ASSERT_SECONDS = 2.0
-"""Between looks at the slice while leading."""
+"""The interval at which the leader checks the slice."""
 
 REQUEST_SECONDS = 1.0
-"""For one call: a connection to an API server that died must not cost more than that."""
+"""The timeout of one request, which limits the time lost on a dead API server."""
 
 RELEASE_SECONDS = 1.0
-"""For the best effort of a server that ends while the route still leads to it."""
+"""How long a stopping server tries to remove itself from the slice."""
 
 RETRY = Backoff(first=0.05, most=0.5)
 CONFLICTS_MAX = 5
-"""Lost races in a row before we pause: each was won by somebody, so that this ends by itself."""
+"""Consecutive write conflicts before backing off.
+
+Each had a winner, so they do not go on forever.
+"""
 
 REPEAT_SECONDS = 60.0
-"""The same trouble is logged again after this time only."""
+"""The minimum interval between log lines about the same problem."""
 
 ANSWER_BYTES = 1024 * 1024
 FIELD_MANAGER = "oned"
@@ -69,7 +72,7 @@ _log = structlog.get_logger()
 
 @dataclass(frozen=True, slots=True)
 class _Request:
-    """What the arguments ask for."""
+    """The parsed arguments of the hook."""
 
     side: Side
     endpoint_slice: str
@@ -77,16 +80,16 @@ class _Request:
 
 
 class _Conflict(Exception):
-    """Somebody wrote the slice since we read it."""
+    """The slice has changed since it was read."""
 
 
 class KubernetesHook:
     """Writes the leader's EndpointSlice.
 
     Args:
-        environment: of the server; the pod's name, address, node and namespace are needed.
-        directory: of the service account.
-        url: of the API server; from ``KUBERNETES_SERVICE_HOST`` and ``_PORT`` if None.
+        environment: must have the pod's name, address, node and namespace.
+        directory: has the service account's files.
+        url: the API server's; from ``KUBERNETES_SERVICE_HOST`` and ``_PORT`` if None.
     """
 
     def __init__(
@@ -105,13 +108,13 @@ class KubernetesHook:
         self._confirmed: float | None = None
 
     def unconfirmed_seconds(self) -> float | None:
-        """For how long nobody has seen the route lead here; None while another one leads."""
+        """Return the time since the slice was last seen to point here, or None if not leading."""
         if self._confirmed is None:
             return None
         return asyncio.get_running_loop().time() - self._confirmed
 
     def check(self, arguments: Sequence[str]) -> None:
-        """Refuse wrong arguments, and a server that is in no pod; see ``Resident``."""
+        """Reject invalid arguments, and a server outside a pod. See ``Resident``."""
         if _parse(arguments).side is Side.FOLLOWER:
             return
         if not self._url:
@@ -125,7 +128,7 @@ class KubernetesHook:
             ) from error
 
     async def run(self, arguments: Sequence[str], occasion: Occasion) -> None:
-        """Assert the slice until cancelled or another leader of a higher term has it."""
+        """Keep the slice pointing here until cancelled, or until a newer leader takes it."""
         request = _parse(arguments)
         if request.side is Side.FOLLOWER:
             return
@@ -146,7 +149,7 @@ class KubernetesHook:
             self._confirmed = None
 
     async def close(self) -> None:
-        """Take this server out of the route if it is still there, and hang up."""
+        """Remove this server from the slice if it is still there, and close the connection."""
         led, self._led = self._led, None
         if led is not None:
             await self._release(*led)
@@ -205,10 +208,10 @@ class KubernetesHook:
     async def _call(
         self, method: str, request: _Request, body: dict[str, Any] | None = None
     ) -> dict[str, Any]:
-        """One request to the API server.
+        """Send one request to the API server.
 
         Raises:
-            HookError: it could not be made, or was refused.
+            HookError: the request failed or was refused.
             _Conflict: the object has changed since it was read.
         """
         path = (
@@ -241,7 +244,7 @@ class KubernetesHook:
         return _parsed_slice(content, f"{method} {path}")
 
     def _connection(self) -> aiohttp.ClientSession:
-        """The session whose connection stays open between calls and between terms."""
+        """Return the HTTP session, which stays open across requests and terms."""
         if self._session is None or self._session.closed:
             tls: ssl.SSLContext | bool = True
             if self._url.startswith("https:"):
@@ -277,7 +280,7 @@ class KubernetesHook:
         return namespace
 
     def _report(self, trouble: str, log: Any) -> None:
-        """Log a trouble once, and again now and then while it lasts."""
+        """Log a problem once, and again every ``REPEAT_SECONDS`` while it lasts."""
         now = asyncio.get_running_loop().time()
         if trouble != self._trouble[0] or now - self._trouble[1] > REPEAT_SECONDS:
             self._trouble = (trouble, now)
@@ -328,7 +331,7 @@ def _parsed_slice(content: bytes, what: str) -> dict[str, Any]:
 
 
 def _reason(content: bytes) -> str:
-    """What the API server says in its Status object, or the beginning of what it sent."""
+    """Return the message of the API server's Status object, or else the start of the body."""
     with contextlib.suppress(ValueError, AttributeError):
         return str(json.loads(content).get("message", ""))[:300]
     return content[:100].decode(errors="replace")

@@ -1,4 +1,7 @@
-"""What is measured of hooks. The names are an interface: see ``docs/reference/metrics.md``."""
+"""Metrics of leader hooks.
+
+Their names are a public interface: see ``docs/reference/metrics.md``.
+"""
 
 from __future__ import annotations
 
@@ -6,8 +9,6 @@ from prometheus_client import CollectorRegistry, Counter
 
 
 class Metrics:
-    """The hooks of one server."""
-
     def __init__(self, registry: CollectorRegistry) -> None:
         self._runs = Counter(
             "oned_hook_runs",
@@ -17,5 +18,5 @@ class Metrics:
         )
 
     def run(self, role: str, outcome: str) -> None:
-        """A hook ended; fits ``HookRunner``'s ``report``."""
+        """Count a finished run. This is ``HookRunner``'s ``report`` callback."""
         self._runs.labels(role, outcome).inc()

@@ -1,12 +1,12 @@
-"""Telling a network where an address is, and asking it who else has it.
+"""Announces an address to the local network, and probes for other holders.
 
-A gratuitous ARP (RFC 5227, section 3) or an unsolicited neighbour advertisement (RFC 4861,
-section 7.2.6) makes neighbours and switches replace what they remember of the old leader's
-machine. A probe (RFC 5227, section 2.1.1; RFC 4862, section 5.4) is answered by whoever has the
-address, and changes nobody's cache. We build the frames ourselves: starting ``arping`` costs more
-than the announcement.
+A gratuitous ARP (RFC 5227, section 3) or an unsolicited neighbour advertisement (RFC 4861, section
+7.2.6) makes neighbours and switches replace their entries for the old leader's machine. A probe
+(RFC 5227, section 2.1.1; RFC 4862, section 5.4) is answered by any holder of the address, and
+changes no cache. The frames are built here, because starting ``arping`` costs more than the
+announcement.
 
-To close a packet socket takes the kernel 20 to 50 ms: open, send and close in a thread.
+The kernel takes 20 to 50 ms to close a packet socket, so open, send and close in a thread.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ _ADVERTISEMENT = 136
 _OVERRIDE = 1 << 29
 _ARP = struct.Struct("!14xHHBBH6s4s6s4s")
 _FRAMES_MAX = 1000
-"""Heard at once, at most: a flood must not hold up the server."""
+"""The most frames to read for one probe, so that a flood cannot block the server."""
 
 
 def announcements(hardware: bytes, address: IPv4Address | IPv6Address) -> list[bytes]:
     """The Ethernet frames that announce ``address`` at ``hardware`` to the whole network.
 
-    For IPv4 both forms, request and reply: some neighbours heed only the one, some the other.
+    IPv4 gets both a request and a reply, because some neighbours accept only one of the two.
     """
     if isinstance(address, IPv6Address):
         option = struct.pack("!BB", 2, 1) + hardware
@@ -54,7 +54,7 @@ def announcements(hardware: bytes, address: IPv4Address | IPv6Address) -> list[b
 
 
 def probe(hardware: bytes, address: IPv4Address | IPv6Address) -> bytes:
-    """The Ethernet frame that asks who has ``address``, in the name of no address."""
+    """Return the Ethernet frame that asks who has ``address``, from the unspecified address."""
     if isinstance(address, IPv6Address):
         to = IPv6Address(int(_SOLICITED_NODE) | int(address) & 0xFFFFFF)
         body = bytes(4) + address.packed
@@ -63,7 +63,7 @@ def probe(hardware: bytes, address: IPv4Address | IPv6Address) -> bytes:
 
 
 def send(interface: str, frames: list[bytes]) -> None:
-    """Put frames on the wire.
+    """Send raw Ethernet frames.
 
     Raises:
         PermissionError: raw sockets need CAP_NET_RAW.
@@ -76,7 +76,7 @@ def send(interface: str, frames: list[bytes]) -> None:
 
 
 class Question:
-    """Asks who has an address, and hears who says so until it is closed.
+    """Sends a probe for an address, and collects answers until it is closed.
 
     Raises:
         PermissionError: raw sockets need CAP_NET_RAW.
@@ -103,7 +103,6 @@ class Question:
             raise
 
     def close(self) -> None:
-        """Hear nobody any more."""
         self._socket.close()
 
     def others(self) -> list[str]:
@@ -129,7 +128,7 @@ def _arp_sender(frame: bytes, address: IPv4Address | IPv6Address) -> bytes | Non
 
 
 def _advertiser(message: bytes, address: IPv4Address | IPv6Address) -> bytes | None:
-    """The one in the option that holds it, which an answer to a probe always has."""
+    """Return the target link-layer address, which an answer to a probe always includes."""
     target, option, hardware = message[8:24], message[24:26], message[26:32]
     return hardware if target == address.packed and option == b"\x02\x01" else None
 

@@ -1,10 +1,9 @@
-"""IP addresses of this machine, read and changed by rtnetlink messages.
+"""Reads and changes this machine's IP addresses with rtnetlink.
 
 An address with a lifetime is renewed twice a second. That takes 0.2 ms here and 3 ms of a core with
 ``ip``; ``pyroute2`` would cost 16 MB and most of a second at start, for three messages.
 
-The calls wait for the kernel's lock of all network settings, which others may hold for a while:
-run them in a thread.
+The calls block on the kernel's RTNL lock, which others may hold for a while. Run them in a thread.
 """
 
 from __future__ import annotations
@@ -68,11 +67,11 @@ def list_addresses(interface: str) -> list[Present] | None:
 
 
 def put(interface: str, address: Interface, seconds: int | None, *, route: bool = True) -> None:
-    """Add an address, or renew it; with None as ``seconds`` it is permanent.
+    """Add or renew an address. It is permanent if ``seconds`` is None.
 
-    The kernel removes it that much later, or up to half a second more. ``route`` is whether it
-    brings the route to its subnet. When that comes with an IPv6 address that expires, the subnet's
-    other addresses lose it, too.
+    The kernel removes it after ``seconds``, up to half a second late. ``route`` also adds the route
+    to its subnet. When an IPv6 address with that route expires, the subnet's other addresses lose
+    the route, too.
 
     Raises:
         PermissionError: it needs CAP_NET_ADMIN.
@@ -88,7 +87,7 @@ def put(interface: str, address: Interface, seconds: int | None, *, route: bool 
 
 
 def remove(interface: str, address: Interface) -> None:
-    """Remove an address; nothing is wrong if it has just expired.
+    """Remove an address. It is not an error if it has already expired.
 
     Raises:
         PermissionError: it needs CAP_NET_ADMIN.
@@ -128,7 +127,7 @@ def _change(
 
 
 def _ask(kind: int, flags: int, body: bytes) -> Iterator[bytes]:
-    """Send a request; yield what the answer holds.
+    """Send a request, and yield the payloads of the answer.
 
     Raises:
         OSError: the kernel refuses, or does not answer.

@@ -1,4 +1,4 @@
-"""Running a program: output captured and bounded, and never left behind."""
+"""Runs a program with bounded output, and kills it on timeout or cancellation."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ if TYPE_CHECKING:
 __all__ = ["Result", "execute"]
 
 OUTPUT_BYTES = 64 * 1024
-"""How much of the end of a program's output is kept."""
+"""Only this much of the end of a program's output is kept."""
 
 TERMINATE_SECONDS = 2.0
 """How long a program may take to end after SIGTERM before it gets SIGKILL."""
 
 KILL_SECONDS = 5.0
-"""How long to wait for a killed program: one that hangs in the kernel is given up."""
+"""How long to wait for a killed program. One that hangs in the kernel is abandoned."""
 
 _CHUNK = 16 * 1024
 _log = structlog.get_logger()
@@ -42,10 +42,10 @@ class Result:
 
 
 class _Output:
-    """The read end of a pipe, emptied as it fills, of which only the end is kept.
+    """Drains a pipe, and keeps only the end of the output.
 
-    The pipe is ours and not asyncio's, so that a program has ended when its process has, even
-    when a child it left in the background still holds the other end.
+    With asyncio's own pipes, a program would not count as finished while a background child still
+    holds the write end.
     """
 
     def __init__(self) -> None:
@@ -87,15 +87,15 @@ async def execute(
     environment: Mapping[str, str] | None = None,
     seconds: float | None = None,
 ) -> Result:
-    """Run a program to its end, in a process group of its own, with nothing on its input.
+    """Run a program in its own process group, with empty input, and wait for it.
 
-    When the caller is cancelled or the time is over, the whole group is ended before this
-    returns: what comes next never meets what went before.
+    On cancellation or timeout, the whole group is terminated before this returns, so two runs never
+    overlap.
 
     Args:
         program: path, or a name on PATH.
         arguments: passed as they are, no shell.
-        environment: added to ours.
+        environment: added to the daemon's.
         seconds: None for no limit.
 
     Raises:
@@ -128,7 +128,7 @@ async def execute(
 
 
 def _ours() -> dict[str, str]:
-    """Our environment, without the socket at which systemd hears this process alone."""
+    """Return the daemon's environment without ``NOTIFY_SOCKET``, which only the daemon may use."""
     return {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
 
 

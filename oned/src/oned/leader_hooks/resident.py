@@ -1,4 +1,4 @@
-"""What a hook is told, and what a hook that lives in the daemon looks like to the runner."""
+"""The context that a hook gets, and the interface of hooks that run inside the daemon."""
 
 from __future__ import annotations
 
@@ -42,34 +42,35 @@ class Resident(Protocol):
     """A hook that runs inside the daemon."""
 
     def check(self, arguments: Sequence[str]) -> None:
-        """Refuse arguments or an environment that can never work.
+        """Reject arguments or an environment that can never work.
 
         Raises:
-            ConfigError: with what is allowed.
+            ConfigError: says what is allowed.
         """
         ...
 
     async def run(self, arguments: Sequence[str], occasion: Occasion) -> None:
-        """Do what the role asks for.
+        """Run the hook for a new role.
 
-        For a leader it may go on until it is cancelled, which is how it learns that the role
-        ended; it then cleans up within a second or two and raises ``CancelledError``.
+        A leader's hook may run until it is cancelled, which means that the role has ended. It must
+        then clean up within a second or two and raise ``CancelledError``.
 
         Raises:
-            HookError: it did not work; the runner calls again while the role lasts.
+            HookError: it failed. The runner retries while the role lasts.
         """
         ...
 
     async def close(self) -> None:
-        """The server ends, and nothing runs any more: clean up within seconds, let go of
-        connections.
+        """Clean up and close connections, within seconds.
+
+        Called at shutdown, after the last run.
         """
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Backoff:
-    """Growing pauses between attempts, in seconds."""
+    """Exponential backoff, in seconds."""
 
     first: float
     most: float

@@ -1,8 +1,8 @@
-"""What the leader does about the zone's EndpointSlice: pure, from what was read to one decision.
+"""Decides what the leader writes to the zone's EndpointSlice. Pure.
 
-Raft decides who leads; the slice only routes to it. The annotation ``onezone.dev/term`` fences it:
-whoever writes states the term it was elected in, and nobody overwrites a later one. Together with
-compare-and-swap on ``resourceVersion`` a late write of an old leader cannot turn the route back.
+Raft decides who leads, and the slice only routes to it. Each writer records its term in the
+annotation ``onezone.dev/term``, and never overwrites a later term. Together with compare-and-swap
+on ``resourceVersion``, this stops an old leader's late write from reverting the route.
 """
 
 from __future__ import annotations
@@ -31,23 +31,21 @@ TERM_ANNOTATION = "onezone.dev/term"
 LEADER_ANNOTATION = "onezone.dev/leader"
 
 TERM_DIGITS = 19
-"""A longer number is no term."""
+"""A longer number is not a valid term."""
 
 Slice = Mapping[str, Any]
-"""An EndpointSlice of ``discovery.k8s.io/v1`` as JSON has it."""
+"""An EndpointSlice of ``discovery.k8s.io/v1``, as parsed JSON."""
 
 
 @dataclass(frozen=True, slots=True)
 class Me:
-    """This server, as the slice shall name it.
+    """This server, as the slice should name it.
 
     Attributes:
-        name: of the server in the zone.
-        address: of its pod.
-        pod: name of its pod.
-        namespace: of its pod.
-        node: Kubernetes node that the pod runs on, or empty when unknown. Without it a Service
-            with ``externalTrafficPolicy: Local`` does not announce the address.
+        name: the server's name in the zone.
+        address: the pod's IP.
+        node: Kubernetes node that the pod runs on, or empty when unknown. Without it a Service with
+            ``externalTrafficPolicy: Local`` does not announce the address.
         port: TCP port of the API.
     """
 
@@ -59,7 +57,7 @@ class Me:
     port: int
 
     def endpoint(self) -> dict[str, Any]:
-        """The one endpoint of the slice."""
+        """Return the slice's only endpoint."""
         endpoint: dict[str, Any] = {
             "addresses": [self.address],
             "conditions": {"ready": True, "serving": True, "terminating": False},
@@ -76,14 +74,14 @@ class Me:
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """Replace the slice by this; it carries the ``resourceVersion`` that was read."""
+    """Replace the slice with this one, which has the ``resourceVersion`` that was read."""
 
     slice: dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
 class Keep:
-    """The slice says already what it should."""
+    """The slice is already correct."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,8 +89,8 @@ class Yield:
     """The slice belongs to another leader: leave it alone.
 
     Attributes:
-        term: that the slice was written in.
-        leader: that wrote it.
+        term: the term in which the slice was written.
+        leader: the server that wrote it.
     """
 
     term: int
@@ -103,15 +101,15 @@ Decision = Write | Keep | Yield
 
 
 def decide(observed: Slice, *, term: int, me: Me) -> Decision:
-    """What the leader of ``term`` does about the slice it read.
+    """Decide what the leader of ``term`` does with the slice that it read.
 
     Args:
         observed: the slice, with its ``metadata.resourceVersion``.
-        term: that this server leads in.
+        term: the term in which this server leads.
         me: this server.
 
     Raises:
-        HookError: the slice is of another address family than this server's address.
+        HookError: the slice and this server have different address families.
     """
     metadata = observed.get("metadata") or {}
     annotations = metadata.get("annotations") or {}
@@ -119,8 +117,8 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
     leader = str(annotations.get(LEADER_ANNOTATION, ""))
     if known is not None and known > term:
         return Yield(known, leader)
-    # Raft elects one leader a term. An equal term with another name is a fact we cannot explain,
-    # and a route that nobody moves is better than one that two servers pull at.
+    # Raft elects one leader per term, so this should not happen. Yield, because a stale route is
+    # better than two servers fighting over it.
     if known == term and leader not in ("", me.name):
         return Yield(known, leader)
     family = f"IPv{ipaddress.ip_address(me.address).version}"
@@ -153,9 +151,9 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
 
 
 def decide_release(observed: Slice, *, term: int, me: Me) -> Write | Keep:
-    """What a leader of ``term`` that steps down does: take itself out, and nobody else.
+    """Decide how the stopping leader of ``term`` removes itself, and only itself, from the slice.
 
-    The fence stays, so that a leader of an earlier term is kept out all the same.
+    The term annotation stays, so that leaders of earlier terms are still kept out.
     """
     metadata = observed.get("metadata") or {}
     leader = (metadata.get("annotations") or {}).get(LEADER_ANNOTATION)
@@ -167,16 +165,16 @@ def decide_release(observed: Slice, *, term: int, me: Me) -> Write | Keep:
 
 
 def term_of(observed: Slice) -> int | None:
-    """The term that a slice was written in; ``None`` when it states none that can be read."""
+    """Return the term in which a slice was written, or None if it is missing or invalid."""
     annotations = (observed.get("metadata") or {}).get("annotations") or {}
     text = str(annotations.get(TERM_ANNOTATION, ""))
     return int(text) if text.isascii() and text.isdecimal() and len(text) <= TERM_DIGITS else None
 
 
 def _contains(observed: Any, wanted: Any) -> bool:
-    """Whether everything wanted is there. What a later API server or the operator adds may stay.
+    """Whether ``observed`` has all of ``wanted``. The API server and the operator may add keys.
 
-    Lists must have the same length: a second endpoint is a second leader.
+    Lists must have the same length, because a second endpoint would be a second leader.
     """
     if isinstance(wanted, Mapping):
         return isinstance(observed, Mapping) and all(

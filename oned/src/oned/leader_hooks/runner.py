@@ -1,9 +1,9 @@
-"""Runs the leader's and the follower's hook: in order, the newest wins, a failing one again.
+"""Runs the leader and follower hooks one at a time, for the newest role, and retries failures.
 
-The node says which role began; a task of our own does the rest, so that nothing a hook does can
-hold up Raft or make a server step down. OpenNebula starts each hook in a thread and forgets it,
-so that a slow one of an old role may finish last; here the older one has ended, or was killed,
-before the newer one starts.
+The node reports each new role, and a separate task runs the hooks, so a hook can neither block Raft
+nor make a server step down. OpenNebula starts each hook in a detached thread, so a slow hook of an
+old role may finish last. Here, the older hook has exited or been killed before the newer one
+starts.
 """
 
 from __future__ import annotations
@@ -38,22 +38,22 @@ RETRY = Backoff(first=0.5, most=30.0)
 """Seconds between attempts of a failing hook, while its role lasts."""
 
 PATIENCE_SECONDS = 5.0
-"""How long an executable of an ended role may finish by itself before it is killed."""
+"""How long an executable may keep running after its role has ended, before it is killed."""
 
 RESIDENT_SECONDS = 5.0
 """How long a resident hook may clean up after it was cancelled."""
 
 CLOSE_SECONDS = 10.0
-"""How long a stop waits for the follower's hook, which gives the floating address back."""
+"""How long shutdown waits for the follower hook, which releases the floating IP."""
 
 ALIASES = {"raft/vip.sh": "vip"}
-"""OpenNebula's commands that are answered by a resident hook when no such file is installed."""
+"""OpenNebula's scripts that a resident hook replaces if the file is not installed."""
 
 _log = structlog.get_logger()
 
 
 class _Runnable(Protocol):
-    """A hook as configured, of either kind."""
+    """A configured hook: resident or executable."""
 
     patience: float
 
@@ -64,7 +64,7 @@ class _Runnable(Protocol):
 class _ResidentHook:
     resident: Resident
     arguments: list[str]
-    patience: float = 0.0  # a leader's goes on until it is cancelled: waiting is of no use
+    patience: float = 0.0  # a leader hook runs until it is cancelled, so do not wait for it
 
     async def run(self, occasion: Occasion) -> None:
         await self.resident.run(self.arguments, occasion)
@@ -78,7 +78,7 @@ class _Executable:
     floating: FloatingAddresses
 
     def addresses(self) -> tuple[Floating, ...]:
-        """What it adds to this machine, if it is OpenNebula's ``vip.sh`` or takes its arguments."""
+        """Return the addresses that it adds, if it takes the arguments of ``vip.sh``."""
         return named_addresses(self.arguments)
 
     async def run(self, occasion: Occasion) -> None:
@@ -100,11 +100,12 @@ class HookRunner:
     Args:
         leader: RAFT_LEADER_HOOK, or None.
         follower: RAFT_FOLLOWER_HOOK, or None.
-        environment: who this server is; relative commands lie below its state directory.
-        server_id: asked whenever a hook starts, since the zone may give the id later.
+        environment: has the server's name, and the state directory for relative commands.
+        server_id: called for each new role, because the zone may assign the ID later.
         residents: hooks inside the daemon by name; ``vip`` and ``kubernetes`` when None.
-        floating: keeps the addresses that an executable adds.
-        report: told role and outcome (``success``, ``failed``, ``replaced``) of each run.
+        floating: renews the addresses that an executable adds.
+        report: called with the role and outcome (``success``, ``failed``, ``replaced``) of each
+            run.
         patience_seconds: see ``PATIENCE_SECONDS``.
         retry: pauses between the attempts of a failing hook.
 
@@ -146,16 +147,16 @@ class HookRunner:
         self._worker: asyncio.Task[None] | None = None
 
     def became_leader(self, term: int) -> None:
-        """This server leads in ``term`` and serves; to be called once it does."""
+        """Run the leader hook. Call this once the server leads in ``term`` and serves requests."""
         self._order(Side.LEADER, term)
 
     def became_follower(self, term: int) -> None:
-        """This server does not lead (any more)."""
+        """Run the follower hook, unless this server already was a follower."""
         if self._latest is None or self._latest.side is Side.LEADER:
             self._order(Side.FOLLOWER, term)
 
     def hold(self, *, is_held: bool) -> None:
-        """Run no hook while the zone is inactive, and afterwards that of the present role.
+        """Suspend hooks while the zone is inactive. Afterwards, run the hook of the current role.
 
         The exception is ``kubernetes``, which only writes the route of this zone's own Service.
         """
@@ -195,7 +196,7 @@ class HookRunner:
         if len(arguments) > ARGUMENTS_MAX:
             log.warning("too many ARGUMENTS, the last are ignored", most=ARGUMENTS_MAX)
             del arguments[ARGUMENTS_MAX:]
-        path = self._environment.var / "remotes" / "hooks" / command  # absolute stays absolute
+        path = self._environment.var / "remotes" / "hooks" / command  # an absolute path wins
         resident = self._residents.get(command)
         if resident is None and command in ALIASES and not path.exists():
             resident = self._residents.get(ALIASES[command])
@@ -236,7 +237,7 @@ class HookRunner:
 
     @contextlib.asynccontextmanager
     async def _keeping(self, occasion: Occasion, hook: _Runnable | None) -> AsyncIterator[None]:
-        """Renew the addresses that an executable adds, until the role is over and it has ended."""
+        """Renew the addresses that an executable adds, until its role is over and it has exited."""
         added = hook.addresses() if isinstance(hook, _Executable) else ()
         if occasion.side is Side.FOLLOWER or not added:
             yield
@@ -256,7 +257,7 @@ class HookRunner:
             _log.error("floating address is not renewed any more", error=str(error))
 
     async def _serve(self, hook: _Runnable, occasion: Occasion) -> None:
-        """Run a hook until it worked or its role is over."""
+        """Retry a hook until it succeeds or its role is over."""
         for pause in self._retry:
             outcome = await self._attempt(hook, occasion)
             self._report(occasion.side.value, outcome)
@@ -295,7 +296,7 @@ def _is_own_route(hook: _Runnable | None) -> bool:
 
 
 async def _ended(run: asyncio.Task[None]) -> None:
-    """Cancel a hook that still runs and wait, a bounded time, until it is gone."""
+    """Cancel a running hook, and wait up to ``RESIDENT_SECONDS`` for it to finish."""
     if run.done():
         return
     run.cancel()
@@ -305,7 +306,7 @@ async def _ended(run: asyncio.Task[None]) -> None:
 
 
 async def _first(*waits: Awaitable[object]) -> None:
-    """Wait until one of them is done."""
+    """Wait until the first awaitable is done, and cancel the others."""
     tasks = {asyncio.ensure_future(each) for each in waits}
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

@@ -1,11 +1,11 @@
-"""The resident ``vip`` hook: a floating address on bare metal, what OpenNebula's ``vip.sh`` does.
+"""The resident ``vip`` hook: a floating IP on bare metal, like OpenNebula's ``vip.sh``.
 
     RAFT_LEADER_HOOK   = [ COMMAND = "vip", ARGUMENTS = "leader eth0 10.3.3.2/24" ]
     RAFT_FOLLOWER_HOOK = [ COMMAND = "vip", ARGUMENTS = "follower eth0 10.3.3.2/24" ]
 
-The leader adds the address at once and keeps it, see ``floating``; the follower removes it. Then
-OpenNebula's services that run beside the leader are started or stopped. Where the daemon is not
-root it uses ``sudo -n``, as the script does.
+The leader adds the address immediately and renews it (see ``floating``), and a follower removes it.
+The hook then starts or stops OpenNebula's services that run with the leader. If the daemon is not
+root, it uses ``sudo -n``, as the script does.
 """
 
 from __future__ import annotations
@@ -31,16 +31,16 @@ if TYPE_CHECKING:
 __all__ = ["Vip"]
 
 COMMAND_SECONDS = 5.0
-"""For one look at the services."""
+"""The timeout of ``systemctl show``."""
 
 SERVICE_SECONDS = 60.0
-"""For one ``systemctl start`` or ``stop``."""
+"""The timeout of ``systemctl start`` and ``stop``."""
 
 _log = structlog.get_logger()
 
 
 class Vip:
-    """Moves floating addresses, and what runs beside them."""
+    """Moves floating IPs, and the services that run with the leader."""
 
     def __init__(self, floating: FloatingAddresses) -> None:
         self._floating = floating
@@ -48,11 +48,11 @@ class Vip:
         self._sudo = () if privileged else ("sudo", "-n")
 
     def check(self, arguments: Sequence[str]) -> None:
-        """Refuse arguments that name no side or no address; see ``Resident``."""
+        """Reject invalid arguments. See ``Resident``."""
         addresses.parse_arguments(arguments)
 
     async def run(self, arguments: Sequence[str], occasion: Occasion) -> None:
-        """Hold the addresses until cancelled, or give them up; see ``Resident``."""
+        """Hold the addresses until cancelled, or release them. See ``Resident``."""
         request = addresses.parse_arguments(arguments)
         log = _log.bind(hook="vip", role=request.side.value, term=occasion.term)
         if request.side is Side.FOLLOWER:
@@ -60,7 +60,7 @@ class Vip:
             await self._switch_services(request.side, log)
             return
         await self._floating.check_unused(request.addresses)
-        # Beside holding the address: a service may take its time to start.
+        # Start services concurrently, because a slow one must not delay the address.
         services = asyncio.create_task(self._switch_services(request.side, log))
         try:
             await self._floating.hold(request.addresses)
@@ -69,10 +69,10 @@ class Vip:
             await asyncio.wait({services})
 
     async def close(self) -> None:
-        """Nothing is kept between runs."""
+        """Do nothing: this hook has no state between runs."""
 
     async def _switch_services(self, side: Side, log: Any) -> None:
-        """Start or stop the services beside the leader; their failure is theirs alone."""
+        """Start or stop the services that run with the leader. A failure is only logged."""
         if shutil.which("systemctl") is None:
             return
         try:
@@ -81,7 +81,7 @@ class Vip:
                 *addresses.SERVICES,
                 seconds=COMMAND_SECONDS,
             )
-            if shown.code:  # no systemd runs here: a container
+            if shown.code:  # systemd is not running, as in a container
                 log.debug("services left alone", output=shown.output)
                 return
             for verb, unit in addresses.plan_services(side, addresses.parse_units(shown.output)):
@@ -90,7 +90,7 @@ class Vip:
             log.warning("services not switched", error=str(error))
 
     async def _switch_service(self, verb: str, unit: str, log: Any) -> None:
-        # The rules for sudo that OpenNebula ships name services without their suffix.
+        # OpenNebula's sudoers rules name services without their suffix.
         name = unit.removesuffix(".service")
         result = await execute(*self._sudo, "systemctl", verb, name, seconds=SERVICE_SECONDS)
         if result.code:

@@ -1,4 +1,4 @@
-"""The URL at which others reach this server, where nobody stated it."""
+"""Finds the URL at which other machines reach this server, if none is configured."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from oned.config import Config, Environment
 from oned.config.environment import peer_address
 
 _NOWHERE = {socket.AF_INET: ("192.0.2.1", 9), socket.AF_INET6: ("2001:db8::1", 9)}
-"""Nothing is sent there: the kernel tells which address it would send from."""
+"""Documentation addresses. Nothing is sent to them: connecting only selects the source address."""
 
 
 def located(environment: Environment, config: Config, registered: str = "") -> Environment:
-    """The environment, with an endpoint that other machines can reach.
+    """Return the environment with an endpoint that other machines can reach.
 
-    That is the stated one, else the one that the zone has ``registered`` for this server if it is
-    of this machine, else the address of the default route.
+    The first choice is the configured endpoint. The second is the one ``registered`` in the zone,
+    if it belongs to this machine. The last is the source address of the default route.
     """
     if environment.is_located:
         return environment
@@ -34,7 +34,7 @@ def located(environment: Environment, config: Config, registered: str = "") -> E
 
 
 def _own_host(name: str, listen_address: str) -> str:
-    """This machine's address as the host of a URL, or its name where there is no route."""
+    """Return this machine's address as the host of a URL, or ``name`` if there is no route."""
     is_ipv6 = ":" in listen_address
     if is_ipv6 and not ipaddress.IPv6Address(listen_address).is_unspecified:
         return f"[{listen_address}]"
@@ -47,7 +47,7 @@ def _own_host(name: str, listen_address: str) -> str:
 
 
 def _is_own(host: str) -> bool:
-    """Whether this machine has the address, or one that the name stands for."""
+    """Whether ``host`` resolves only to addresses of this machine."""
     try:
         found = socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM) if host else []
         for family, kind, _, _, address in found:

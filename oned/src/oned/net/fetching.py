@@ -13,23 +13,23 @@ from oned.constants import OPENNEBULA_VERSION
 
 _REDIRECTS_MAX = 3
 _HEADERS = {
-    # In the form of OpenNebula's driver, so that a site can choose appliances by the version.
+    # The same form as OpenNebula's driver sends, so that a site can choose appliances by version.
     "User-Agent": f"OpenNebula {OPENNEBULA_VERSION} (Market Driver)",
     "Accept": "application/json, application/xml",
 }
 
 
 class FetchError(Exception):
-    """The text has nothing of the URL, which may be signed, or of the site's answer."""
+    """A request failed. The message quotes neither the URL, which may be signed, nor the body."""
 
 
 async def fetch(
     url: str, bytes_max: int, seconds: float, *, explain: Callable[[bytes], str] = lambda _: ""
 ) -> bytes:
-    """GET a URL, through the environment's proxy. ``explain`` names the cause in an error's body.
+    """GET a URL through the environment's proxy. ``explain`` extracts the cause from an error body.
 
     Raises:
-        FetchError: also beyond either limit, and for a redirect to another site.
+        FetchError: the request failed, exceeded a limit, or was redirected to another site.
     """
     try:
         async with (

@@ -1,8 +1,8 @@
-"""A port whose connections are bounded from the moment they are accepted, in all and by address.
+"""A TCP listener that limits connections at accept time, in total and per client address.
 
-A connection without a complete request costs its sender nothing. So at a bound, the one
-that has waited longest for a request makes way for the new one: who means to call does so at once,
-and gets through. Only when every connection is at work is a new one refused.
+An idle connection costs its client nothing. At a limit, the connection that has waited longest for
+a request is therefore evicted. Real clients send their request immediately, so they still get
+through. A new connection is refused only if all others are busy with requests.
 """
 
 from __future__ import annotations
@@ -22,16 +22,15 @@ import structlog
 from aiohttp import web
 
 ACCEPTS_IN_ROUND = 32
-"""Connections accepted before the loop does something else; a handshake costs a millisecond."""
+"""Connections accepted before yielding to the event loop. A handshake costs a millisecond."""
 
 HANDSHAKE_SECONDS = 10.0
-"""How long a TLS handshake may take."""
 
 EXHAUSTED_PAUSE_SECONDS = 0.1
-"""How long nothing is accepted after the system had no descriptor or memory for it."""
+"""How long to stop accepting after the system ran out of descriptors or memory."""
 
 DESCRIPTORS_WANTED = 65_536
-"""Open files that this process asks for: the usual soft limit of 1,024 is one for old programs."""
+"""The limit of open files to ask for. The usual soft limit of 1,024 exists for old programs."""
 
 _EXHAUSTED = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 _REFUSAL = (
@@ -41,13 +40,13 @@ _REFUSAL = (
 )
 
 Rejected: TypeAlias = Callable[[str], object]
-"""Told why a connection was refused or closed: ``connections`` or ``connections_by_address``."""
+"""Called with the limit that was hit: ``connections`` or ``connections_by_address``."""
 
 _log = structlog.get_logger()
 
 
 def raise_descriptor_limit() -> int:
-    """Let this process open as many files as it may, within reason; how many that are."""
+    """Raise the soft limit of open files towards ``DESCRIPTORS_WANTED``, and return the limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = DESCRIPTORS_WANTED if hard == resource.RLIM_INFINITY else min(hard, DESCRIPTORS_WANTED)
     if soft != resource.RLIM_INFINITY and soft < wanted:
@@ -61,7 +60,7 @@ def _is_dual_stack(host: str) -> bool:
 
 
 class _Connection:
-    """One connection, from being accepted to its end."""
+    """An accepted connection. ``address`` is None once it no longer counts against the limits."""
 
     __slots__ = ("address", "task", "transport")
 
@@ -75,17 +74,16 @@ class Listener:
     """Accepts connections for an HTTP server.
 
     Args:
-        server: of a runner that was set up; its connections end with the runner.
-        host: address to listen on; ``::`` is every address, IPv6 and IPv4.
-        port: 0 for any.
-        shared_port: another one, which other processes may listen on, too; 0 for none.
-            It is opened by ``share``.
-        backlog: connections that the kernel queues.
-        most: connections at a time.
-        most_by_address: of one address.
-        context: with it the port speaks TLS.
+        server: of an aiohttp runner that is set up. The runner closes the connections.
+        host: the address to listen on; ``::`` means all IPv6 and IPv4 addresses.
+        port: 0 for any free port.
+        shared_port: a second port with ``SO_REUSEPORT``, opened by ``share``; 0 for none.
+        backlog: the length of the kernel's accept queue.
+        most: the limit of open connections.
+        most_by_address: the limit per client address.
+        context: enables TLS.
         rejected: see ``Rejected``.
-        until_due: awaited with the address of a new connection, before its handshake and request.
+        until_due: awaited with the client's address before the handshake, to throttle it.
     """
 
     def __init__(
@@ -113,7 +111,7 @@ class Listener:
         self._by_protocol: dict[Any, _Connection] = {}
         self._count: Counter[Hashable] = Counter()
         self._total = 0
-        # Those that may make way, the one that has waited longest first.
+        # Idle connections, which may be evicted, oldest first.
         self._waiting: OrderedDict[_Connection, None] = OrderedDict()
         self._waiting_by_address: dict[Hashable, OrderedDict[_Connection, None]] = defaultdict(
             OrderedDict
@@ -122,7 +120,7 @@ class Listener:
         server.connection_lost = self._connection_lost  # type: ignore[method-assign,assignment]
 
     async def start(self) -> None:
-        """Listen.
+        """Start listening.
 
         Raises:
             OSError: the address cannot be bound.
@@ -205,7 +203,7 @@ class Listener:
         return int(listening.getsockname()[1])
 
     def stop(self) -> None:
-        """Accept no more; connections stay."""
+        """Stop accepting. Open connections are not closed."""
         loop = asyncio.get_running_loop()
         for listening in self._sockets:
             with suppress(ValueError):
@@ -215,11 +213,11 @@ class Listener:
 
     @property
     def port(self) -> int:
-        """The port in use, also when it was chosen by the system."""
+        """The bound port, even if the system chose it."""
         return int(self._sockets[0].getsockname()[1])
 
     def is_at_work(self, protocol: object, *, at_work: bool) -> None:
-        """A connection's request has arrived, or is answered; in between it does not make way."""
+        """Mark a connection as busy with a request, or as idle. Only idle ones are evicted."""
         connection = self._by_protocol.get(protocol)
         if connection is None or connection.address is None:
             return
@@ -250,7 +248,7 @@ class Listener:
             self._admit(accepted, address[0])
 
     def _pause(self, listening: socket.socket, error: OSError) -> None:
-        """The system has no room: the socket would be readable all along."""
+        """Stop accepting for a moment. The socket stays readable, so the event loop would spin."""
         _log.warning("no connection can be accepted", error=error.strerror)
         if self._rejected:
             self._rejected("connections")
@@ -284,7 +282,10 @@ class Listener:
     def _make_way(
         self, reason: str, is_full: bool, waiting: OrderedDict[_Connection, None] | None
     ) -> bool:
-        """Whether there is room for another one, if need be since another one is closed."""
+        """Evict the oldest idle connection if the limit is reached.
+
+        Return whether there is room.
+        """
         if not is_full:
             return True
         if self._rejected:
@@ -303,7 +304,7 @@ class Listener:
         accepted.close()
 
     async def _open(self, connection: _Connection, accepted: socket.socket) -> None:
-        """Give a connection to the HTTP server, after its handshake if there is one."""
+        """Hand a connection to the HTTP server, after the TLS handshake if there is one."""
 
         def protocol() -> Any:
             made = self._server()
@@ -325,7 +326,7 @@ class Listener:
             connection.task = None
 
     def _close(self, connection: _Connection) -> None:
-        """Make it end now, and count it no more."""
+        """Abort a connection and stop counting it."""
         self._forget(connection)
         if isinstance(connection.transport, asyncio.Transport):
             connection.transport.abort()
@@ -339,7 +340,7 @@ class Listener:
         self._lost(protocol, error)
 
     def _forget(self, connection: _Connection) -> None:
-        """Count a connection no more; harmless when that was done before."""
+        """Stop counting a connection. Idempotent."""
         if connection.address is None:
             return
         self._keep(connection)

@@ -1,10 +1,10 @@
-"""TLS of a server's ports, with certificates that are read again when their files change.
+"""TLS contexts for a server's ports, with hot reload of certificates.
 
-Files are looked at every ``RELOAD_SECONDS``. A handshake takes what is current when it begins, and
-connections that are open stay open: whoever rotates certificates restarts nothing. A pair that
-is half written, expired or does not fit is refused; the one before stays in use.
+The files are polled every ``RELOAD_SECONDS``. New handshakes use the current certificate and open
+connections are kept, so rotation needs no restart. A pair that is half written, expired or
+mismatched is rejected, and the previous one stays in use.
 
-Removing a CA is the only revocation, so it closes the peers' connections that trusted it.
+Removing a CA is the only form of revocation, so it closes the peer connections that trusted it.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from oned.net.pki.files import key_pem
 __all__ = ["Certificates", "Material", "load_api", "load_issuer", "load_peer"]
 
 RELOAD_SECONDS = 2.0
-"""How late a new certificate is noticed. Looking costs a few calls of stat."""
+"""The polling interval. A poll costs a few calls of stat."""
 
 _MOMENT = "%Y-%m-%dT%H:%M:%SZ"
 
@@ -38,15 +38,13 @@ _log = structlog.get_logger()
 
 @dataclass(frozen=True, slots=True)
 class Material:
-    """A certificate that can be used, with what it is trusted with.
+    """A validated certificate, its trusted CAs, and the TLS contexts built from them.
 
     Attributes:
-        server: for the listening end.
-        client: for the connecting end.
+        server: the context for accepting connections.
+        client: the context for opening connections.
         fingerprint: SHA-256 of the certificate.
-        not_before: when its life begins.
-        not_after: its end.
-        authorities: SHA-256 of each CA that is trusted; empty for those of the system.
+        authorities: SHA-256 of each trusted CA; empty if the system's CAs are used.
     """
 
     server: ssl.SSLContext
@@ -58,9 +56,9 @@ class Material:
 
 
 class _Renewable(ssl.SSLContext):
-    """Stands for whichever context is current when a handshake begins.
+    """A context that delegates each handshake to the current context.
 
-    A CA cannot be taken out of a context, and a listening port keeps the one that it was
+    A CA cannot be removed from a context, and a listening socket keeps the context that it was
     opened with.
     """
 
@@ -71,15 +69,15 @@ class _Renewable(ssl.SSLContext):
 
 
 class Certificates:
-    """One certificate of this server, as its files have it.
+    """Keeps one of this server's certificates current with its files.
 
     Args:
         which: ``api`` or ``peer``, for logs and metrics.
-        files: what is watched.
-        load: reads them.
+        files: the files to watch.
+        load: reads and validates them.
 
     Raises:
-        PeerError: they cannot be used now; later that would leave the ones before in use.
+        PeerError: the files are invalid now. Later, invalid files are only logged and ignored.
     """
 
     def __init__(self, which: str, files: tuple[Path, ...], load: Callable[[], Material]) -> None:
@@ -96,19 +94,19 @@ class Certificates:
         self._tracked: dict[asyncio.Transport, set[bytes]] = {}
 
     def start(self) -> None:
-        """Watch the files."""
+        """Start watching the files."""
         self._watcher = asyncio.create_task(self._watch(), name=f"certificates {self.which}")
 
     async def stop(self) -> None:
-        """Stop watching; harmless when not started."""
+        """Stop watching. Safe to call without ``start``."""
         watcher, self._watcher = self._watcher, None
         if watcher is not None:
             watcher.cancel()
-            # Not awaited itself: its being cancelled must not hide that whoever stops is, too.
+            # Awaiting the task directly would confuse its cancellation with the caller's.
             await asyncio.wait([watcher])
 
     def report(self) -> dict[str, Any]:
-        """What ``/status`` tells of it: nothing secret."""
+        """Return the certificate's section of ``/status``, which has no secrets."""
         return {
             "fingerprint": self._material.fingerprint,
             "not_before": self._material.not_before.strftime(_MOMENT),
@@ -118,10 +116,10 @@ class Certificates:
         }
 
     def track(self, transport: asyncio.Transport) -> None:
-        """Close this connection when a CA is removed that was trusted in its handshake.
+        """Close this connection if a CA that was trusted in its handshake is removed.
 
         Raises:
-            PeerError: one has been removed already.
+            PeerError: such a CA has already been removed.
         """
         trusted = _trusted(transport.get_extra_info("ssl_object").context)
         if not trusted <= _trusted(self._material.server):
@@ -137,18 +135,18 @@ class Certificates:
                 transport.abort()
 
     def look(self) -> None:
-        """Take what the files have, if they have changed."""
+        """Reload the files if they have changed."""
         signature = self._signature()
         if signature == self._seen:
             return
         try:
             material = self._load()
-        except (PeerError, ValueError) as error:  # ValueError: parts are parsed when looked at
+        except (PeerError, ValueError) as error:  # certificates are parsed lazily
             if self._signature() == signature:
                 self._refuse(signature, str(error))
             return
         if self._signature() != signature:
-            return  # they changed while they were read: what was read may be a mixture
+            return  # they changed during the read, which may have mixed old and new files
         self._seen, self._refused, self._material = signature, "", material
         self._use(material)
         _log.info(
@@ -167,7 +165,7 @@ class Certificates:
         self.server.current, self.client.current = material.server, material.client
 
     def _signature(self) -> tuple[object, ...]:
-        """What differs when a file was written or replaced, or a link leads elsewhere."""
+        """Return a value that changes when a file is written or replaced, or a link moves."""
         found: list[object] = []
         for path in self._files:
             try:
@@ -182,7 +180,7 @@ class Certificates:
         loop = asyncio.get_running_loop()
         while True:
             await asyncio.sleep(RELOAD_SECONDS)
-            # In a thread: the files may be on a disk that does not answer.
+            # Use a thread, because the disk may hang.
             await loop.run_in_executor(None, self.look)
             self._close_revoked()
 
@@ -192,15 +190,15 @@ def _trusted(context: ssl.SSLContext) -> set[bytes]:
 
 
 def load_peer(directory: Path, name: str, zone_uuid: str | None = None) -> Material:
-    """TLS 1.3 with ``ca.crt``, ``<name>.crt`` and ``<name>.key``, demanded of both ends.
+    """Build contexts for mutual TLS 1.3 from ``ca.crt``, ``<name>.crt`` and ``<name>.key``.
 
     Args:
-        directory: of the files.
+        directory: has the files.
         name: this server's name.
-        zone_uuid: the zone that the certificate must be of; None for any.
+        zone_uuid: the zone that the certificate must name; None for any.
 
     Raises:
-        PeerError: a file is missing, expired or does not fit the others.
+        PeerError: a file is missing, has expired or does not match the others.
     """
     certificate_path, key_path = directory / f"{name}.crt", directory / f"{name}.key"
     authority_path = directory / pki.AUTHORITY_CERTIFICATE
@@ -216,22 +214,22 @@ def load_peer(directory: Path, name: str, zone_uuid: str | None = None) -> Mater
         context.check_hostname = False  # the identity is the URI, see oned.net.pki
         context.verify_mode = ssl.CERT_REQUIRED
         _load_chain(context, certificate_path, key_path)
-    # A resumed session skips the look at the certificate: none is offered.
+    # Disable session resumption, which would skip the certificate check.
     server.num_tickets = 0
     authorities = tuple(map(pki.fingerprint, pki.read_authorities(authority_path)))
     return _material(server, client, certificate, authorities)
 
 
 def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None) -> Material:
-    """TLS 1.2 or 1.3 of the API's port, and of calls that are sent on to another server's.
+    """Build TLS 1.2+ contexts for the API port, and for forwarding calls to other servers.
 
     Args:
-        certificate_path: the certificate, and what leads from it to a CA.
-        key_path: its key, of any kind.
+        certificate_path: the certificate and its chain.
+        key_path: its key, of any type.
         authority_path: CAs of the other servers' certificates; None for the system's.
 
     Raises:
-        PeerError: a file is missing, expired or does not fit the others.
+        PeerError: a file is missing, has expired or does not match the others.
     """
     certificate = pki.read_authorities(certificate_path)[0]
     if certificate.not_valid_after_utc <= datetime.now(UTC):
@@ -239,8 +237,8 @@ def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None
     server = _build_context(ssl.PROTOCOL_TLS_SERVER, None)
     _load_chain(server, certificate_path, key_path)
     client = _build_context(ssl.PROTOCOL_TLS_CLIENT, authority_path)
-    # What is in the file is trusted, be it a root or not: a CA that follows another one may
-    # be there with the certificate that the one before gave it.
+    # Trust every certificate in the file, even if it is not a root. A new CA may be cross-signed by
+    # its predecessor.
     client.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     authorities: tuple[str, ...] = ()
     if authority_path is None:
@@ -251,13 +249,13 @@ def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None
 
 
 def load_issuer(directory: Path) -> Material:
-    """TLS 1.3 of the port at which the zone's CA issues; servers may show their certificates there.
+    """Build a TLS 1.3 context for the CA's port. Client certificates are optional.
 
     Args:
-        directory: of the CA, whose certificate for this port is made here and is in no file.
+        directory: has the CA. The port's certificate is created here, in memory.
 
     Raises:
-        PeerError: there is no CA that can be used.
+        PeerError: the CA is missing or invalid.
     """
     authority = pki.load_authority(directory)
     key = pki.create_key()
@@ -276,7 +274,7 @@ def load_issuer(directory: Path) -> Material:
 
 
 def _anonymous_file(directory: Path) -> IO[bytes]:
-    """A file in memory, or without a name in ``directory`` if this build of Python has none."""
+    """Open a file in memory or, without ``memfd_create``, an unnamed one in ``directory``."""
     if hasattr(os, "memfd_create"):
         return os.fdopen(os.memfd_create("ca"), "wb")
     return tempfile.TemporaryFile(dir=directory)

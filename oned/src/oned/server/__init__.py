@@ -1,1 +1,4 @@
-"""Starts a server: its identity, how it creates or joins a zone, and the wiring in ``daemon``."""
+"""Starting and stopping a server: its identity, and creating, joining or rebuilding a zone.
+
+``daemon`` runs the process, and ``assembly`` wires its parts together.
+"""

@@ -43,7 +43,7 @@ from oned.transactions.feed import Feed
 
 @dataclass(slots=True)
 class Parts:
-    """What a running server consists of."""
+    """The parts of a running server."""
 
     store: Store
     node: Node
@@ -67,7 +67,7 @@ class Parts:
         self.archiver.start()
 
     async def stop(self) -> None:
-        """Leadership first, so that callers find the successor while this server still answers."""
+        """Transfer leadership first, so that clients find the new leader while this one answers."""
         await self.node.hand_over()
         await self.hooks.close()
         self.console.stop()
@@ -239,7 +239,8 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
 def _is_confirmed(node: Node) -> bool:
     """Whether a majority has confirmed within an election timeout that this server leads.
 
-    Less than a lease: that is lost for good when a transfer was abandoned, though the server leads.
+    This is weaker than the leader lease, which an abandoned transfer ends for the rest of the term
+    although the server still leads.
     """
     core = node.core
     staleness = core.staleness(time.monotonic()) if core.is_leading and core.serving else None

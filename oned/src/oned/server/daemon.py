@@ -1,4 +1,4 @@
-"""The server's process: it serves, or stays fenced, until a signal or a failure."""
+"""The server's process: it serves, or idles as a fenced server, until a signal or a failure."""
 
 from __future__ import annotations
 
@@ -33,16 +33,16 @@ from oned.telemetry.admin import AdminServer
 EXIT_FAILED = 1
 
 GC_THRESHOLDS = (10_000, 20, 50)
-"""Rarer than Python's own: a call makes hundreds of objects and hardly any cycle."""
+"""Higher than Python's defaults: a call creates hundreds of objects, but hardly any cycles."""
 
 WARNINGS_SHOWN = 5
-"""OpenNebula's own oned.conf has sixty settings for what is not here."""
+"""Limits the log noise: OpenNebula's default oned.conf has sixty settings without effect here."""
 
 _log = structlog.get_logger()
 
 
 def run(config: Config, environment: Environment) -> int:
-    """Serve until a signal; the exit code.
+    """Serve until a signal, and return the exit code.
 
     Raises:
         OnedError: the server cannot be started as configured.
@@ -57,16 +57,16 @@ def run(config: Config, environment: Environment) -> int:
     try:
         return uvloop.run(_serve(config, environment))
     except OnedError as error:
-        if config.log.system != "std":  # where the caller prints it
+        if config.log.system != "std":  # with "std", the caller prints it
             _log.error("this server does not start", error=str(error))
         raise
 
 
 def release(config: Config) -> None:
-    """Remove the floating IPs of oned.conf from this machine, after a server that did not.
+    """Remove oned.conf's floating IPs from this machine, after a server failed to.
 
     Raises:
-        HookError: one is still there.
+        HookError: an address could not be removed.
     """
     asyncio.run(FloatingAddresses().release(_floating(config)))
 
@@ -78,10 +78,10 @@ def _floating(config: Config) -> list[Floating]:
 
 
 def init(config: Config, environment: Environment) -> int:
-    """Make the database of a new zone; the exit code.
+    """Create the database of a new zone, and return the exit code.
 
     Raises:
-        OnedError: there is one already, or credentials are missing.
+        OnedError: a zone already exists, or credentials are missing.
     """
     stored_settings.check_zone_id(config)
     private.begin()
@@ -106,7 +106,8 @@ async def _serve(config: Config, environment: Environment) -> int:
         more = len(config.warnings) - shown
         _log.warning("more settings have no effect: 'oned check' lists them", more=more)
     ends = Ends(Fence(environment.fence_file))
-    # Before all that may fail: a crash may have left an address that another server needs.
+    # Do this before anything that can fail: a crash may have left an address that another server
+    # needs.
     await FloatingAddresses().expire(_floating(config))
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -120,8 +121,8 @@ async def _serve(config: Config, environment: Environment) -> int:
 
 
 async def _take_part(config: Config, environment: Environment, ends: Ends) -> int | None:
-    """Serve until a signal or a failure; the exit code, or None when the server was fenced."""
-    with contextlib.suppress(DatabaseFailed):  # it is tried again when it is opened
+    """Serve until a signal or a failure. Return the exit code, or None if the server is fenced."""
+    with contextlib.suppress(DatabaseFailed):  # opening it retries
         loop = asyncio.get_running_loop()
         await loop.run_in_executor(None, identity.check, config, environment)
     for warning in await asyncio.to_thread(identity.warnings, config, environment):
@@ -140,9 +141,9 @@ async def _take_part(config: Config, environment: Environment, ends: Ends) -> in
 
 
 async def _stay_fenced(config: Config, environment: Environment, ends: Ends) -> int | None:
-    """Answer at the admin port, and do nothing else; None when the fence is taken away.
+    """Serve only the admin port. Return 0 on a signal, or None when the fence is lifted.
 
-    The database is closed meanwhile, so that others may look at it.
+    The database stays closed, so that an administrator can inspect it.
     """
     metrics = telemetry.Metrics(environment.server_name)
     node = Node(
@@ -173,7 +174,7 @@ async def _stay_fenced(config: Config, environment: Environment, ends: Ends) -> 
 
 
 def _settle_memory() -> None:
-    """What is there from the start stays: looking through it again and again costs pauses."""
+    """Exclude the objects from startup from garbage collection, to shorten its pauses."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)

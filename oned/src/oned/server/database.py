@@ -1,4 +1,4 @@
-"""Opens a starting server's database, and creates the zone in it or checks whose it is."""
+"""Opens a starting server's database, and creates a zone in it or verifies its identity."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ from oned.storage.mirror import Mirror
 from oned.storage.store import Store
 
 SEED = ServerId(0)
-"""Id of the server that makes the zone."""
+"""The ID of the server that creates the zone."""
 
 OPEN_PAUSE_SECONDS = (0.2, 2.0)
-"""First and longest pause before a database that a full or bad disk refuses is tried again."""
+"""The first and the longest pause between attempts to open a database on a full or bad disk."""
 
 _log = structlog.get_logger()
 
@@ -42,13 +42,13 @@ async def wait_until_open(
     kind: Callable[[Path, Mirror | None], Store] = Store,
     engine: Callable[[Path], Engine] = SQLiteEngine,
 ) -> Store:
-    """The database of this server, as soon as the disk gives it.
+    """Open this server's database, and retry while the disk fails.
 
-    One that is damaged is replaced by an empty one, which the zone fills, where the zone has
-    other voters.
+    If the zone has other voters, a corrupt database is replaced with an empty one, which the leader
+    fills.
 
     Raises:
-        StorageError: it cannot be used, and waiting does not help.
+        StorageError: a permanent problem.
     """
     path = environment.var / "one.db"
     loop = asyncio.get_running_loop()
@@ -73,7 +73,7 @@ async def wait_until_open(
 
 
 def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uuid: str) -> None:
-    """Make a zone: with this server as its only voter, or solo with no server at all."""
+    """Create a zone with this server as its only voter, or a solo zone without members."""
     solo = config.federation.solo
     server = None
     if not solo:
@@ -102,7 +102,7 @@ def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uu
 
 
 def _write_key(path: Path) -> None:
-    """Make the key of encrypted attributes, unless it is provided with the credentials."""
+    """Create the key for encrypted attributes, unless it was provided with the credentials."""
     try:
         _write_secret(path, f"{secrets.token_hex(32)}\n")
     except OSError as error:
@@ -118,7 +118,7 @@ def _write_secret(path: Path, text: str) -> None:
 def settle_identity(
     store: Store, config: Config, environment: Environment, zone_uuid: str | None
 ) -> None:
-    """Make the database fit who this server is, or refuse to go on with it.
+    """Bootstrap or adopt the database for this server, or refuse it.
 
     ``zone_uuid`` is the zone in this server's certificate; None for a solo server.
     """
@@ -144,6 +144,7 @@ def settle_identity(
         return
     server_id = identity.server_id(Owner.of(store), config.federation.server_id, zone_uuid)
     if zone_uuid is not None and (state.zone_uuid, state.server_id) != (zone_uuid, server_id):
-        # Born solo, or a copy that no leader has adopted under its former id.
+        # The database was created solo, or is a copy that no leader has adopted under its former
+        # ID.
         store.adopt(zone_uuid=zone_uuid, server_id=server_id, hard_state=state.hard_state)
     whereabouts.settle(store, solo=config.federation.solo)

@@ -1,7 +1,7 @@
-"""A fence: a file by which a server is taken out of its zone while its process stays.
+"""Fences a server: a file takes it out of its zone while its process keeps running.
 
-For whoever wants to look at a server that misbehaves, or to be sure that it does not. The file is
-read, never written: in a pod it is the downward API's, on a machine the administrator makes it.
+This lets an administrator inspect a misbehaving server, or keep it from doing harm. The server only
+reads the file. In a pod the downward API writes it, and elsewhere the administrator does.
 """
 
 from __future__ import annotations
@@ -19,11 +19,13 @@ if TYPE_CHECKING:
 __all__ = ["FENCED", "Fence", "fenced_report"]
 
 LOOK_SECONDS = 1.0
-"""Time between two looks at the file. It may be replaced whole, by a link to another one, which
-not every file system tells those who watch it."""
+"""The polling interval.
+
+The file may be replaced through a symbolic link, which not every file system reports to watchers.
+"""
 
 FENCED = "true"
-"""What the file says of a fenced server; white space around it does not matter."""
+"""The file's content for a fenced server. Surrounding white space is ignored."""
 
 _CONTENT_MAX = 64
 
@@ -32,13 +34,13 @@ _log = structlog.get_logger()
 
 @dataclass(slots=True)
 class Fence:
-    """Whether this server is fenced. A file that is not there says no."""
+    """Whether this server is fenced. A missing file means that it is not."""
 
     path: Path
     _is_up: bool = False
 
     def is_up(self) -> bool:
-        """Look at the file. While it cannot be read, it says what it said last."""
+        """Read the file. If it is unreadable, keep the previous state."""
         try:
             with self.path.open("rb") as file:
                 self._is_up = file.read(_CONTENT_MAX).strip() == FENCED.encode()
@@ -49,13 +51,13 @@ class Fence:
         return self._is_up
 
     async def wait(self, *, up: bool) -> None:
-        """Until it is up, or down."""
+        """Wait until the server is fenced (``up``), or no longer fenced."""
         while self.is_up() != up:  # noqa: ASYNC110 - a file, not an event of this process
             await asyncio.sleep(LOOK_SECONDS)
 
 
 def fenced_report(report: Mapping[str, Any]) -> dict[str, Any]:
-    """What ``/status`` shows of a server that takes no part: what its database says."""
+    """Return ``/status`` of a fenced server, which has only the facts from its database."""
     unknown = {"match": None, "lag": None, "last_contact_seconds": None}
     return {
         **report,

@@ -1,9 +1,9 @@
 """Rebuilds a zone from one server's database; those of the other servers are renamed.
 
-One mechanism for a new zone from a backup, for going back to a backup, and for a zone that has
-lost its majority. It is asked for by ``ONED_REBUILD`` and carried out before the servers start,
-once on each server: what was done is noted beside the database. Interrupted anywhere it is done
-again, and nothing is lost by that: databases that make way are kept under another name.
+The same mechanism creates a zone from a backup, rolls a zone back to one, and recovers from a lost
+quorum. ``ONED_REBUILD`` requests it. Each server carries it out once before it starts, and records
+that beside the database. An interrupted rebuild is safe to repeat, because replaced databases are
+renamed, not deleted.
 """
 
 from __future__ import annotations
@@ -40,18 +40,18 @@ from oned.storage.snapshot import NUMBER_MAX
 from oned.storage.store import Store
 
 NOTE = "founding"
-"""File in the state directory: the id of the rebuild that was carried out last."""
+"""A file in the state directory with the ID of the last completed rebuild."""
 
 _ID_MAX = 128
 
 
 class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What ``ONED_REBUILD`` asks for, as JSON.
+    """The JSON in ``ONED_REBUILD``.
 
     Attributes:
-        id: tells this rebuild from all others.
-        server: the name of the server that is to be the zone's only one.
-        source: where the backup is that it begins with; None: with its own database.
+        id: identifies this rebuild.
+        server: the name of the server that becomes the zone's only member.
+        source: the location of the backup to start from; None for that server's own database.
         drop: reserved; databases are never dropped, they are put aside.
         time: with this, ``index`` or ``latest``, the source is an archive: see ``Target``.
         inactive: the zone stays inactive even if its original is gone.
@@ -68,7 +68,7 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     inactive: bool = False
 
     def target(self) -> Target | None:
-        """The point in the archive. Raises ``ConfigError`` if it is not clear."""
+        """The point in the archive. Raises ``ConfigError`` if it is ambiguous."""
         target = targets.parse(
             time=self.time, index=self.index, latest=self.latest, history=self.history
         )
@@ -88,10 +88,10 @@ class Task(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Held:
-    """What a database holds, read without opening it for writing.
+    """A summary of a database, read without opening it for writing.
 
     Attributes:
-        term: of the last entry in its log; with ``index`` it orders the servers of a zone.
+        term: of the last entry in its log; with ``index`` it shows which server is most up to date.
         index: of the last entry in its log.
         server_id: -1 when it belongs to no server.
     """
@@ -103,15 +103,15 @@ class Held:
 
 
 def requested(environ: Mapping[str, str]) -> str:
-    """The variable's text. Pods that run have it under its former name, in their template."""
+    """Return ``ONED_REBUILD``, or its alias ``ONED_FOUNDING``, which pod templates use."""
     return environ.get("ONED_REBUILD") or environ.get("ONED_FOUNDING", "")
 
 
 def parse(text: str) -> Request | None:
-    """What the variable asks for; None when it is empty.
+    """Parse the variable. Return None if it is empty.
 
     Raises:
-        ConfigError: it is no rebuild.
+        ConfigError: it is not a valid request.
     """
     if not text.strip():
         return None
@@ -128,7 +128,7 @@ def parse(text: str) -> Request | None:
 
 
 def decide(request: Request | None, *, done: str, server: str) -> Task:
-    """What the server called ``server`` has to do, after the rebuild ``done``."""
+    """Decide the task of ``server``, whose last completed rebuild has the ID ``done``."""
     if request is None or request.id == done:
         return Task.NOTHING
     if request.server != server:
@@ -142,10 +142,10 @@ def prepare(
     environment: Environment,
     restored: Callable[[Outcome], None] = lambda _outcome: None,
 ) -> Task:
-    """Carry it out; the server must not run. ``restored`` is told the outcome of a restore.
+    """Carry out a rebuild on a stopped server. ``restored`` gets the outcome of a restore.
 
     Raises:
-        OnedError: it could not be done; it is as it was, or can be done again.
+        OnedError: it failed. Nothing was changed, or it can be repeated.
     """
     note = environment.var / NOTE
     task = decide(request, done=_done(note), server=environment.server_name)
@@ -166,7 +166,7 @@ def prepare(
 
 
 def held(database: Path) -> Held | None:
-    """What ``database`` holds; None when there is none, or no zone in it.
+    """Summarise ``database``. Return None if it is missing or has no zone.
 
     Raises:
         StorageError: it cannot be read.
@@ -193,18 +193,18 @@ def rebuild(
     also: Change = Change(),  # noqa: B008  # immutable
     inactive: bool = False,
 ) -> None:
-    """Make the content of ``store`` a zone whose only server is this one.
+    """Turn the content of ``store`` into a zone whose only member is this server.
 
-    All of its log counts: what a majority may have acknowledged is in the longest log of any
-    majority. So entries that are not known to be committed are applied first. The zone is a copy
-    until it is activated: see ``oned.resources.zone.restores.copies``.
+    The whole log is applied first, including entries not known to be committed, because the longest
+    log of any majority has every acknowledged entry. The zone is a copy until it is activated: see
+    ``oned.resources.zone.restores.copies``.
 
     Args:
         store: the database; nothing else uses it.
         config: oned.conf.
-        environment: who this server is.
-        oneadmin: name and password of the administrator from now on; as they are if None.
-        also: is made in the same transaction.
+        environment: this server's identity.
+        oneadmin: the administrator's name and new password; unchanged if None.
+        also: a further change, applied in the same transaction.
         inactive: the zone stays inactive even if its original is gone.
     """
     store.apply_all()
@@ -224,7 +224,7 @@ def rebuild(
     registered = store.configurations()[-1][1].get(known)
     environment = located(environment, config, registered.endpoint if registered else "")
     server = member(store, environment, known if wanted == "AUTO" else ServerId(wanted))
-    # Servers that were left out have a vote of the former disk in their log.
+    # Use a new disk ID, because the logs of the excluded servers list the old one as a voter.
     server = replace(server, disk=str(uuid.uuid4()))
     zone_uuid = pki.identity(certificate).zone_uuid
     # With the endpoint in the backup, FireEdge beside a copy would call the original zone.
@@ -241,7 +241,7 @@ def rebuild(
 
 
 def member(store: Store, environment: Environment, server_id: ServerId) -> Member:
-    """This server as the first member of a zone."""
+    """Return this server as the first member of a zone."""
     if server_id < 0:
         raise ConfigError("SERVER_ID must be AUTO or a number from 0 on")
     return Member(
@@ -255,10 +255,10 @@ def member(store: Store, environment: Environment, server_id: ServerId) -> Membe
 
 
 def read_credentials(path: Path) -> tuple[str, str]:
-    """Name and password of the administrator.
+    """Read the administrator's name and password.
 
     Raises:
-        ConfigError: the file is not there, or holds something else.
+        ConfigError: the file is missing or malformed.
     """
     try:
         name, colon, password = textfiles.first_line(textfiles.read_text(path)).partition(":")
@@ -294,7 +294,7 @@ def _begin_with_backup(
     assert request.source is not None
     oneadmin = read_credentials(environment.auth_file)
     environment.var.mkdir(parents=True, exist_ok=True)
-    # After an attempt that was cut off, the database in place is that attempt's.
+    # After an interrupted attempt, the original database is already aside.
     aside = backup.aside(database, request.id)
     with tempfile.TemporaryDirectory(prefix=".founding-", dir=environment.var) as directory:
         if target := request.target():
@@ -322,7 +322,7 @@ def has_run(environment: Environment) -> bool:
 
 
 def _clear(directory: Path) -> None:
-    """Remove what an attempt left that was cut off: each holds a whole database or backup."""
+    """Remove the temporary files of an interrupted attempt, which hold whole databases."""
     for left_over in (*directory.glob(".founding-*"), *directory.glob(f"{backup.SCRATCH}*")):
         shutil.rmtree(left_over, ignore_errors=True)
     for left_over in directory.glob(f".{NOTE}.*"):

@@ -1,6 +1,6 @@
-"""Who a server is: what oned.conf, its certificate and its database say together.
+"""Determines a server's identity from oned.conf, its certificate and its database.
 
-Decided before it starts, and by ``oned check`` as well.
+This runs before the server starts, and in ``oned check``.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ from oned.storage.store import Store
 
 
 class Owner(NamedTuple):
-    """Whose database it is.
+    """The identity that a database records.
 
     Attributes:
-        path: where it stands.
+        path: the database's path.
         configuration: the newest one in its log.
     """
 
@@ -47,16 +47,16 @@ class Owner(NamedTuple):
 
 
 def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None) -> ServerId:
-    """The id of the server that may be started with a database which holds a zone.
+    """Return the ID with which this server may start on a database that holds a zone.
 
     Args:
-        owner: whose it is.
+        owner: the database's identity.
         wanted: SERVER_ID in oned.conf.
         zone_uuid: the zone in this server's certificate; None for a solo server.
 
     Raises:
         ForeignDatabase: it is not this server's.
-        ConfigError: nobody knows the server's id.
+        ConfigError: the server's ID cannot be determined.
     """
     state = owner.state
     if zone_uuid is None:
@@ -83,7 +83,7 @@ def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None
 
 
 def _refuse_to_part(owner: Owner) -> None:
-    """A server of a zone must not go on alone while the zone does: both would write as one."""
+    """Refuse to start a zone's member as a solo server, which would cause a split brain."""
     state = owner.state
     others = [m.name for m in owner.configuration.members if m.server_id != state.server_id]
     if state.zone_uuid and others:
@@ -97,17 +97,15 @@ def _refuse_to_part(owner: Owner) -> None:
 
 
 def named(config: Config, environment: Environment) -> Environment:
-    """The environment, with the name that this server has in its zone.
+    """Return the environment with this server's name in its zone, which may not be the host name.
 
-    The others know it by the name that it was added with, which may differ from the host's. Unless
-    ONED_SERVER_NAME says so, it is that of SERVER_ID in the database's zone, else that of the only
-    certificate that is here.
-
+    The name is ONED_SERVER_NAME, else that of the member with SERVER_ID in the database, else that
+    of the only certificate in the peer directory.
     """
     if config.federation.solo or environment.server_name != socket.gethostname():
         return environment
     owner, wanted = None, config.federation.server_id
-    with contextlib.suppress(StorageError):  # told, or healed, by who opens it
+    with contextlib.suppress(StorageError):  # reported or repaired when it is opened
         owner = read(environment.var / "one.db")
     if owner is not None and wanted != "AUTO":
         member = owner.configuration.get(ServerId(wanted))
@@ -122,12 +120,12 @@ def named(config: Config, environment: Environment) -> Environment:
 
 
 def check(config: Config, environment: Environment) -> None:
-    """Refuse what no server can start with. Nothing is changed, and a server may run meanwhile.
+    """Check that the server can start. This changes nothing, and is safe while it runs.
 
-    ``oned serve`` begins with this, so that ``oned check`` says the same before a restart.
+    ``oned serve`` runs this first, so ``oned check`` predicts the result of a restart.
 
     Raises:
-        OnedError: the first reason.
+        OnedError: the first problem.
     """
     stored_settings.check_zone_id(config)
     solo = config.federation.solo
@@ -139,7 +137,7 @@ def check(config: Config, environment: Environment) -> None:
         directory, name = config.peer.directory, environment.server_name
         tls.load_peer(directory, name)
         zone_uuid = pki.identity(directory / f"{name}.crt").zone_uuid
-    with contextlib.suppress(DatabaseFailed):  # the server tries again until it answers
+    with contextlib.suppress(DatabaseFailed):  # the server will retry
         backends.check(config.database)
     path = environment.var / "one.db"
     try:
@@ -147,9 +145,9 @@ def check(config: Config, environment: Environment) -> None:
     except DatabaseDamaged as error:
         if solo or not Store.others_vote(path):
             raise damaged(path, error) from error
-        return  # the zone replaces it
+        return  # the leader will send a snapshot
     except DatabaseFailed:
-        return  # the server tries again until the disk gives it
+        return  # the server will retry
     if owner is not None:
         server_id(owner, config.federation.server_id, zone_uuid)
     elif durability_note.read(path) is not None:
@@ -159,7 +157,7 @@ def check(config: Config, environment: Environment) -> None:
 
 
 def warnings(config: Config, environment: Environment) -> list[str]:
-    """What contradicts the database, but does not keep the server from starting."""
+    """List the settings that contradict the database, but do not prevent a start."""
     path = environment.var / "one.db"
     with contextlib.suppress(StorageError, ValueError):  # damage is for ``check`` and fsck
         if read(path) is not None:
@@ -169,7 +167,7 @@ def warnings(config: Config, environment: Environment) -> list[str]:
 
 
 def refuse_to_lose(path: Path, *, solo: bool) -> None:
-    """An empty database stands where another one was: only a zone can send its content again.
+    """Refuse an empty database that replaces another one, unless other servers can refill it.
 
     Raises:
         StorageError: no other server has the data, and a new zone here would replace it.
@@ -182,7 +180,7 @@ def refuse_to_lose(path: Path, *, solo: bool) -> None:
 
 
 def damaged(path: Path, error: Exception) -> StorageError:
-    """Nobody can replace this database but an administrator."""
+    """Return the error for a corrupt database that only an administrator can replace."""
     return StorageError(
         f"{error}. No other server is known to have its content, so that nothing was replaced. Put"
         f" a backup in its place; or, if the zone has other servers, move {path} away and start"
@@ -191,7 +189,7 @@ def damaged(path: Path, error: Exception) -> StorageError:
 
 
 def read(path: Path) -> Owner | None:
-    """Whose database stands there; None when it holds no zone. A server may use it meanwhile.
+    """Read a database's identity; None if it has no zone. Safe while a server uses it.
 
     Raises:
         StorageError: it cannot be read.
@@ -216,7 +214,7 @@ def read(path: Path) -> Owner | None:
 
 
 def zone_endpoint(path: Path) -> str:
-    """The zone's own endpoint, as the database ``path`` has it; empty when it has none.
+    """Return the zone's endpoint in the database at ``path``, or "" if it has none.
 
     Raises:
         StorageError: it cannot be read.

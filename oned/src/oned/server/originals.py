@@ -1,6 +1,7 @@
-"""Both ends of the question that a copied zone asks at its original's endpoints.
+"""The request with which a restored zone checks whether its original still runs.
 
-It carries no credentials, because anybody may have those addresses by now.
+This has the client and the handler. The request carries no credentials, because the original's
+addresses may belong to anyone by now.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ PATH = "/history"
 
 ANSWER_SECONDS = 5.0
 ELECTION_SECONDS = 5.0
-"""How long a server without a leader is given to find one."""
+"""How long to wait for a server without a leader to elect one."""
 
 _AGAIN_SECONDS = 0.5
 _BYTES_MAX = 64 * 1024
@@ -43,7 +44,7 @@ async def answer(node: Node, _request: web.BaseRequest) -> web.Response:
 
 
 async def ask(endpoint: str) -> Answer | None:
-    """Return what the server at an XML-RPC URL says; None if there is none."""
+    """Ask the server at an XML-RPC URL. Return None if no server answers."""
     found = await _ask_once(endpoint)
     with suppress(TimeoutError):
         async with asyncio.timeout(ELECTION_SECONDS):
@@ -65,7 +66,7 @@ async def _ask_once(endpoint: str) -> Answer | None:
             with suppress(msgspec.MsgspecError):
                 body = await _body(session, "GET", url.with_path(PATH))
                 return msgspec.json.decode(body, type=Answer)
-            # Before 0.4, a server shows that it has a zone by looking for the caller in it.
+            # A server without ``PATH`` shows that it has a zone by refusing an unknown user.
             if _NO_SUCH_USER in await _body(session, "POST", url, _ANONYMOUS_CALL):
                 return Answer(history=None, has_leader=True)
     return None

@@ -33,10 +33,13 @@ from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
 HISTORIES_READ = 8
-"""The latest histories in which a restore looks for VMs. Each costs as much as the restore."""
+"""How many of the latest histories a restore searches for VMs.
+
+Each costs as much as the restore.
+"""
 
 Rebuild: TypeAlias = Callable[[Store, Change], None]
-"""Makes a zone of the restored content, with a further change."""
+"""Turns the restored content into a zone, and applies a further change."""
 
 
 @dataclass(slots=True)
@@ -59,7 +62,7 @@ class Outcome:
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A snapshot on this machine, and for an archive the way on from it."""
+    """A local snapshot file and, for an archive, the route from it to the target."""
 
     snapshot: Path
     archive: Archive | None = None
@@ -83,7 +86,7 @@ def from_archive(location: str, target: Target, scratch: Path) -> Source:
     for base in reversed([each for each in route.run.bases if each <= route.base]):
         try:
             path = archive.fetch(route.history.name, base, scratch)
-        except StorageError as error:  # an earlier base has the same log behind it
+        except StorageError as error:  # replay from an earlier base instead
             failure = error
         else:
             return Source(path, archive, tuple(histories), route._replace(base=base), target)
@@ -104,13 +107,13 @@ def restore(
     """Create ``database``: see ``backup.restore``.
 
     Args:
-        source: what it is made of.
-        database: where it is to be.
+        source: the backup or archive.
+        database: the path of the new database.
         rebuild: None for a plain copy, which gets no precautions.
         config: oned.conf.
-        former: the database that the zone had here until now; it need not exist.
-        replace: put a database that is in the way aside.
-        name: for that database.
+        former: the zone's previous database on this server; it need not exist.
+        replace: move an existing database aside.
+        name: the suffix for that database.
         environment: of the server whose ``one_key`` is checked.
     """
     outcome, scratch = Outcome(), source.snapshot.parent
@@ -183,7 +186,7 @@ def _at_end(archive: Archive, history: History, scratch: Path) -> Iterator[Store
 
 @contextmanager
 def _optional(what: str, warnings: list[str]) -> Iterator[None]:
-    """Damage behind the target may be the reason for the restore, and must not prevent it."""
+    """Turn errors into warnings. Damage after the target may be the reason for the restore."""
     try:
         yield
     except StorageError as error:
@@ -191,7 +194,7 @@ def _optional(what: str, warnings: list[str]) -> Iterator[None]:
 
 
 class _Facts:
-    """The tables of a zone that does not run."""
+    """The facts for a call on a stopped zone: only its tables."""
 
     cipher = None
 

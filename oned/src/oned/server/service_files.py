@@ -1,7 +1,7 @@
-"""Files that OpenNebula's own services need beside a server: credentials, keys, a folder.
+"""Writes the credentials, keys and folder that OpenNebula's services need on a server.
 
-Each server of a zone writes them when it has the zone's content, so that a FireEdge on any of them
-works, and goes on after a failover.
+Every server writes them once it has the zone's content, so that FireEdge works on any of them, also
+after a failover.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from oned.model.tables.entry import Reader
 from oned.storage.backup import write_whole
 
 SERVICES = ("sunstone", "onegate", "oneflow", "oneform", "oneks")
-"""Each reads serveradmin's credentials from a file of its own."""
+"""Each service reads serveradmin's credentials from its own file."""
 
 FORECASTS = """\
 # Forecasts in the charts of hosts and virtual machines: none are computed yet.
@@ -30,7 +30,7 @@ virtualmachine:
   forecast: {enabled: false}
   forecast_far: {enabled: false}
 """
-"""FireEdge serves no page while the folder of such a file is missing."""
+"""The content of forecast.conf. FireEdge serves no page while that file's folder is missing."""
 
 _log = structlog.get_logger()
 
@@ -38,7 +38,7 @@ _log = structlog.get_logger()
 def provide(var: Path, reader: Reader) -> None:
     """Create missing files in the state directory ``var``, and replace credentials of another zone.
 
-    What cannot be written is logged: the server does not need it.
+    Write errors are only logged, because the server itself does not need the files.
     """
     try:
         for path, text in _wanted(var, reader):
@@ -76,7 +76,7 @@ def _give_to_owner(path: Path, var: Path) -> None:
 
 
 def _logs_in(path: Path, reader: Reader) -> bool:
-    """Whether the credentials in a file are good in this zone, or somebody chose another user."""
+    """Whether a file has valid credentials for serveradmin, or names another user."""
     try:
         name, _, password = textfiles.first_line(textfiles.read_text(path)).partition(":")
     except (FileNotFoundError, textfiles.NotText):

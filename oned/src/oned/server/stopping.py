@@ -1,4 +1,4 @@
-"""What ends a server's part in its zone, and the handover that precedes its stop."""
+"""Graceful shutdown: the events that stop a server, and the leadership transfer before it."""
 
 from __future__ import annotations
 
@@ -11,16 +11,18 @@ from oned.node import Node
 from oned.server.fence_file import Fence
 
 VOTERS_TO_HAND_OVER = 2
-"""With fewer nobody could take over, and waiting would serve nobody."""
+"""With fewer voters, there is no successor to wait for."""
 
 FIRST_NEWS = 0.55
-"""Part of the time to see a change after which the next one does not have to wait. With the two
-seconds of Kubernetes another server leads before a pod that is deleted by force is killed."""
+"""The share of ``route_seconds`` to wait before the transfer, so kube-proxy does not delay it.
+
+With the two seconds used on Kubernetes, another server leads before a force-deleted pod is killed.
+"""
 
 
 @dataclass(slots=True)
 class Ends:
-    """What ends a server's part in its zone: a signal, which a second one hurries, or a fence."""
+    """The events that stop a server: a signal, a second signal that hurries it, or its fence."""
 
     fence: Fence
     stopped: asyncio.Event = field(default_factory=asyncio.Event)
@@ -31,7 +33,7 @@ class Ends:
 
 
 async def first(*awaited: Awaitable[object]) -> None:
-    """Until one of them has happened; the others are given up."""
+    """Wait until the first awaitable is done, and cancel the others."""
     tasks = [asyncio.ensure_future(each) for each in awaited]
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -42,11 +44,11 @@ async def first(*awaited: Awaitable[object]) -> None:
 
 
 async def retire(node: Node, route_seconds: float, hurried: asyncio.Event) -> None:
-    """Hand over so that no caller finds nobody; a second signal ends the waiting.
+    """Transfer leadership and wait for routes to follow. A second signal skips the waiting.
 
-    Those who route hear twice: that this server ends, which they may know already, and who leads
-    now. kube-proxy takes in one change a second, so that the second news would come late if it
-    came at once. Whoever is sent here in the meantime is forwarded.
+    Routers see two changes: this server terminates, and another one leads. kube-proxy applies one
+    change per second, so the second would be delayed if it came immediately. Calls that still
+    arrive here are forwarded.
     """
     if not route_seconds or node.failed.done() or len(node.core.voters) < VOTERS_TO_HAND_OVER:
         return

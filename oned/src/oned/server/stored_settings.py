@@ -29,7 +29,7 @@ def key_files(config: Config, environment: Environment) -> tuple[Path, Path]:
 
 
 def warnings(reader: Reader, config: Config, environment: Environment) -> Iterator[str]:
-    """Name what contradicts the database, but lets a server do most of its work."""
+    """Yield the settings that contradict the database, but let a server do most of its work."""
     yield from key_warnings(reader, config, environment)
     for (body,) in reader.rows("SELECT body FROM datastore_pool ORDER BY oid"):
         datastore = Datastore.parse(str(body))

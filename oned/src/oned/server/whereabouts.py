@@ -1,7 +1,8 @@
-"""Notices a database that was put here without a rebuild: a copied file, or a dump from MySQL.
+"""Detects a database that was put here without a rebuild: a copied file, or a MySQL dump.
 
-A note beside the database says which file on which machine last ran. It only matters for a server
-that leads by itself: the members of a larger zone refuse each other's copies.
+A note beside the database records the machine, inode and disk ID with which it last ran. This
+matters only for a server that leads alone, because the members of a larger zone reject each other's
+copies.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ def note_restored(database: Path) -> None:
 
 
 def settle(store: Store, *, solo: bool) -> None:
-    """Make a copy of a database that last ran elsewhere, and note that it runs here.
+    """Mark a database that last ran elsewhere as a copy, and record that it runs here.
 
     Call this before a new zone is created in an empty database.
     """
@@ -43,7 +44,7 @@ def settle(store: Store, *, solo: bool) -> None:
     before = _read(_note(store.path))
     if before == here:
         return
-    # Releases before 0.4 wrote no such note, but left another one beside their own database.
+    # Without this note, the durability note shows whether the database has run here.
     has_moved = before is not None or not store.was_here
     is_waiting = activation.phase(store) in (Phase.ASKING, Phase.INACTIVE)
     if has_moved and _leads_alone(store, solo=solo) and not is_waiting:

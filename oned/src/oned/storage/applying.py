@@ -25,14 +25,14 @@ from oned.storage.tables import KEY_WIDTHS, REPLICATED
 
 @dataclass(slots=True)
 class Applied:
-    """What a write applied: refusals by log index, tables it touched, and rows somebody follows."""
+    """The result of a write: rejected entries, changed tables, and followed rows."""
 
     rejected: dict[Index, Rejected] = field(default_factory=dict)
     tables: set[str] = field(default_factory=set)
     rows: list[RowChange] = field(default_factory=list)
 
     def add(self, later: Applied) -> None:
-        """Take in what the next part of the same write applied."""
+        """Merge in the result of the next part of the same write."""
         self.rejected |= later.rejected
         self.tables |= later.tables
         self.rows += later.rows
@@ -41,13 +41,13 @@ class Applied:
 def apply_entry(
     writer: Connection, entry: Entry, followed: frozenset[str], applied: Applied
 ) -> tuple[Statement, ...]:
-    """Run one entry's statements, or none if the tables refuse one, and return those that ran.
+    """Run an entry's statements atomically, and return them; none if a constraint rejects one.
 
     The outcome is added to ``applied``, with each changed row of the ``followed`` tables.
 
     Raises:
-        NewerRelease: a statement is not for the tables of this release.
-        Nondeterminism: a statement fails here, by no fault of its tables.
+        NewerRelease: a statement needs a table or column that this server does not have.
+        Nondeterminism: a statement fails for another reason than a constraint.
     """
     if not entry.data:
         return ()
@@ -89,7 +89,7 @@ def apply_entry(
 
 
 def _execute_followed(writer: Connection, row: Subject, statement: Statement) -> RowChange:
-    """Run a statement, and say what it did to its row."""
+    """Run a statement, and return its row before and after."""
     names, width = REPLICATED[row.table], KEY_WIDTHS.get(row.table, 1)
     key = statement.parameters[row.parameter : row.parameter + width]
     where = " = ? AND ".join((row.column, *names[1:width]))

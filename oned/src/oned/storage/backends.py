@@ -19,7 +19,7 @@ def open_store(
     solo: bool,
     kind: Callable[[Path, Mirror | None], Store] = Store,
 ) -> Store:
-    """The database ``path`` of the server of that name.
+    """Open the database at ``path`` for the server named ``server``.
 
     Raises:
         StorageError: see ``Store``.
@@ -29,11 +29,11 @@ def open_store(
 
 
 def check(settings: DatabaseSettings) -> None:
-    """Refuse what no server can start with. A server may use the database meanwhile.
+    """Check that the backend is usable. Safe while a server uses the database.
 
     Raises:
-        DatabaseFailed: it does not answer, and may do so later.
-        StorageError: waiting does not help.
+        DatabaseFailed: it is unreachable, which may be temporary.
+        StorageError: a permanent problem.
     """
     schema = _schema(settings)
     if schema is not None:
@@ -46,7 +46,7 @@ def check(settings: DatabaseSettings) -> None:
 def _schema(settings: DatabaseSettings) -> Schema | None:
     if settings.backend == "sqlite":
         return None
-    # Not before: the driver costs every other server memory.
+    # Import on demand, to save memory on servers that use only SQLite.
     from oned.storage.mysql import MySQL  # noqa: PLC0415
 
     return MySQL(settings)

@@ -1,7 +1,7 @@
-"""Backups: the content of a zone in a file, and a database that is made from one.
+"""Writes a zone's content to a backup file, and restores a database from one.
 
-A backup is a snapshot (``oned.storage.snapshot``), as a leader sends it to a server that lags. It
-is written while the server runs, on any server, and holds all that is applied there.
+A backup is a snapshot (``oned.storage.snapshot``), the same that a leader sends to a lagging
+server. It can be taken on any running server, and has everything that is applied there.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ from oned.storage.store import Store
 _PRIVATE = 0o600
 
 SCRATCH = ".restore-"
-"""How the directories begin in which databases are made."""
+"""The prefix of the temporary directories in which databases are built."""
 
 
 def write(database: Path, path: Path, *, replace: bool = False) -> export.Export:
-    """Write a backup of ``database`` to ``path``: all of it, durable, or nothing.
+    """Write a backup of ``database`` to ``path``, atomically and durably.
 
     Raises:
-        StorageError: there is no zone in the database, the file exists and is not to be
-            replaced, or something cannot be read or written.
-        DatabaseDamaged: the database is not what was written to it.
+        StorageError: the database has no zone, the file exists and ``replace`` is not set, or I/O
+            failed.
+        DatabaseDamaged: the database is corrupt.
     """
     if not database.exists():
         raise StorageError(f"there is no database {database}")
@@ -56,10 +56,10 @@ def write(database: Path, path: Path, *, replace: bool = False) -> export.Export
 
 
 def verify(backup: Path) -> Header:
-    """Restore a backup into a database that is thrown away; what its first line says.
+    """Restore a backup into a temporary database, and return its header.
 
     Raises:
-        StorageError: it is no backup, or not a whole one.
+        StorageError: the file is not a backup, or is incomplete.
     """
     try:
         with _scratch(backup.absolute().parent) as directory:
@@ -76,21 +76,21 @@ def restore(
     replace: bool = False,
     name: str = "",
 ) -> Header:
-    """Make a database from a backup and put it in place; the server must be stopped.
+    """Build a database from a backup, and move it into place. The server must be stopped.
 
-    The new database has a disk identity of its own and belongs to no server yet: it takes no part
-    in a zone until the zone's leader knows it, or ``finish`` has made it a zone by itself.
+    The new database has a new disk ID and no server ID. It takes no part in a zone until the leader
+    adopts it, or ``finish`` has bootstrapped a zone from it.
 
     Args:
-        backup: the file.
-        database: where the database is to be.
-        finish: called with the restored database, before it is put in place.
-        replace: put a database that is there aside, as ``<database>.replaced-<name>``.
-        name: seconds since the epoch unless given.
+        backup: the backup file.
+        database: the path of the new database.
+        finish: called with the restored database, before it is moved into place.
+        replace: rename an existing database to ``<database>.replaced-<name>``.
+        name: the suffix for that; by default, seconds since the epoch.
 
     Raises:
-        StorageError: a server uses the database, there is one and it is not to be replaced, or
-            the backup is no whole one. What was there stays.
+        StorageError: a server uses the database, one exists and ``replace`` is not set, or the
+            backup is incomplete. The existing database is not changed.
     """
     with claimed(database):
         if database.exists() and not replace:
@@ -110,7 +110,7 @@ def restore(
 
 @contextlib.contextmanager
 def claimed(database: Path) -> Iterator[None]:
-    """Keep servers from a database, and from its place.
+    """Hold the database's lock, so that no server opens or creates it.
 
     Raises:
         StorageError: a server uses it.
@@ -127,15 +127,15 @@ def claimed(database: Path) -> Iterator[None]:
 
 
 def aside(database: Path, name: str) -> Path:
-    """Where ``make_way`` puts a database."""
+    """Return the path to which ``make_way`` moves a database."""
     return database.with_name(f"{database.name}.replaced-{name}")
 
 
 def make_way(database: Path, name: str) -> None:
-    """Give the files of a database that no server uses the name ``<database>.replaced-<name>``.
+    """Rename the files of an unused database to ``<database>.replaced-<name>``.
 
-    When one of that name is whole, an earlier attempt was cut off: what is in place then was made
-    by it, and is removed.
+    If that name exists, an earlier attempt was interrupted after renaming. The current files then
+    come from that attempt, and are deleted.
 
     Raises:
         StorageError: they cannot be renamed.
@@ -158,7 +158,7 @@ def make_way(database: Path, name: str) -> None:
 
 
 def write_whole(path: Path, content: bytes) -> None:
-    """Write a small file: all of it, durable, or nothing.
+    """Write a small file atomically and durably.
 
     Raises:
         StorageError: it cannot be written.
@@ -183,7 +183,7 @@ def _restored(backup: Path, database: Path, finish: Callable[[Store], None]) -> 
     try:
         header = store.install(backup)
         finish(store)
-        store.sync()  # and notes how far
+        store.sync()  # also writes the durability note
     finally:
         store.close()
     sync_path(database)
@@ -191,5 +191,5 @@ def _restored(backup: Path, database: Path, finish: Callable[[Store], None]) -> 
 
 
 def _scratch(parent: Path) -> tempfile.TemporaryDirectory[str]:
-    """A directory on the same disk, which has the space and from which files can be moved."""
+    """Create a temporary directory on the same file system, so that renames work."""
     return tempfile.TemporaryDirectory(prefix=SCRATCH, dir=parent)

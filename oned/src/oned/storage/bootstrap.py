@@ -1,4 +1,4 @@
-"""What a new zone's database holds before the first call."""
+"""The initial data of a new zone, of each zone level, and of a rebuilt zone."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ ZONE_NAME = "OpenNebula"
 
 
 class _Content(NamedTuple):
-    """What a zone has when it reaches a level; ``groups`` are all but oneadmin's."""
+    """A zone's existing content when it reaches a level. ``groups`` excludes oneadmin's."""
 
     oneadmin: str
     groups: list[int]
@@ -56,17 +56,17 @@ def bootstrap_change(
     config: Config = Config(),  # noqa: B008  # immutable
     token: Callable[[int], str] = SYSTEM.token,
 ) -> Change:
-    """The first change of a zone.
+    """Return the change that creates a zone.
 
     Args:
         oneadmin: name and password of the administrator.
-        serveradmin_password: secret of the user that OpenNebula's own services log in as.
+        serveradmin_password: the password of the user that OpenNebula's own services log in as.
         zone_endpoint: where clients reach the zone.
-        server: the seed, when it is to be a member from the start; its id counts as given.
+        server: the seed, if it is a member from the start. Its ID is marked as allocated.
         now: seconds since the epoch.
-        level: a simulated server of a former release creates a zone of a lower one.
+        level: the zone's level. Only simulated servers use a lower one.
         config: oned.conf.
-        token: makes secrets; see ``Sources``.
+        token: generates secrets; see ``Sources``.
     """
     name, password = oneadmin
     users = (
@@ -117,7 +117,7 @@ def bootstrap_change(
 
 
 def raised(reader: Reader, level: int, config: Config) -> Change:
-    """The change that raises a zone's level. Nothing else may change until it is applied."""
+    """Return the change that raises the level. No other change may happen until it is applied."""
     oneadmin = User.load(reader, ONEADMIN)
     assert oneadmin is not None
     groups = reader.rows("SELECT oid FROM group_pool WHERE oid != ? ORDER BY oid", (ONEADMIN,))
@@ -135,7 +135,7 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
 
 
 def _gained(after: int, level: int, config: Config, content: _Content) -> tuple[Statement, ...]:
-    """What a zone gets with the levels behind ``after``: counters and first objects, rows only."""
+    """Return the counters and first objects of the levels above ``after``, up to ``level``."""
     models = [model for model in MODELS if after < model.KIND.level <= level]
     counted = [table for table in TABLES if table.has_counter and after < table.level <= level]
     return (
@@ -179,18 +179,17 @@ def forced_bootstrap_change(
     endpoint: str | None = None,
     token: Callable[[int], str] = SYSTEM.token,
 ) -> Change:
-    """The change that leaves ``server`` as the only one of a zone; None for a solo server.
+    """Return the change that makes ``server`` the zone's only member; None means a solo server.
 
-    The content gets a new history, so that the servers that were left out cannot come back with
-    theirs.
+    The content gets a new history, so that the excluded servers cannot rejoin with their data.
 
     Args:
         reader: the content.
-        server: its id counts as given.
+        server: its ID is marked as allocated.
         now: seconds since the epoch.
-        oneadmin: name and password of the administrator from now on; as they are if None.
-        endpoint: the zone's from now on; as it is if None.
-        token: makes secrets; see ``Sources``.
+        oneadmin: the administrator's name and new password; unchanged if None.
+        endpoint: the zone's new endpoint; unchanged if None.
+        token: generates secrets; see ``Sources``.
     """
     zone = Zone.load(reader, LOCAL_ZONE)
     if zone is None:
@@ -220,7 +219,7 @@ def _with_password(reader: Reader, name: str, password: str) -> Statement:
 
 
 def server_id_for(reader: Reader, name: str) -> ServerId:
-    """The id of the server with this name, or one that none ever had."""
+    """Return the ID of the server with this name, or else an ID that was never used."""
     zone = Zone.load(reader, LOCAL_ZONE)
     known = zone.servers.values() if zone else ()
     for server in known:

@@ -1,8 +1,8 @@
-"""Digests of rows as they are on the disk, range by range, to be compared between servers.
+"""Digests of the rows on disk, range by range, for comparison between servers.
 
-SQLite checks the structure of its pages and not what they hold: a text in which a disk has changed
-a letter is read as if it had always been so. The same rows at the same log index have the same
-digest on every server, so a difference says that one of them holds something else.
+SQLite checks the structure of its pages but not their content, so a flipped bit in a text goes
+unnoticed. At the same log index, all servers have the same rows, so different digests mean that one
+of them is corrupt.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from oned.storage.levels import Source
 
 RANGE_ROWS = 1000
 RANGE_BYTES = 1 << 20
-"""A range ends with the row that reaches either: reading it takes some ten milliseconds."""
+"""A range ends at the row that reaches either limit. Reading one takes about ten milliseconds."""
 
 _ENCODER = msgspec.msgpack.Encoder()
 
 
 class Range(NamedTuple):
-    """Rows of one table: behind the key ``after``, up to the key ``until``; None is open.
+    """The rows of one table with ``after`` < key <= ``until``. None means unbounded.
 
     A key of several columns is given as a JSON array.
     """
@@ -39,23 +39,23 @@ class Range(NamedTuple):
 
     @property
     def is_first(self) -> bool:
-        """Whether a look at all tables begins with this one."""
+        """Whether this range starts a pass over all tables."""
         return self.after is None and self.table == next(iter(tables.REPLICATED))
 
     @property
     def is_last(self) -> bool:
-        """Whether a look at all tables is complete with this one."""
+        """Whether this range completes a pass over all tables."""
         return self.until is None and self.table == next(reversed(tables.REPLICATED))
 
 
 Compare: TypeAlias = Callable[[str, Callable[[Source], str]], None]
-"""Given a table and what makes a digest of a part of it: compares this server's two copies."""
+"""Compares part of a table with the MySQL mirror, given the table and a digest function."""
 
 
 class ReadBack:
-    """The tables at one log index, read from the disk while writes go on; to be closed soon.
+    """The tables at one log index, read from disk while writes continue. Close it soon.
 
-    May be used in any thread, by one at a time.
+    Any thread may use it, but only one at a time.
 
     Raises:
         StorageError: the database cannot be read, or is damaged.
@@ -92,10 +92,7 @@ class ReadBack:
             raise translated(failed, "read the database back") from failed
 
     def digest(self, which: Range) -> str:
-        """SHA-256 over the rows of a range, in the order of their keys.
-
-        Empty for a table that this release does not have.
-        """
+        """Return the SHA-256 of a range's rows in key order, or "" if the table is unknown."""
         if which.table not in tables.REPLICATED:
             return ""
         self._forget_cache(restart=which.is_first)
@@ -103,7 +100,7 @@ class ReadBack:
         return _digest(self._rows(which))
 
     def following(self, previous: Range | None) -> Range:
-        """The range to look at after ``previous``; behind the last table comes the first."""
+        """Return the range after ``previous``, wrapping from the last table to the first."""
         names = levels.replicated(self._connection)
         table, after = names[0], None
         if previous is not None and previous.until is not None:

@@ -1,9 +1,8 @@
-"""What is known to be on the disk, noted beside the database after each sync.
+"""A small file beside the database that records how many writes are durable.
 
-A database that has lost its newest writes looks like one that never had them: a write-ahead
-log that was deleted, cut or hurt ends earlier, and that is all one can see of it. The note says
-how far it must go. It takes no sync of its own: an old note claims less than what is true,
-never more.
+A database that lost its newest writes looks like one that never had them: a deleted, truncated or
+corrupt write-ahead log simply ends earlier. The note, written after each sync, detects this. It
+needs no sync of its own, because a stale note claims too few writes, never too many.
 """
 
 from __future__ import annotations
@@ -17,17 +16,17 @@ from pathlib import Path
 import msgspec
 
 _BYTES = 256
-"""Size of the note; always written whole, into one block of the disk."""
+"""The size of the note, which is always written at once and fits into one disk block."""
 
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """What was true after a sync.
+    """The database's state after a sync.
 
     Attributes:
-        disk: the identity of the database.
-        writes: how many it had taken.
-        others: whether other servers vote in the zone, so that they have what it holds.
+        disk: the database's disk ID.
+        writes: the number of its transactions.
+        others: whether the zone has other voters, which also have its content.
     """
 
     disk: str
@@ -36,10 +35,10 @@ class Note:
 
 
 class NoteFile:
-    """The note of one database. Trouble with it is passed over: it only ever adds knowledge.
+    """The note of one database. I/O errors are ignored, because the note is only an extra check.
 
     Attributes:
-        previous: what a former process noted.
+        previous: the note that was there when this was opened.
     """
 
     def __init__(self, path: Path) -> None:
@@ -48,7 +47,7 @@ class NoteFile:
         self._file = -1
 
     def write(self, note: Note) -> None:
-        """Write it down; cheap, and not synced."""
+        """Write the note without syncing it."""
         text = msgspec.json.encode(note)
         line = b"%08x %s" % (zlib.crc32(text), text)
         with contextlib.suppress(OSError):
@@ -57,7 +56,7 @@ class NoteFile:
             os.pwrite(self._file, line.ljust(_BYTES), 0)
 
     def sync(self) -> None:
-        """Have the note itself outlast a power cut; takes as long as the disk does."""
+        """Sync the note, so that it survives a power cut. This blocks on the disk."""
         if self._file >= 0:
             with contextlib.suppress(OSError):
                 os.fsync(self._file)
@@ -69,7 +68,7 @@ class NoteFile:
 
 
 def read(path: Path) -> Note | None:
-    """The note beside the database ``path``; None when there is none, or none that is whole."""
+    """Return the note of the database at ``path``, or None if it is missing or corrupt."""
     with contextlib.suppress(OSError, ValueError, msgspec.MsgspecError):
         checksum, _, text = path_of(path).read_bytes().rstrip().partition(b" ")
         if int(checksum, 16) == zlib.crc32(text):
@@ -78,5 +77,5 @@ def read(path: Path) -> Note | None:
 
 
 def path_of(path: Path) -> Path:
-    """Where the note of the database ``path`` stands."""
+    """Return the path of the note of the database at ``path``."""
     return path.with_name(f"{path.name}.synced")

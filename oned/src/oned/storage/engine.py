@@ -1,7 +1,6 @@
-"""Connections to the database, and all that differs between engines.
+"""The SQLite files of a database: locking, connections, syncs, checkpoints and errors.
 
-SQLite now; MySQL/MariaDB and PostgreSQL get their own ``Engine`` here, and nothing
-outside this module asks which one it is.
+The simulator replaces ``Engine``. For MySQL, see ``oned.storage.mirror``.
 """
 
 from __future__ import annotations
@@ -21,38 +20,38 @@ from oned.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, StorageEr
 from oned.storage import tables
 
 STATEMENT_CACHE = 512
-"""Prepared statements kept a connection; our statements are few and repeated."""
+"""Prepared statements cached per connection. There are few, and they repeat."""
 
 BUSY_SECONDS = 5.0
 """How long a statement waits for another process that holds the database (a backup tool)."""
 
 CHECKPOINT_BYTES = 8 << 20
-"""What is written ahead before it is worth copying into the database file."""
+"""The amount of writes after which a checkpoint is due."""
 
 WAL_BYTES = 2 * CHECKPOINT_BYTES
-"""Size of the write-ahead log from the start: there is a rest while a checkpoint runs."""
+"""The preallocated size of the write-ahead log, with room for writes during a checkpoint."""
 
 REFRESH_BYTES = 16 << 20
 """Bytes of the database file that are dropped from the page cache at a time."""
 
 RejectedByTables = sqlite3.IntegrityError
-"""Raised when a statement contradicts rows that are there: the same on every server."""
+"""Raised when a statement violates a constraint, which happens on every server alike."""
 
 DriverError = sqlite3.Error
 
 FILES = ("-shm", "-wal", "")
-"""What SQLite adds to the names of a database's files; the database itself comes last."""
+"""The suffixes of a database's files. The main file comes last."""
 
 COPIES_KEPT = 3
-"""Databases put aside that are kept; older ones go, or they would fill the disk."""
+"""How many damaged databases are kept. Older ones are deleted, or they would fill the disk."""
 
 _BLOCK_BYTES = 1 << 20
 _SHARED_LOCK = (0x40000002, 510)
-"""Start and length of the bytes of a database file that its users lock (sqlite.org/fileformat2)."""
+"""The offset and length of SQLite's shared lock in a database file (sqlite.org/fileformat2)."""
 
 _NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
 _NO_PLACE = (errno.EACCES, errno.EEXIST, errno.EISDIR, errno.ENOENT, errno.ENOTDIR, errno.EPERM)
-"""The path is wrong or forbidden: no disk gets well of that, and nobody need wait."""
+"""Errors for a wrong or forbidden path. They are permanent, so there is no point in retrying."""
 
 _DAMAGE = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 _BY_STATEMENT = (
@@ -64,13 +63,13 @@ _sync_data: Callable[[int], None] = getattr(os, "fdatasync", os.fsync)
 
 
 def _code(error: BaseException) -> int | None:
-    """SQLite's primary result code; None when the error is Python's own."""
+    """Return SQLite's primary result code, or None if Python raised the error itself."""
     code = getattr(error, "sqlite_errorcode", None)
     return None if code is None else code & 0xFF
 
 
 def is_by_statement(error: BaseException) -> bool:
-    """Whether it is the statement's own fault, and would be on any disk."""
+    """Whether the statement caused the error, rather than the disk."""
     return _code(error) in (None, *_BY_STATEMENT)
 
 
@@ -80,17 +79,12 @@ def is_by_schema(error: BaseException) -> bool:
 
 
 def translated(error: BaseException, doing: str) -> StorageError:
-    """What an error of the driver or of the system means for the database.
-
-    Args:
-        error: the driver's or the system's.
-        doing: what could not be done.
-    """
+    """Convert a driver or OS error into a ``StorageError``. ``doing`` names what failed."""
     text = f"cannot {doing}: {error}"
     code = _code(error)
     if code == sqlite3.SQLITE_FULL or (isinstance(error, OSError) and error.errno in _NO_SPACE):
         return DatabaseFull(text)
-    # Text that is no text is not said by SQLite, which looks at none, but by the driver.
+    # SQLite does not validate UTF-8, so only the driver reports corrupt text.
     if code in _DAMAGE or "decode to UTF-8" in str(error):
         return DatabaseDamaged(text)
     if isinstance(error, OSError) and error.errno in _NO_PLACE:
@@ -101,7 +95,7 @@ def translated(error: BaseException, doing: str) -> StorageError:
 
 
 def lock(path: Path) -> int:
-    """Keep everybody else from the database ``path`` until the descriptor is closed.
+    """Lock the database at ``path`` exclusively, until the returned descriptor is closed.
 
     Raises:
         StorageError: another process has it.
@@ -121,7 +115,7 @@ def lock(path: Path) -> int:
 
 
 def sync_path(path: Path) -> None:
-    """Return once a file, or the names in a directory, are durable."""
+    """Sync a file, or the entries of a directory."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -146,16 +140,15 @@ class Engine(Protocol):
 
 
 class SQLiteEngine:
-    """One SQLite file, locked to one daemon, in WAL mode.
+    """One SQLite file in WAL mode, locked to one daemon.
 
-    A commit only hands its pages to the system, which takes microseconds, and ``sync`` puts them
-    on the disk, which takes as long as the disk does: so a commit runs where the statements are
-    made, and only ``sync`` needs a thread. WAL mode never loses a transaction without all that
-    came after it.
+    A commit only writes to the page cache, which takes microseconds, so it runs in the caller's
+    thread. Only ``sync`` waits for the disk and needs a thread. In WAL mode, a crash can lose only
+    the newest transactions, never one in the middle.
 
     Attributes:
-        doubtful: something failed, so that what was written ahead may not be on the disk:
-            ``close`` must not copy it over what is.
+        doubtful: an operation failed, so the write-ahead log may not be on disk. ``close`` must
+            then not checkpoint it.
     """
 
     def __init__(self, path: Path) -> None:
@@ -166,14 +159,14 @@ class SQLiteEngine:
         self._connections: list[sqlite3.Connection] = []
 
     def open(self) -> sqlite3.Connection:
-        """Lock the file, look it through, make missing tables, and return the writer's connection.
+        """Lock and check the file, create missing tables, and return the writer's connection.
 
-        What can be read afterwards is on the disk, also when the last sync before failed.
+        Everything that can be read afterwards is durable, even if the previous sync failed.
 
         Raises:
-            StorageError: another daemon has it.
-            DatabaseFailed: the disk refuses it.
-            DatabaseDamaged: it is no database, or no whole one.
+            StorageError: another daemon has locked it.
+            DatabaseFailed: an I/O error.
+            DatabaseDamaged: the file is not a database, or is corrupt.
         """
         try:
             return self._open()
@@ -201,7 +194,8 @@ class SQLiteEngine:
         # Not closed before SQLite's own: closing any descriptor of the file releases all locks that
         # this process has on it (sqlite.org/howtocorrupt, 2.2).
         self._data = os.open(self.path, os.O_RDONLY)
-        # 1 to 2 s a gigabyte: less than a snapshot of it takes, and nobody votes on a bad one.
+        # This takes 1 to 2 s per gigabyte, less than a snapshot, and keeps a corrupt server from
+        # voting.
         (verdict,) = writer.execute("PRAGMA quick_check(1)").fetchone()
         if verdict != "ok":
             raise DatabaseDamaged(f"the database {self.path} is damaged: {verdict}")
@@ -215,15 +209,15 @@ class SQLiteEngine:
         return self.path.with_name(self.path.name + suffix)
 
     def _write_ahead_log_again(self) -> None:
-        """Write what a former process left in the write-ahead log once more, and sync it.
+        """Rewrite and sync the write-ahead log that a previous process left.
 
-        After a sync that failed the system calls pages clean that never reached the disk, and
-        the next sync succeeds without them. Only pages that are written again are synced in
-        truth. They are the same bytes in the same places, so that nothing can be torn by it;
-        what they are worth SQLite sees by their checksums.
+        After a failed sync, the kernel marks pages as clean that never reached the disk, and the
+        next sync succeeds without them. Rewriting makes them dirty again. The same bytes go to the
+        same offsets, so a torn write is harmless, and SQLite validates the frames by their
+        checksums.
         """
         if not self.path.exists() or not self.path.stat().st_size:
-            return  # SQLite throws away what was written ahead for another file of this name
+            return  # SQLite discards the write-ahead log of an earlier file with this name
         try:
             wal = os.open(self._beside("-wal"), os.O_RDWR)
         except FileNotFoundError:
@@ -238,10 +232,10 @@ class SQLiteEngine:
             os.close(wal)
 
     def _reserve(self) -> None:
-        """Give the write-ahead log its space at once.
+        """Preallocate the write-ahead log.
 
-        A sync that need not record a new size as well takes half the time, and a disk that fills
-        up later is still good for this much. To SQLite what follows the last frame is nothing.
+        A sync that does not change the file's size takes half the time, and the space is still
+        there if the disk fills up. SQLite ignores the zeros after the last frame.
         """
         missing = WAL_BYTES - os.fstat(self._wal).st_size
         if missing > 0:
@@ -250,11 +244,11 @@ class SQLiteEngine:
             os.fsync(self._wal)
 
     def _sync_directory(self) -> None:
-        """Files that were just made are there after a crash, too."""
+        """Make newly created files survive a crash."""
         sync_path(self.path.parent)
 
     def connect(self) -> sqlite3.Connection:
-        """A connection of its own, with no transactions behind our back; ``close`` closes it."""
+        """Open another connection, without implicit transactions. ``close`` closes it."""
         connection = sqlite3.connect(
             self.path,
             timeout=BUSY_SECONDS,
@@ -266,10 +260,10 @@ class SQLiteEngine:
         return connection
 
     def read_back(self) -> sqlite3.Connection:
-        """A connection with no memory of its own, which sees what is committed now and stays there.
+        """Open a connection with an empty cache, pinned to the currently committed state.
 
-        Texts come as bytes: they may be none any more. To be closed soon by who asked for it: while
-        it is open the write-ahead log cannot begin again.
+        Texts are returned as bytes, because they may be corrupt. The caller must close it soon:
+        while it is open, the write-ahead log cannot restart.
         """
         connection = sqlite3.connect(self.path, isolation_level=None, check_same_thread=False)
         try:
@@ -282,7 +276,7 @@ class SQLiteEngine:
         return connection
 
     def forget_cache(self, *, restart: bool) -> None:
-        """Have the system read the next slice of the database file from the disk again.
+        """Drop the next slice of the database file from the page cache, and read it ahead again.
 
         At the end of the file it does nothing until ``restart`` is set. Dropping the whole file at
         once would make calls wait for the disk, on the event loop.
@@ -297,10 +291,10 @@ class SQLiteEngine:
             os.posix_fadvise(self._data, offset, _BLOCK_BYTES, os.POSIX_FADV_WILLNEED)
 
     def sync(self) -> None:
-        """Return once everything that was committed is on the disk.
+        """Make all committed transactions durable.
 
         Raises:
-            OSError: it may or may not be.
+            OSError: it is unknown whether they are durable.
         """
         self._sync(self._wal)
 
@@ -326,7 +320,7 @@ class SQLiteEngine:
         return bool(frames == copied)
 
     def close(self) -> None:
-        """Close everything; harmless when it was done before."""
+        """Close all connections and files. Idempotent."""
         guard = self._guard() if self.doubtful and self._connections else -1
         while self._connections:
             self._connections.pop().close()
@@ -338,27 +332,24 @@ class SQLiteEngine:
         self._wal = self._lock = self._data = -1
 
     def _guard(self) -> int:
-        """Lock the file as one more user of it does, until the descriptor is closed.
+        """Take SQLite's shared lock, like another connection, until the descriptor is closed.
 
-        Whoever closes the last connection copies what was written ahead into the database file
-        and deletes it. When a sync has failed this may overwrite good pages with the help of a
-        log that no power cut would leave: so nobody may be the last.
+        Closing the last connection checkpoints the write-ahead log and deletes it. After a failed
+        sync, that could overwrite good pages from a log that would not survive a power cut. With
+        this lock, no connection is the last.
         """
         descriptor = -1
         with contextlib.suppress(OSError, AttributeError):
             descriptor = os.open(self.path, os.O_RDWR)
             lock = struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, *_SHARED_LOCK, 0)
-            # Owned by the descriptor: one of the process's own would be no obstacle to SQLite.
+            # Use an OFD lock, because a lock owned by this process would not block its SQLite.
             fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, lock)
         return descriptor
 
     def put_aside(self, *, foreign: bool = False) -> Path:
-        """Give a closed database that is not to be used any more another name.
+        """Rename a closed database, with its write-ahead log, and return the new path.
 
-        Nobody else may have what is in a ``foreign`` one: it is never deleted.
-
-        Returns:
-            The new name; what was written ahead goes with it.
+        A ``foreign`` database may be the only copy of its content, so it is never deleted.
         """
         path = self.path
         why = "replaced" if foreign else "damaged"

@@ -1,8 +1,8 @@
-"""Writes a snapshot in a process of its own: ``python -m oned.storage.export DATABASE FILE``.
+"""Writes a snapshot in a separate process: ``python -m oned.storage.export DATABASE FILE``.
 
-A snapshot of a large zone takes many seconds of work that would hold the interpreter's lock
-against every call. The process reads the database as any other reader does, yields to the
-servers of its machine, and prints what it wrote as one line of JSON.
+A snapshot of a large zone takes many seconds, and in the server it would compete with every call
+for the GIL. The process is an ordinary reader of the database, runs at low priority, and prints its
+result as one line of JSON.
 """
 
 from __future__ import annotations
@@ -21,17 +21,17 @@ from oned.storage import snapshot
 from oned.storage.engine import translated
 
 NICE = 10
-"""How far the process steps back behind the servers."""
+"""The process's niceness, so that servers on the machine come first."""
 
 EXIT_DAMAGED = 3
-"""Exit code when the database itself is the trouble."""
+"""The exit code for a corrupt database."""
 
 _SAID_BYTES = 2000
 
 
 @dataclass(frozen=True, slots=True)
 class Export:
-    """A snapshot file that is whole.
+    """A completely written snapshot file.
 
     Attributes:
         checksum: SHA-256 of the file, in hexadecimal.
@@ -44,11 +44,11 @@ class Export:
 
 
 def write(database: Path, path: Path) -> Export:
-    """Write a snapshot of ``database`` to ``path``, here and now.
+    """Write a snapshot of ``database`` to ``path`` in this process.
 
     Raises:
         StorageError: the database cannot be read or the file cannot be written.
-        DatabaseDamaged: the database is not what was written to it.
+        DatabaseDamaged: the database is corrupt.
     """
     try:
         connection = sqlite3.connect(f"file:{database}?mode=rw", uri=True, isolation_level=None)
@@ -65,8 +65,8 @@ async def write_beside(database: Path, path: Path) -> Export:
     """Write a snapshot of ``database`` to ``path`` in another process.
 
     Raises:
-        StorageError: it did not succeed.
-        DatabaseDamaged: the database is not what was written to it.
+        StorageError: the process failed.
+        DatabaseDamaged: the database is corrupt.
     """
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "oned.storage.export", str(database), str(path)),
@@ -86,7 +86,7 @@ async def write_beside(database: Path, path: Path) -> Export:
 
 
 def main() -> int:
-    """Write one snapshot; the exit code."""
+    """Write one snapshot, and return the exit code."""
     database, path = map(Path, sys.argv[1:])
     os.nice(NICE)
     try:

@@ -13,9 +13,9 @@ from oned.storage.engine import Connection, DriverError, translated
 
 @contextmanager
 def read_only(path: Path) -> Iterator[Connection]:
-    """A connection that changes nothing.
+    """Open a read-only connection.
 
-    Closing a writable one would move the write-ahead log into a file that may be damaged.
+    Closing a writable one would checkpoint into a file that may be damaged.
 
     Raises:
         StorageError: it cannot be opened, or a statement fails.
@@ -47,7 +47,7 @@ class Frozen:
 
 @contextmanager
 def frozen(path: Path) -> Iterator[Frozen]:
-    """The tables at one index of the log. A server that uses the file does not wait for it."""
+    """Read the tables at one log index, without blocking a server that uses the file."""
     with read_only(path) as connection:
         connection.execute("BEGIN")
         yield Frozen(connection)

@@ -1,7 +1,7 @@
-"""Which tables belong to a zone's content: those of its level, see ``oned.model.tables.levels``.
+"""Lists the tables that exist at a zone's level. See ``oned.model.tables.levels``.
 
-The database has all tables of its release, and what is above the level is empty. Snapshots and
-digests leave that out, so that servers of a former release understand them.
+The database has all tables, and those above the level are empty. Snapshots and digests omit them,
+so that servers which support only that level understand them.
 """
 
 from __future__ import annotations
@@ -18,21 +18,21 @@ __all__ = ["FIRST", "LATEST", "Source", "level", "replicated"]
 
 
 class Source(Protocol):
-    """A connection to a database, whatever its engine."""
+    """A database connection, to SQLite or MySQL."""
 
     def execute(self, sql: str, parameters: Sequence[Value] = (), /) -> Any:
-        """Run one statement; its rows."""
+        """Run one statement, and return its rows."""
         ...
 
 
 def level(connection: Source) -> int:
-    """The level of the content."""
+    """Return the zone level that the tables record."""
     found = connection.execute("SELECT body FROM system_attributes WHERE name=?", (LEVEL,))
     row = found.fetchone()
     return int(row[0]) if row else FIRST
 
 
 def replicated(connection: Source) -> list[str]:
-    """The content's tables."""
+    """Return the names of the replicated tables at that level."""
     reached = level(connection)
     return [name for name in tables.REPLICATED if tables.LEVELS.get(name, FIRST) <= reached]

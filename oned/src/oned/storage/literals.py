@@ -1,6 +1,6 @@
-"""SQL with its values written out: for people, and for engines that take no parameters.
+"""Inlines parameters into SQL, for display and for MySQL.
 
-Standard SQL: only the quote is special in a text, and is doubled.
+This is standard SQL: only the quote is special in a string, and it is doubled.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ def _parts(sql: str) -> list[str]:
 
 
 def literal(value: Value) -> str:
-    """A value as SQL."""
+    """Return a value as an SQL literal."""
     if isinstance(value, str):
         return "'" + value.replace("'", "''") + "'"
     return "NULL" if value is None else str(int(value))
@@ -26,12 +26,12 @@ def literal(value: Value) -> str:
 def written_out(
     sql: str, parameters: Sequence[Value], literal: Callable[[Value], str] = literal
 ) -> str:
-    """A statement with its values in the places of the question marks.
+    """Replace a statement's placeholders with its values.
 
-    No statement of ours has one in a text: values are parameters.
+    No statement has a question mark inside a string, because all values are parameters.
 
     Raises:
-        ValueError: there are more or fewer values than places.
+        ValueError: the numbers of values and placeholders differ.
     """
     parts = _parts(sql)
     if len(parts) != len(parameters) + 1:

@@ -1,7 +1,6 @@
 """Where backups are kept: files of a directory (``file:``) or objects of a bucket (``s3:``).
 
-Credentials of S3 come from the environment, under the names that its other clients use, and
-appear in no text that leaves this module.
+S3 credentials come from the standard ``AWS_*`` variables, and never appear in messages.
 """
 
 from __future__ import annotations
@@ -26,14 +25,14 @@ if TYPE_CHECKING:
 
 SUFFIX = ".bck"
 PART_BYTES = 8 * 2**20
-"""Size of a part of an upload; a few of them are in memory at a time."""
+"""The part size of multipart uploads. A few parts are in memory at a time."""
 
 PARTS_AT_ONCE = 2
 LISTED_MAX = 10_000
-"""Backups that a listing shows at most."""
+"""The most backups that a listing shows."""
 
 LEFT_OVER_SECONDS = 86400
-"""Half a file that is so old is nobody's: whoever wrote it was killed."""
+"""A temporary file of this age was left by a killed writer."""
 
 _PRIVATE = 0o600
 _RETRIES = 4
@@ -59,22 +58,22 @@ class Stored:
 
 
 class Place(Protocol):
-    """One file, or a folder of them, somewhere."""
+    """A file or folder, in a directory or a bucket."""
 
     def put(self, path: Path, *, replace: bool) -> None:
-        """Store the file ``path`` here: all of it, or nothing that could be taken for it."""
+        """Store the file ``path`` here, atomically."""
         ...
 
     def fetch(self, path: Path) -> None:
-        """Bring the file to ``path``."""
+        """Copy the file to ``path``."""
         ...
 
     def delete(self) -> None:
-        """Take it away; that it is gone already is as good."""
+        """Delete the file. It is not an error if it does not exist."""
         ...
 
     def listed(self) -> list[Stored]:
-        """The backups in this folder, the oldest first."""
+        """List the backups in this folder, oldest first."""
         ...
 
     def below(self, name: str) -> Place:
@@ -91,10 +90,10 @@ class Place(Protocol):
 
 
 def place(location: str, environ: Mapping[str, str] | None = None) -> Place:
-    """What a URL, or a plain path, stands for.
+    """Return the place that a URL or a path names.
 
     Raises:
-        StorageError: it is none that is known, or S3's settings are missing.
+        StorageError: the URL is malformed, or its scheme is unknown.
     """
     scheme, separator, _ = location.partition("://")
     if not separator:
@@ -189,13 +188,13 @@ class Directory:
 
 @dataclass(frozen=True, slots=True)
 class Bucket:
-    """A key of an S3-compatible store, addressed by path as all of them understand it."""
+    """A key in an S3-compatible store. Uses path-style requests, which all stores support."""
 
     bucket: str
     key: str
     environ: Mapping[str, str]
     _client: list[S3Store] = field(default_factory=list, compare=False)
-    """Made on first use, and shared with what is ``below``, so that connections are reused."""
+    """Created on first use and shared with the places ``below``, so that connections are reused."""
 
     def __repr__(self) -> str:
         return f"Bucket({self._url(self.key)!r})"
@@ -222,7 +221,7 @@ class Bucket:
         store, written = self._store(), 0
         with self._told("read"):
             before = obstore.head(store, self.key)
-            # In parts: a request that lasts as long as a large file does is cut by its time limit.
+            # Fetch in parts, because a single request for a large file would time out.
             with path.open("wb") as out:
                 while written < before["size"]:
                     length = min(PART_BYTES, before["size"] - written)
@@ -237,7 +236,7 @@ class Bucket:
     def delete(self) -> None:
         import obstore  # noqa: PLC0415
 
-        # A key that is gone is no error to S3: what it misses then is the bucket, or the user.
+        # S3 does not fail for a missing key, so "not found" means the bucket or the user.
         with self._told("delete"):
             obstore.delete(self._store(), self.key)
 
@@ -329,7 +328,7 @@ class Bucket:
 
 
 class _Told:
-    """Turns what the store's client raises into one short line without its request."""
+    """Converts the S3 client's exceptions into a one-line ``StorageError`` without the request."""
 
     def __init__(self, what: str) -> None:
         self._what = what
@@ -357,7 +356,7 @@ _REASON_CHARACTERS = 300
 
 
 def _reason(error: Exception) -> str:
-    """The first line of an error, which has no headers and so no keys in it."""
+    """Return the first line of an error, which has no headers and therefore no credentials."""
     line = str(error).strip().splitlines()[:1]
     return f"{type(error).__name__}: {(line or [''])[0][:_REASON_CHARACTERS]}"
 
@@ -367,7 +366,7 @@ def _bounded(found: list[Stored]) -> list[Stored]:
 
 
 def _sweep(folder: Path) -> None:
-    """Remove what commands left that were killed: it would fill the disk."""
+    """Remove temporary files of killed commands, which would fill the disk."""
     for each in folder.glob(f".*{SUFFIX}.????????"):
         with suppress(FileNotFoundError):
             if time.time() - each.stat().st_mtime > LEFT_OVER_SECONDS:

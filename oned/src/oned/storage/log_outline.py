@@ -61,7 +61,7 @@ class LogOutline:
         return None
 
     def last_excess(self) -> Index | None:
-        """Return the newest record that must go to meet ``LARGE_RECORDS``, if any."""
+        """Return the newest record that must be purged to meet ``LARGE_RECORDS``, if any."""
         return self.index_at(self.size - LARGE_RECORDS) if self.size > LARGE_RECORDS else None
 
     @property

@@ -1,23 +1,22 @@
-"""The tables a second time, in a database that others can read: MySQL or MariaDB.
+"""Mirrors the zone's tables to MySQL or MariaDB, where other programs can read them.
 
-``BACKEND = "mysql"`` keeps the log, Raft's state and a server's own tables where they are with any
-backend: in the SQLite file ``one.db``. The schema in MySQL holds the zone's tables as they are
-after the last call that was answered. Why both:
+With ``BACKEND = "mysql"``, the log, the Raft state and the tables stay in the SQLite file
+``one.db``. MySQL has a copy of the tables as of the last answered call. There are three reasons to
+keep both:
 
-- A decision reads what it rests on and queues its change without waiting in between
-  (``oned.transactions``), on the loop that sends heartbeats. No database behind a socket is quick
-  enough for that, and none is when it is slow.
-- A log record is durable after one sync of a local file; a transaction of MySQL is one or more
-  round trips, and a sync of its own.
-- What is lost on one side is copied from the other: an emptied schema is filled again, and a dump
-  that was restored becomes the content of a server that has none.
+- A decision reads rows and queues its change without yielding (``oned.transactions``), on the event
+  loop that sends heartbeats. A database behind a socket is too slow for that.
+- A log record is durable after one local sync. A MySQL transaction needs at least one round trip,
+  plus a sync.
+- Either side can be restored from the other: an emptied schema is refilled, and a restored dump
+  becomes the content of an empty server.
 
-A write counts once MySQL has it, too: a server whose MySQL is stopped, slow or full is one whose
-disk is, and takes no part until that works.
+A write completes only once MySQL has it, too. A stopped, slow or full MySQL is treated like such a
+disk: the server takes no part in the zone until it works again.
 
-Each transaction moves the applied index on from the value that this server expects. So a COMMIT
-whose answer was lost is never repeated: either it is found when the schema is opened again, or its
-session has ended without it, since a session holds the schema's lock.
+Each transaction advances the applied index from the value that this server expects, so a COMMIT
+whose answer was lost is never repeated. A session holds the schema's lock, so when the schema is
+reopened, that COMMIT has either happened or never will.
 """
 
 from __future__ import annotations
@@ -41,15 +40,15 @@ from oned.storage.mirror_schema import InUse, Misfit, Replica, Schema, Step
 from oned.storage.server_state import ServerState
 
 SHARE = 0.02
-"""Of the time, at most, for comparing the tables on both sides."""
+"""The largest share of time to spend on comparing MySQL's tables with SQLite's."""
 
 _log = structlog.get_logger()
 
 
 class Mirror:
-    """Keeps a schema in step with the database of one server.
+    """Keeps a MySQL schema in sync with one server's database.
 
-    ``add`` only queues. Any thread may work off the queue; one at a time does.
+    ``add`` only queues. Any thread may drain the queue, one at a time.
     """
 
     def __init__(
@@ -69,7 +68,7 @@ class Mirror:
         self._next_look = 0.0
 
     def connect(self) -> None:
-        """Begin again, with nothing queued.
+        """Connect or reconnect, and discard the queue.
 
         Raises:
             StorageError: the database cannot be used.
@@ -82,13 +81,15 @@ class Mirror:
     def settle(
         self, connect: Callable[[], Connection], state: ServerState, *, others: bool, fresh: bool
     ) -> bool:
-        """Bring the schema to where this server's database is, or say that it has to be taken.
+        """Sync the schema with this server's database.
+
+        Return True if the server must load it instead.
 
         Args:
-            connect: a connection to the server's own tables.
+            connect: opens a connection to the SQLite database.
             state: see ``decide``.
-            others: the same.
-            fresh: the same.
+            others: see ``decide``.
+            fresh: see ``decide``.
 
         Raises:
             StorageError: the schema is another server's, or the database cannot be used.
@@ -126,7 +127,7 @@ class Mirror:
             if state.initialised and task in (Task.CATCH_UP, Task.NOTHING):
                 self._label(state, is_complete=True)
             elif self._held <= 0 and task is Task.NOTHING:
-                self._label(state, is_complete=False)  # so that others see whose it is
+                self._label(state, is_complete=False)  # shows others who owns it
         return task is Task.TAKE
 
     def export(self, path: Path) -> None:
@@ -147,10 +148,10 @@ class Mirror:
             reading.close()
 
     def refuse_to_lose(self) -> None:
-        """Make sure that a new zone replaces no other one.
+        """Refuse to bootstrap a new zone over one that the schema holds.
 
         Raises:
-            StorageError: there is one.
+            StorageError: the schema holds a zone.
         """
         if self._held > 0:
             raise StorageError(
@@ -159,22 +160,22 @@ class Mirror:
             )
 
     def fill(self, state: ServerState) -> None:
-        """Copy all tables of this server, whose content is another one now.
+        """Copy all tables again, after this server's content was replaced.
 
         Raises:
-            StorageError: the database does not take them.
+            StorageError: MySQL failed.
         """
         with self._lock:
-            # First: it may be interrupted, and what is there is not to be taken for anything.
+            # Mark it as incomplete first, so that an interrupted copy is never trusted.
             self._label(state, is_complete=False)
             self._disk = state.disk
             self._fill()
 
     def rename(self, state: ServerState) -> None:
-        """Note the zone that this server belongs to now.
+        """Record the zone that this server now belongs to.
 
         Raises:
-            StorageError: the database does not take it.
+            StorageError: MySQL failed.
         """
         with self._lock:
             self._label(state, is_complete=True)
@@ -183,20 +184,20 @@ class Mirror:
         self._schema.label(self._server, state.disk, state.zone_uuid, is_complete=is_complete)
 
     def add(self, steps: Iterable[Step]) -> None:
-        """Queue what was applied."""
+        """Queue applied entries."""
         self._queue.extend(steps)
 
     def compare(
         self, table: str, digest: Callable[[Source], str], read_back: Callable[[], Connection]
     ) -> None:
-        """See that a part of a table is the same on both sides; copy all tables if it is not.
+        """Compare part of a table in MySQL and SQLite, and copy all tables if they differ.
 
-        Called by a thread that nobody waits for, and does nothing if it cost much lately.
+        Runs in a background thread, and is skipped if it would exceed ``SHARE``.
 
         Args:
-            table: the table, for the log.
-            digest: of the part.
-            read_back: this server's tables as they are now.
+            table: the table's name, for the log.
+            digest: computes the digest of the part.
+            read_back: opens the current SQLite tables.
 
         Raises:
             StorageError: the database cannot be used.
@@ -210,7 +211,7 @@ class Mirror:
             ((applied,),) = here.execute("SELECT value FROM raft_state WHERE name='applied'")
             is_one_index = int(applied) == self._index
         try:
-            # Otherwise an entry came in between; the next time will do.
+            # If an entry was applied in between, skip this comparison.
             differs = is_one_index and digest(there) != digest(here)
         finally:
             there.close()
@@ -222,16 +223,16 @@ class Mirror:
                 self._fill()
 
     def drain(self) -> None:
-        """Return once the schema has all that was queued.
+        """Write everything that is queued to MySQL.
 
         Raises:
-            StorageError: nobody knows what it has; ``connect`` begins again.
+            StorageError: the outcome is unknown. Call ``connect`` to start again.
         """
         with self._lock:
             self._go_on()
 
     def close(self) -> None:
-        """Let go of the schema."""
+        """Close the connection, which releases the schema's lock."""
         with self._lock:
             self._schema.close()
             self._trouble = StorageError("the schema is closed")
@@ -260,7 +261,7 @@ class Mirror:
             self._fill()
 
     def _has(self, index: Index, term: Term, state: ServerState) -> bool:
-        """Whether this server's log goes back to an entry, and has no other one there."""
+        """Whether this server's log has the entry with this index and term, or starts at it."""
         if index == state.base_index:
             return term == state.base_term
         assert self._connect is not None
@@ -272,10 +273,10 @@ class Mirror:
             connection.close()
 
     def _catch_up(self, state: ServerState) -> None:
-        """Apply what the log has beyond the schema.
+        """Apply the entries that the schema lacks.
 
-        An entry that this server's tables refused does not fit those in MySQL either: then nobody
-        asks which of both is wrong, and all is copied, too.
+        An entry that SQLite rejected fails in MySQL, too. All tables are then copied, as after any
+        mismatch.
         """
         assert self._connect is not None
         connection = self._connect()
@@ -297,7 +298,7 @@ class Mirror:
         connection = self._connect()
         try:
             connection.execute("BEGIN")
-            state = server_state.load(connection)  # newer than what was asked for, if so
+            state = server_state.load(connection)  # may be newer than the caller's state
             term, configuration = snapshot.position(connection, state)
             replica = Replica(
                 self._server, state.disk, state.zone_uuid, state.applied, term, configuration

@@ -1,4 +1,4 @@
-"""Decides which side counts when a server opens its schema in MySQL. No I/O."""
+"""Decides whether MySQL or SQLite is authoritative when a server opens its schema. No I/O."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ class Task(Enum):
 
     NOTHING = auto()
     CATCH_UP = auto()
-    """Apply what the log has beyond it, or fill it."""
+    """Apply the entries that it lacks, or else fill it."""
     FILL = auto()
     TAKE = auto()
-    """The server has no content: the schema's becomes its own."""
+    """The server is empty, and loads the schema's content."""
 
 
 def decide(
@@ -31,20 +31,21 @@ def decide(
     solo: bool,
     is_in_log: bool,
 ) -> Task:
-    """What is to be done with a schema that holds ``found``.
+    """Decide what to do with a schema that holds ``found``.
 
     Args:
-        found: what it holds; None: nothing.
-        state: of this server's own database.
+        found: the schema's position; None if it is empty.
+        state: the state of this server's SQLite database.
         server: this server's name.
-        name: the schema's, for messages.
+        name: the schema's name, for messages.
         others: whether other servers vote in the zone.
         fresh: this server never had a database.
-        solo: it belongs to no zone whose leader could send it the content.
-        is_in_log: this server's log has the entry that was applied last in the schema.
+        solo: there is no leader that could send it the content.
+        is_in_log: this server's log has the schema's last applied entry.
 
     Raises:
-        StorageError: it is another server's, or somebody must say which content counts.
+        StorageError: it is another server's schema, or the administrator must choose which content
+            to keep.
     """
     if found is not None and found.server != server and not found.was_restored:
         raise StorageError(
@@ -68,5 +69,6 @@ def decide(
         )
     if not same or not is_in_log:
         return Task.FILL
-    # It may be ahead after a power cut: what was applied here, and not synced, is applied again.
+    # The schema may be ahead after a power cut. SQLite then reapplies the entries that it had not
+    # synced.
     return Task.CATCH_UP if found.index < state.applied else Task.NOTHING

@@ -24,14 +24,14 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Replica:
-    """The one row of the table ``replica``: whose tables these are, and how far they are.
+    """The only row of the table ``replica``: the schema's owner and applied index.
 
     Attributes:
-        index: -1 while there are none, or not all of them.
-        server: name of the server that writes them.
-        disk: identity of that server's database.
-        term: of the entry at ``index``; ``configuration`` is the one in force there.
-        was_restored: the schema was made from a dump of this.
+        index: -1 while the tables are empty or incomplete.
+        server: the name of the server that writes them.
+        disk: that server's disk ID.
+        term: the term at ``index``; ``configuration`` is the one in force there.
+        was_restored: the schema was loaded from a dump.
     """
 
     server: str
@@ -44,37 +44,37 @@ class Replica:
 
 
 class Misfit(Exception):
-    """A statement does not fit the tables in MySQL: they are not what they should be."""
+    """A statement failed in MySQL, so its tables have diverged from SQLite's."""
 
 
 class Reading(Source, Protocol):
-    """The tables in MySQL at one index; the rows of a SELECT end with the next one."""
+    """The tables in MySQL at one index. Each SELECT invalidates the previous one's rows."""
 
     def close(self) -> None: ...
 
 
 class Schema(Protocol):
-    """The driver's side: one schema, and a session that has it to itself.
+    """One MySQL schema, and the session that holds its lock.
 
-    Everything raises ``StorageError`` when the database does not do it.
+    Every method raises ``StorageError`` if the database fails.
     """
 
     name: str
 
     def connect(self) -> None:
-        """Reach the database, and see that it can hold a zone."""
+        """Connect, and check that the database's settings can hold a zone."""
         ...
 
     def claim(self, disk: str) -> Replica | None:
-        """Have the schema, and what it holds; ``disk`` may have left a session behind.
+        """Lock the schema and return its position. A stale session of ``disk`` is killed.
 
         Raises:
-            InUse: another server has it.
+            InUse: another server holds the lock.
         """
         ...
 
     def apply(self, disk: str, expected: Index, steps: Sequence[Step]) -> None:
-        """Make the steps in one transaction, which moves the index on from ``expected``.
+        """Apply the steps in one transaction, which advances the index from ``expected``.
 
         Raises:
             Misfit: nothing was changed.
@@ -86,18 +86,18 @@ class Schema(Protocol):
         ...
 
     def read(self, *, as_bytes: bool) -> Reading:
-        """The tables as they are now, whatever is written meanwhile."""
+        """Open a consistent snapshot of the tables."""
         ...
 
     def label(self, server: str, disk: str, zone_uuid: str, *, is_complete: bool) -> None:
-        """Record whose schema it is, and whether what it says of its index counts."""
+        """Record the schema's owner, and whether its index is valid."""
         ...
 
     def close(self) -> None: ...
 
 
 class InUse(StorageError):
-    """Another server writes the schema now."""
+    """Another server holds the schema's lock."""
 
     def __init__(self, owner: str) -> None:
         super().__init__(owner)

@@ -1,7 +1,7 @@
-"""MySQL and MariaDB: the only place that knows their driver, their SQL and their errors.
+"""The driver, SQL dialect and errors of MySQL and MariaDB.
 
-Loaded with ``BACKEND = "mysql"`` alone. What it is for, and why a server does not read it, is in
-``oned.storage.mirror``.
+Imported only with ``BACKEND = "mysql"``. ``oned.storage.mirror`` explains its purpose, and why
+servers do not read from MySQL.
 """
 
 from __future__ import annotations
@@ -28,20 +28,22 @@ from oned.storage.server_state import decode_configuration, encode_configuration
 
 PORT = 3306
 SOCKET = Path("/run/mysqld/mysqld.sock")
-"""Where Debian's packages have it. ``localhost`` means this socket if it exists, else TCP."""
+"""The socket of Debian's packages. ``localhost`` means this socket if it exists, else TCP."""
 
 CONNECT_SECONDS = 5
 ANSWER_SECONDS = 60
-"""A statement that takes longer is given up, with its connection. A slow one does no harm before:
-the server has given way after a second (``oned.node.group_commit``)."""
+"""The statement timeout, after which the connection is dropped.
+
+It can be long, because the server gives up leadership after a second (``oned.node.group_commit``).
+"""
 
 CLOSE_SECONDS = 0.1
 
 LOCK_SECONDS = 10
-"""How long a session of our own that was ended may take to go."""
+"""How long to wait for the lock after killing this server's stale session."""
 
 YEAR_SECONDS = 31_536_000
-"""An idle session is not closed: the next write would take it for trouble."""
+"""The idle timeout. If MySQL closed an idle session, the next write would fail."""
 
 KEEPALIVE = (
     ("TCP_KEEPIDLE", 5),
@@ -49,21 +51,26 @@ KEEPALIVE = (
     ("TCP_KEEPCNT", 3),
     ("TCP_USER_TIMEOUT", 11_000),
 )
-"""A machine that is gone is noticed after about ten seconds."""
+"""Detects a dead machine after about ten seconds."""
 
 PACKET_BYTES = 16 << 20
-"""What ``max_allowed_packet`` must allow: the longest change (``oned.transactions.holds``) has half
-of it, if all of its characters are quotes, or of four bytes."""
+"""The minimum ``max_allowed_packet``.
+
+The largest change (``oned.transactions.holds``) takes half of it, if all its characters are quotes
+or have four bytes.
+"""
 
 GROUP_CHARACTERS = 1 << 20
-"""Statements go together up to this size, so that a transaction is few round trips."""
+"""Statements are batched up to this size, to save round trips."""
 
 SQL_MODE = "STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES"
-"""Nothing is cut to fit; and in a text only the quote is special, which ``oned.storage.literals``
-relies on. The driver's own way takes ten times as long."""
+"""Never truncate values, and treat only the quote as special in strings.
+
+``oned.storage.literals`` relies on the latter. The driver's own escaping takes ten times as long.
+"""
 
 COLLATIONS = ("utf8mb4_nopad_bin", "utf8mb4_0900_bin")
-"""Those that compare bytes, trailing spaces among them: of MariaDB, and of MySQL."""
+"""The binary collations of MariaDB and MySQL in which trailing spaces count."""
 
 _REPLICA = """CREATE TABLE IF NOT EXISTS replica (
     id TINYINT NOT NULL PRIMARY KEY,
@@ -80,7 +87,10 @@ _MADE = (
     "(SELECT CONCAT(TABLE_SCHEMA, ' ', CREATE_TIME) FROM information_schema.TABLES"
     " WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'replica')"
 )
-"""Which schema the table was made in, and when: a dump has what is in the row, and not this."""
+"""The schema and time in which the table ``replica`` was created.
+
+A dump keeps the copy in the row but not the real value, which reveals a restore.
+"""
 
 _LABEL = f"UPDATE replica SET server = ?, disk = ?, zone_uuid = ?, made = {_MADE}"  # noqa: S608
 _LABEL_EMPTY = (
@@ -96,7 +106,7 @@ _ERRORS = (pymysql.Error, OSError)
 
 
 def translated(error: BaseException, doing: str) -> StorageError:
-    """What an error of the driver means for the server."""
+    """Convert a driver error into a ``StorageError``."""
     code = error.args[0] if error.args else None
     said = str(error.args[-1]).strip('"') if error.args else repr(error)
     text = f"cannot {doing}: {said}"
@@ -116,8 +126,6 @@ class MySQL:
         self._connection: pymysql.Connection[Any] | None = None
         self._session = self._former_session = -1
         self._collation = ""
-
-    # --- connections -----------------------------------------------------------------
 
     def _connected(self, *, as_bytes: bool = False) -> pymysql.Connection[Any]:
         settings = self._settings
@@ -168,7 +176,7 @@ class MySQL:
 
     def close(self) -> None:
         if self._connection is not None:
-            # It says good-bye, and the event loop does not wait for a database that is stuck.
+            # Closing sends COM_QUIT. Do not let a stuck database block the event loop.
             self._connection._write_timeout = CLOSE_SECONDS  # type: ignore[attr-defined]  # noqa: SLF001
             with suppress(*_ERRORS):
                 self._connection.close()
@@ -188,13 +196,11 @@ class MySQL:
             rows: Sequence[tuple[Any, ...]] = cursor.fetchall()
             return rows
 
-    # --- the schema --------------------------------------------------------------------
-
     def claim(self, disk: str) -> Replica | None:
         with self._translated(f"use the schema {self.name}"):
             found = self._found()
             self._take_lock(disk, found)
-            self._make_tables()  # a newer release has more of them
+            self._make_tables()  # the schema may lack the tables of newer levels
             return self._found()
 
     def _found(self) -> Replica | None:
@@ -229,10 +235,10 @@ class MySQL:
         )
 
     def _take_lock(self, disk: str, found: Replica | None) -> None:
-        """Keep other servers from the schema while this session lasts.
+        """Lock the schema against other servers for as long as this session lasts.
 
-        A session of our own that the database has not missed yet is ended first. What it was about
-        to commit is committed or undone when its lock is free.
+        A stale session of this server is killed first. Once its lock is free, its last transaction
+        has committed or rolled back.
         """
         ((schema,),) = self._rows("SELECT DATABASE()")
         # A lock's name has at most 64 characters. Hashed here, because MySQL 9.6 removed SHA1().
@@ -242,22 +248,20 @@ class MySQL:
             return
         is_own = holder == self._former_session or (found is not None and found.disk == disk)
         if holder is not None and is_own:
-            with suppress(pymysql.Error):  # it is gone
+            with suppress(pymysql.Error):  # it has already ended
                 self._rows(f"KILL {int(holder)}")
             if self._rows("SELECT GET_LOCK(?, ?)", (lock, LOCK_SECONDS))[0][0] == 1:
                 return
         raise InUse(found.server if found else "another server")
 
     def _make_tables(self) -> None:
-        """Make those that are missing."""
+        """Create the missing tables."""
         for sql in (_REPLICA, *tables.MYSQL):
             self._rows(f"{sql} ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE {self._collation}")
 
     def label(self, server: str, disk: str, zone_uuid: str, *, is_complete: bool) -> None:
         with self._translated(f"write the schema {self.name}"):
             self._rows(_LABEL if is_complete else _LABEL_EMPTY, (server, disk, zone_uuid))
-
-    # --- content -----------------------------------------------------------------------
 
     def apply(self, disk: str, expected: Index, steps: Sequence[Step]) -> None:
         last = steps[-1]
@@ -286,10 +290,10 @@ class MySQL:
 
     @contextmanager
     def _transaction(self) -> Iterator[Callable[[str], int]]:
-        """Gives what runs statements, and says how many rows the first of them found."""
+        """Yield a function that runs statements, and returns the first one's row count."""
         assert self._connection is not None
         connection = self._connection
-        begin = "BEGIN;\n"  # goes with the first ones: a round trip less
+        begin = "BEGIN;\n"  # sent with the first statements, to save a round trip
 
         def run(text: str) -> int:
             nonlocal begin
@@ -346,7 +350,7 @@ class MySQL:
 
 
 class Snapshot:
-    """All tables as they were when this was made, through a connection of its own."""
+    """A consistent snapshot of all tables, on its own connection."""
 
     def __init__(self, connection: pymysql.Connection[Any]) -> None:
         self._connection = connection
@@ -356,7 +360,7 @@ class Snapshot:
             cursor.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
 
     def execute(self, sql: str, parameters: Sequence[Value] = (), /) -> _Rows:
-        """The rows of a SELECT, not all of them in memory; they end with the next one."""
+        """Stream the rows of a SELECT. The next SELECT invalidates them."""
         try:
             if self._cursor is not None:
                 self._cursor.close()
@@ -375,7 +379,7 @@ _READ = "read the tables in MySQL"
 
 
 class _Rows(SSCursor):
-    """Rows that are fetched one by one, in the errors of ours."""
+    """A streaming cursor that raises ``StorageError``."""
 
     def read_next(self) -> Any:
         try:
@@ -385,7 +389,7 @@ class _Rows(SSCursor):
 
 
 def _groups(texts: Iterable[str], between: str = ";\n") -> Iterator[str]:
-    """Texts together, up to a size that is quick to send."""
+    """Join texts into batches of up to ``GROUP_CHARACTERS``."""
     group: list[str] = []
     size = 0
     for text in texts:

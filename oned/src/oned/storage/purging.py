@@ -26,7 +26,7 @@ class Purging(Writing):
 
     @property
     def wants_purge(self) -> bool:
-        """Whether large records fill the log, so that ``purge`` should not wait for its time."""
+        """Whether large records fill the log, so that ``purge`` should run ahead of schedule."""
         return self._outline.is_overfull
 
     def has_records_beyond(self, retention: int) -> bool:

@@ -1,4 +1,4 @@
-"""What is read of a database, through a connection of its own: tables, and records of the log."""
+"""Reads a store's tables and log entries, on a separate connection."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ class Reading:
     """The reading half of a store.
 
     Attributes:
-        state: what the server knows of itself.
-        trouble: called for an error that a read came upon, by the thread that read.
+        state: the server's persistent state.
+        trouble: called in the reading thread when a read finds the database failed or damaged.
     """
 
     state: ServerState
@@ -31,7 +31,7 @@ class Reading:
     _engine: Engine
     _outline: LogOutline
     _spare: list[Connection]
-    """Connections of scans that have ended."""
+    """Idle connections that scans can reuse."""
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
         """All rows of a SELECT on this server's tables, at its applied index."""
@@ -50,7 +50,7 @@ class Reading:
         return trouble
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
-        """See ``oned.model.tables.entry.Reader``: a statement that has not ended sees one state."""
+        """Stream rows from one consistent state. See ``oned.model.tables.entry.Reader``."""
         engine, spare = self._engine, self._spare
         cursor = None
         try:
@@ -72,16 +72,16 @@ class Reading:
         """One stored entry.
 
         Raises:
-            DatabaseDamaged: it is not what was written.
+            DatabaseDamaged: it is corrupt.
         """
         rows = self._read(f"SELECT {records.COLUMNS} FROM logdb {where}", parameters)  # noqa: S608
         return records.entry(rows[0]) if rows else None
 
     def entries(self, first: Index, last: Index, max_bytes: int) -> Sequence[Entry]:
-        """Stored entries, at least one, no more than ``max_bytes`` after the first.
+        """Return stored entries up to ``max_bytes``, but at least one.
 
         Raises:
-            DatabaseDamaged: one is missing, or not what was written.
+            DatabaseDamaged: one is missing or corrupt.
         """
         found: list[Entry] = []
         size = 0
@@ -107,7 +107,7 @@ class Reading:
         """The term of a stored entry.
 
         Raises:
-            DatabaseDamaged: it is missing, or not what was written.
+            DatabaseDamaged: it is missing or corrupt.
         """
         entry = self._entry("WHERE log_index=?", index)
         if entry is None:
@@ -143,12 +143,12 @@ _LOG_SHOWN = 20
 def logged(
     path: Path, first: int | None = None, last: int | None = None
 ) -> Iterator[tuple[Entry, bool]]:
-    """Entries of the log in the database ``path``, and whether each is applied there.
+    """Yield log entries of the database at ``path``, each with whether it is applied.
 
     Args:
-        path: a server may use it meanwhile.
-        first: index of the first one; None: as many as one likes to see, up to the last.
-        last: index of the last one; None: that of the log.
+        path: a server may be using it.
+        first: the first index; None for the last ``_LOG_SHOWN`` entries.
+        last: the last index; None for the end of the log.
 
     Raises:
         StorageError: the database cannot be read.

@@ -1,7 +1,7 @@
-"""Log records as rows of ``logdb``, each with a checksum over what Raft needs of it.
+"""Log entries as rows of ``logdb``, each with a checksum.
 
-SQLite sees a page that makes no sense, but not a changed letter in a text. A record is
-proposed to others and applied to the tables long after it was written: it must be what it was.
+SQLite detects a malformed page, but not a flipped bit in a text. A record may be replicated or
+applied long after it was written, so it is verified on every read.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from oned.storage.log_outline import LogOutline
 from oned.storage.server_state import decode_configuration, encode_configuration
 
 COLUMNS = "log_index, term, CAST(sqlcmd AS BLOB), CAST(members AS BLOB), checksum"
-"""What ``entry`` reads. Bytes, since a text that is none any more cannot be read as one."""
+"""The columns that ``entry`` reads. They are cast to bytes, since corrupt text may not decode."""
 
 INSERT = (
     "INSERT INTO logdb (log_index, term, sqlcmd, members, checksum, timestamp, fed_index, applied)"
@@ -31,7 +31,7 @@ NOT_FEDERATED = -1
 
 
 def checksum(index: int, term: int, data: bytes, members: bytes) -> int:
-    """Of one record, over everything that is read back."""
+    """Return the CRC-32 of all fields of a record that are read back."""
     return zlib.crc32(data, zlib.crc32(b"%d %d %b " % (index, term, members)))
 
 
@@ -53,7 +53,7 @@ def entry(stored: tuple[Any, ...]) -> Entry:
     """The entry of a row with ``COLUMNS``.
 
     Raises:
-        DatabaseDamaged: it is not what was written.
+        DatabaseDamaged: the row is corrupt.
     """
     index, term, data, members, noted = stored
     if not (
@@ -71,10 +71,10 @@ def entry(stored: tuple[Any, ...]) -> Entry:
 def check(rows: Iterable[tuple[Any, ...]], base: Index) -> tuple[Index, LogOutline]:
     """Verify all records of a log that starts after ``base``. Return its last index and outline.
 
-    About a second for half a million of them.
+    Half a million records take about a second.
 
     Raises:
-        DatabaseDamaged: one is missing, or not what was written.
+        DatabaseDamaged: one is missing or corrupt.
     """
     expected, outline = int(base), LogOutline()
     for index, term, data, members, noted in rows:
@@ -86,16 +86,16 @@ def check(rows: Iterable[tuple[Any, ...]], base: Index) -> tuple[Index, LogOutli
                 outline.append(index, len(data), has_configuration=bool(members))
                 continue
         except TypeError:
-            pass  # it is no number or no text any more
+            pass  # corruption has changed a column's type
         raise DatabaseDamaged(f"log entry {index} is not what was written")
     return Index(expected), outline
 
 
 def look_through(rows: Iterable[tuple[Any, ...]], base: Index) -> Iterator[Entry]:
-    """The entries of a part of the log, which must follow each other from ``base`` on.
+    """Yield verified entries, which must be consecutive and follow ``base``.
 
     Raises:
-        DatabaseDamaged: one is missing, or not what was written.
+        DatabaseDamaged: one is missing or corrupt.
     """
     expected = base
     for stored in rows:

@@ -1,4 +1,4 @@
-"""Gives a store other content or another identity: a new zone, a rebuilt one, or a snapshot."""
+"""Replaces a store's content or identity: bootstrap, rebuild, adoption and snapshots."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from oned.storage.server_state import ServerState
 from oned.storage.writing import Writing
 
 BOOTSTRAP_INDEX = Index(1)
-"""A new zone counts as a snapshot that ends here: it is in no log, so others must be sent it."""
+"""A new zone counts as a snapshot at this index, so that other servers must be sent it."""
 
 
 class Replacing(Writing):
@@ -30,7 +30,7 @@ class Replacing(Writing):
     def bootstrap(
         self, change: Change, *, zone_uuid: str, server_id: ServerId, configuration: Configuration
     ) -> None:
-        """Make a new zone in an empty database.
+        """Create a new zone in an empty database.
 
         Raises:
             StorageError: the database holds a zone already.
@@ -54,7 +54,7 @@ class Replacing(Writing):
         self._content_replaced(after)
 
     def apply_all(self) -> None:
-        """Apply every entry of the log, committed or not: nothing but this server is left."""
+        """Apply every entry of the log, committed or not. Only for the last surviving server."""
         last, _ = self.last()
         if last > self.state.applied:
             self.write(Write(None, None, (), last, ()))
@@ -62,12 +62,12 @@ class Replacing(Writing):
     def force_bootstrap(
         self, change: Change, *, zone_uuid: str, server_id: ServerId, configuration: Configuration
     ) -> None:
-        """Make a zone of its own of the content that is here, with these servers alone.
+        """Start a zone from the current content, with only the servers in ``configuration``.
 
-        The log ends: it holds who the servers were. All of it must be applied. The term is no lower
-        than that of the last entry, which a backup brings along: logs are compared by their last
-        terms, so that entries of a lower one would count for less than their absence. The disk's
-        identity is the one that the configuration has for this server.
+        The log is discarded, because it has the old membership. All of it must be applied first.
+        The term is raised to that of the last entry, which a backup brings along: logs are compared
+        by their last terms, so new entries with a lower term would make the log look older. The
+        disk ID is taken from ``configuration``.
         """
         last, term = self.last()
         assert last == self.state.applied, f"entry {last} is not applied, {self.state.applied}"
@@ -92,10 +92,10 @@ class Replacing(Writing):
         self._content_replaced(after)
 
     def adopt(self, *, zone_uuid: str, server_id: ServerId, hard_state: HardState) -> None:
-        """Become the server that the zone's leader says this is.
+        """Take the identity that the zone's leader has assigned.
 
-        The leader's term is kept as one in which this server has voted for it: whatever
-        this server promised under its former identity, it will not promise again.
+        The server records a vote for the leader in its term. It may have voted in that term under
+        its former identity, and must not vote again.
         """
         newer = hard_state.term >= self.state.term
         after = (self.state.with_hard_state(hard_state) if newer else self.state)._replace(
@@ -121,8 +121,8 @@ class Replacing(Writing):
                 raise StorageError(f"the snapshot is of zone {header.zone_uuid}")
             if header.index < before.applied:
                 raise StorageError(f"entry {before.applied} is applied here already")
-            # Entries behind the snapshot may have been acknowledged: they stay if the logs agree
-            # at its end (paper, figure 13).
+            # Entries after the snapshot may have been acknowledged. Keep them if the log matches
+            # the snapshot's last entry (Raft paper, figure 13).
             end = (header.index, header.term)
             agrees = (
                 end == (before.base_index, before.base_term)
@@ -154,13 +154,13 @@ class Replacing(Writing):
         return header
 
     def _begun(self, after: ServerState) -> ServerState:
-        """The same, for a log that begins with what is here."""
+        """Like ``_levelled``, and also set the base configuration's level, for a new log."""
         after = self._levelled(after)
         configuration = replace(after.base_configuration, level=after.level)
         return after._replace(base_configuration=configuration)
 
     def _content_replaced(self, after: ServerState) -> None:
-        """Other content than before is committed, with this state."""
+        """Update the in-memory state and the mirror after the content was replaced."""
         self.state = after
         self._others = self._others_vote()
         self.table_versions.update(tables.REPLICATED.keys())

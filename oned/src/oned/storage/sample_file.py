@@ -96,9 +96,10 @@ class SampleFile:
         return 0
 
     def save(self, samples: Iterable[Sample], *, keep: range, complete_until: float) -> None:
-        """Add samples, and drop the oldest periods while they do not fit.
+        """Add samples, and drop the oldest periods until the file fits its limit.
 
-        Periods outside the times in ``keep`` go too: they have expired, or a clock was wrong.
+        Periods outside the times in ``keep`` are dropped, too: they have expired, or a clock was
+        wrong.
         """
         rows = [(*position(each), msgspec.msgpack.encode(each)) for each in samples]
         with self._transaction() as database:

@@ -1,7 +1,7 @@
-"""Tables, as OpenNebula names them (``src/sql/OneDB.cc``).
+"""The database schema, with OpenNebula's table names (``src/sql/OneDB.cc``).
 
-``REPLICATED`` is what a snapshot carries and what must be equal on all servers at
-an equal applied index; the other tables are a server's own.
+``REPLICATED`` tables are in snapshots, and are equal on all servers at the same applied index. The
+other tables are local to a server.
 """
 
 from __future__ import annotations
@@ -30,11 +30,14 @@ from oned.resources.catalogue import MODELS, TABLES
 metadata = MetaData()
 
 SIZE = "length(CAST(body AS BLOB))"
-"""Bytes of an object; characters would have to be counted. Queries must say it the same way."""
+"""An object's size in bytes, which is cheaper than counting characters.
+
+Queries must use exactly this expression, or SQLite ignores the index.
+"""
 
 
 def _pool(kind: Kind) -> Table:
-    """A pool: id, name, XML body, and beside the body what permissions are filtered by."""
+    """Build a pool's table: ID, name, XML body, and the columns that lists filter by."""
     name = kind.table
     extra = [Column(column, Integer, nullable=False) for column in kind.columns]
     unique = ("name", "uid") if kind.per_owner else ("name",)
@@ -52,8 +55,8 @@ def _pool(kind: Kind) -> Table:
         Column("other_u", Integer, nullable=False),
         *extra,
         *names,
-        # What a list is chosen by, and how long it gets, without reading the bodies: SQLite has to
-        # read a body to find the columns behind it.
+        # A covering index for filtering and sizing lists. Without it, SQLite has to read each body
+        # to reach the columns after it.
         Index(
             f"{name}_access",
             *("oid", "uid", "gid", "group_u", "other_u"),
@@ -109,7 +112,7 @@ db_versioning = Table(
     Column("comment", String(256), nullable=False),
 )
 
-# The first and the last table delimit a round of digests, in every release and at every level.
+# The first and last tables delimit a pass of digests, so they are the same at every level.
 system_attributes = declared.pop(attributes.TABLE)
 
 REPLICATED = (
@@ -121,12 +124,12 @@ REPLICATED = (
 )
 
 LEVELS = {table.name: int(table.level) for table in TABLES if table.level > FIRST}
-"""From which level on a zone has a table that is no pool, if that is not the first one."""
+"""The level that adds each table, except for pools and the tables of the first level."""
 
 logdb = Table(
     "logdb",
     metadata,
-    # In SQLite an INTEGER key is the table's own order; any other costs a second tree.
+    # In SQLite an INTEGER key is the rowid. Any other key needs a second B-tree.
     Column(
         "log_index",
         BigInteger().with_variant(Integer, "sqlite"),
@@ -141,8 +144,11 @@ logdb = Table(
     Column("members", Text, nullable=False),
     Column("checksum", Integer, nullable=False),
 )
-"""The Raft log. Ours are ``members``, the configuration of an entry that changes it, and
-``checksum``, the CRC-32 of what Raft needs of the record: see ``oned.storage.records``."""
+"""The Raft log.
+
+Two columns extend OpenNebula's: ``members`` has the configuration of an entry that changes it, and
+``checksum`` is a CRC-32 (see ``oned.storage.records``).
+"""
 
 raft_state = Table(
     "raft_state",

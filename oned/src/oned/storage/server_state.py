@@ -26,14 +26,14 @@ _LEVELLED = msgspec.json.Decoder(Configuration)
 
 
 def encode_configuration(configuration: Configuration) -> str:
-    """As JSON text, as ``logdb.members`` holds it: the members, and a level above the first."""
+    """Return the JSON for ``logdb.members``. At the first level, it is only the list of members."""
     if configuration.level == FIRST:
         return msgspec.json.encode(configuration.members).decode()
     return msgspec.json.encode(configuration).decode()
 
 
 def decode_configuration(text: str) -> Configuration:
-    """The inverse of ``encode_configuration``; an empty text is no members."""
+    """Invert ``encode_configuration``. An empty text means no members."""
     if text.startswith("{"):
         return _LEVELLED.decode(text)
     return Configuration(_MEMBERS.decode(text)) if text else Configuration()
@@ -43,15 +43,16 @@ class ServerState(NamedTuple):
     """The rows of ``raft_state``.
 
     Attributes:
-        disk: random identity of this database, made with it and never changed.
-        zone_uuid: the zone whose content this is; empty before there is any.
+        disk: the disk ID, a random identity that is created with the database.
+        zone_uuid: the zone that the content belongs to; empty until there is any.
         initialised: whether the tables hold a zone: after bootstrap or a snapshot.
-        base_index: the log begins after this index; ``base_term`` and
-            ``base_configuration`` are those in force there.
-        level: of the content (``oned.model.tables.levels``). Stored only above the first level: a
-            former release refuses a field that it does not know, and starts where it lacks nothing.
-        writes: how many transactions there were: a copy that has seen fewer is older.
-        checksum: over all fields, kept in one row with ``writes``. These three stand last.
+        base_index: the log begins after this index; ``base_term`` and ``base_configuration`` are
+            those in force there.
+        level: the zone level (``oned.model.tables.levels``). It has no row at the first level,
+            because a server that supports only that level refuses unknown rows.
+        writes: the number of transactions so far. A copy with fewer is older.
+        checksum: covers all fields, and shares a row with ``writes``. ``save`` needs these last
+            three fields to stay last.
     """
 
     disk: str
@@ -99,7 +100,7 @@ def _from_text(name: str, text: str) -> Any:
 
 
 _SEAL = "seal"
-"""The row that changes with every transaction: how many there were, and the checksum."""
+"""The row that every transaction updates: the number of writes, and the checksum."""
 
 _LEVEL = "level"
 _NAMES = tuple(name for name in ServerState._fields if name not in (_LEVEL, "writes", "checksum"))
@@ -107,7 +108,7 @@ _SET = "UPDATE raft_state SET value=? WHERE name=?"
 
 
 def _checksum(name: str, text: str) -> int:
-    """Of one field; those of several are combined by exclusive or, so that one can be replaced."""
+    """Return the checksum of one field. They are combined by XOR, so one can be replaced."""
     return zlib.crc32(f"{name}={text}".encode())
 
 
@@ -121,12 +122,12 @@ def _sealed(state: ServerState, whole: int) -> str:
 
 
 def load(connection: Connection, sources: Sources = SYSTEM) -> ServerState:
-    """The state of a database; a new one gets its disk identity now.
+    """Load a database's state. A new database gets its disk ID here.
 
     Raises:
-        NewerRelease: there are fields that this release does not know.
+        NewerRelease: a field or the level is unknown to this server.
         StorageError: a field is missing.
-        DatabaseDamaged: a row is not what was written.
+        DatabaseDamaged: a row is corrupt.
     """
     rows = dict(connection.execute("SELECT name, value FROM raft_state").fetchall())
     if not rows:
@@ -180,7 +181,7 @@ def save(connection: Connection, before: ServerState, after: ServerState) -> Ser
 
 
 def _save_level(connection: Connection, before: int, after: int) -> int:
-    """Write the level's row, or remove it; what changes in the checksum."""
+    """Write or remove the level's row, and return the value to XOR into the checksum."""
     connection.execute("DELETE FROM raft_state WHERE name=?", (_LEVEL,))
     if after > FIRST:
         connection.execute(

@@ -1,8 +1,8 @@
-"""A zone's content at one index, as a file that any of our databases can read.
+"""Snapshots: a zone's content at one index, in a file that is independent of the backend.
 
-Gzip of JSON lines: a header; for each table a line with its name and columns, then a
-line a row; and a last line that counts the rows. The checksum of a whole file is the
-SHA-256 that travels beside it. Also what ``onedb backup`` writes.
+The format is gzipped JSON lines: a header; for each table, a line with its name and columns, then
+one line per row; and a last line with the row count. The file's SHA-256 is sent separately. ``onedb
+backup`` writes the same format.
 """
 
 from __future__ import annotations
@@ -26,26 +26,26 @@ from oned.storage.server_state import ServerState
 
 FORMAT = 1
 ROWS_AT_ONCE = 1000
-"""Rows read or written between two looks at memory: bounds what a large pool takes."""
+"""The batch size of reads and writes, which bounds the memory for a large pool."""
 
 LINE_BYTES = 256 << 20
-"""A longer line is no row of ours."""
+"""A longer line is not a valid row."""
 
 
 NUMBER_MAX = 1 << 62
-"""Highest index and term: the database holds no number beyond twice as much."""
+"""The highest valid index and term: half of the largest integer that the database can store."""
 
 _NOT_WHOLE = (
     *(OSError, EOFError, zlib.error, msgspec.MsgspecError),
-    # Text that is no UTF-8, numbers that no column holds, arrays in arrays without end.
+    # Invalid UTF-8, numbers too large for a column, and deeply nested arrays.
     *(ValueError, OverflowError, RecursionError),
 )
-"""What reading a file raises that is no snapshot of ours, by accident or on purpose."""
+"""The exceptions that reading a corrupt or malicious file can raise."""
 
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """First line of a snapshot: whose content, and where in the log it stands."""
+    """The first line of a snapshot: its zone and its position in the log."""
 
     format: int
     zone_uuid: str
@@ -76,7 +76,7 @@ def checksum(path: Path) -> str:
 
 
 def export(connection: Connection, path: Path) -> Header:
-    """Write the tables as they stand at the applied index, in one read transaction."""
+    """Write the tables as of the applied index, in one read transaction."""
     connection.execute("BEGIN")
     state = server_state.load(connection)
     term, configuration = position(connection, state)
@@ -101,7 +101,7 @@ def position(connection: Connection, state: ServerState) -> tuple[Term, Configur
 
 
 def write(tables_of: Source, header: Header, path: Path) -> None:
-    """Write the tables that ``tables_of`` shows, all of them at the place that the header says."""
+    """Write the tables of ``tables_of``, which must be at the index in ``header``."""
     with path.open("wb") as raw, _compressed(raw) as file:
         file.write(msgspec.json.encode(header) + b"\n")
         rows = sum(_write_table(tables_of, table, file) for table in levels.replicated(tables_of))
@@ -109,7 +109,7 @@ def write(tables_of: Source, header: Header, path: Path) -> None:
 
 
 def _compressed(raw: IO[bytes]) -> gzip.GzipFile:
-    """Equal content makes equal files: no name and no time go in."""
+    """Compress without a file name or time, so that equal content gives equal files."""
     return gzip.GzipFile(filename="", mode="wb", compresslevel=1, fileobj=raw, mtime=0)
 
 
@@ -125,11 +125,11 @@ def _write_table(connection: Source, table: str, file: IO[bytes] | Any) -> int:
 
 
 def read_header(path: Path) -> Header:
-    """What a snapshot says of itself; whether it is whole is not looked at.
+    """Read a snapshot's header. The rest of the file is not verified.
 
     Raises:
         NewerRelease: it has a newer format.
-        StorageError: the file is no snapshot.
+        StorageError: the file is not a snapshot.
     """
     try:
         with gzip.open(path, "rb") as file:
@@ -152,7 +152,7 @@ def restore(connection: Connection, path: Path) -> Header:
 
     Raises:
         NewerRelease: it has a newer format, or tables that are not known here.
-        StorageError: the file is no snapshot, or damaged.
+        StorageError: the file is not a snapshot, or is damaged.
     """
     try:
         with gzip.open(path, "rb") as file:
@@ -161,7 +161,7 @@ def restore(connection: Connection, path: Path) -> Header:
             for table in tables.REPLICATED:
                 connection.execute(f"DELETE FROM {table}")  # noqa: S608
             _restore_tables(connection, lines)
-            if file.read(1):  # reading the very end also compares the checksum there
+            if file.read(1):  # reading to the end also verifies gzip's checksum
                 raise StorageError(f"{path.name} goes on after its end")
     except _NOT_WHOLE as error:
         raise StorageError(f"{path.name} is not a whole snapshot: {error}") from error

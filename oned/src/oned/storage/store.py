@@ -1,7 +1,7 @@
-"""The database of one server: log, tables and what it must not forget, kept in step.
+"""One server's database, which keeps the log, the tables and the Raft state consistent.
 
-A write is one transaction: hard state, log, application of what is committed, and the
-applied index. So a crash leaves all of it or none, and replay is exactly once.
+A write is one transaction: hard state, log entries, committed changes to the tables, and the
+applied index. A crash keeps all of it or none, so each entry is applied exactly once.
 
 This module opens and closes it. The rest is in ``reading``, ``writing``, ``purging`` and
 ``replacing``.
@@ -40,17 +40,17 @@ _log = structlog.get_logger()
 class Store(Purging, Replacing):
     """The only writer of one database.
 
-    What writes is called by one thread at a time; ``rows``, ``entries`` and ``term_at`` read
-    through a connection of their own.
+    Only one thread at a time may call the methods that write. ``rows``, ``entries`` and ``term_at``
+    read on a separate connection.
 
     Raises:
         StorageError: another daemon uses it.
-        DatabaseFailed: the disk refuses it; it may do later.
-        DatabaseDamaged: it does not hold what was written to it.
+        DatabaseFailed: an I/O error, which may be temporary.
+        DatabaseDamaged: it is corrupt.
 
     Attributes:
-        replaces: a database was here before that held a zone, or part of one.
-        was_here: this database was opened in this place before.
+        replaces: another database at this path held a zone, or part of one.
+        was_here: this database was opened at this path before.
         followed: tables of which ``write`` reports each changed row.
     """
 
@@ -78,16 +78,16 @@ class Store(Purging, Replacing):
         self._note_file = NoteFile(self.path)
         try:
             if self._mirror is not None:
-                self._mirror.connect()  # first: it may be tried many times
+                self._mirror.connect()  # first, because it may be retried many times
             self._writer = self._engine.open()
             self._reader = self._engine.connect()
             self._spare = []
             self.state = server_state.load(self._writer, self._sources)
             self._look_through(self._note_file.previous)
-            # What cannot be written is not open. And what was read is on the disk from here on.
+            # Prove that the database is writable, and make everything that was read durable.
             with self._transaction():
                 self.state = self._save(self.state)
-            self.checkpoint()  # nor is what can be written ahead, but has no place to go
+            self.checkpoint()  # the main file must be writable, too, not only the WAL
             self._settle_mirror()
         except BaseException as error:
             self.abandon()
@@ -98,7 +98,7 @@ class Store(Purging, Replacing):
         self._note_file.sync()
 
     def _settle_mirror(self) -> None:
-        """Have the tables outside be those that are here; or the other way round, once."""
+        """Sync MySQL with this database or, on an empty server, load the content from MySQL."""
         if self._mirror is None:
             return
         is_fresh = self._note_file.previous is None
@@ -112,7 +112,7 @@ class Store(Purging, Replacing):
             _log.info("a dump in MySQL is taken for this server's content", up_to=header.index)
 
     def _look_through(self, previous: Note | None) -> None:
-        """Make sure that the log is whole, and that nothing is missing at its end."""
+        """Verify the log's checksums, and that no writes are missing at its end."""
         state = self.state
         self.replaces = previous is not None and previous.disk != state.disk
         self.was_here = previous is not None and not self.replaces
@@ -133,26 +133,27 @@ class Store(Purging, Replacing):
         self._others = self._others_vote()
 
     def close(self) -> None:
-        """Close it; harmless when it was done before."""
+        """Close the database. Idempotent."""
         if self._mirror is not None:
             self._mirror.close()
         self._engine.close()
         self._note_file.close()
 
     def abandon(self) -> None:
-        """Close a database that has failed: it is left as it is."""
+        """Close a failed database without checkpointing it."""
         self._engine.doubtful = True
         self.close()
 
     def reopen(self, *, put_aside: bool = False, foreign: bool = False) -> None:
-        """Begin again from what the disk holds, after ``abandon``.
+        """Open the database again from disk, after ``abandon``.
 
         Args:
-            put_aside: not from this database, but from a new, empty one with a new identity.
-            foreign: it was not the zone's: it is kept for good, and others have what is.
+            put_aside: rename this database, and start an empty one with a new disk ID.
+            foreign: its content was not the zone's. It is never deleted, and other servers have the
+                right content.
 
         Raises:
-            StorageError: as the constructor does; it can be tried again.
+            StorageError: as from the constructor. The call may be retried.
         """
         if put_aside:
             self.put_aside(self.path, foreign=foreign, engine=self._new_engine)
@@ -163,9 +164,9 @@ class Store(Purging, Replacing):
     def put_aside(
         path: Path, *, foreign: bool = False, engine: Callable[[Path], Engine] = SQLiteEngine
     ) -> Path:
-        """Give a closed database that is not to be used any more another name, and tell it."""
+        """Rename a closed database that will not be used again, and return its new path."""
         if foreign:
-            # A server that ends before it was sent a copy must not begin a zone of its own.
+            # If the server restarts before it gets a snapshot, it must not bootstrap a new zone.
             note = NoteFile(path)
             note.write(Note("", 0, others=True))
             note.sync()
@@ -176,7 +177,7 @@ class Store(Purging, Replacing):
     def others_vote(path: Path) -> bool:
         """Whether other servers vote in the zone of a database that may be unreadable.
 
-        They have what it held then, so that it can be replaced. When nobody knows: no.
+        If so, they have its content, and it can be replaced. False if this is unknown.
         """
         note = durability_note.read(path)
         return note is not None and note.others

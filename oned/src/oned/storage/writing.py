@@ -36,16 +36,16 @@ ATTRIBUTES = "system_attributes"
 
 
 def _failure(error: BaseException) -> StorageError:
-    """A write that was not made, or a sync of which nobody knows how far it got.
+    """Convert the error of a write or sync into a ``DatabaseFailed``, or a more specific error.
 
-    Whatever SQLite finds wrong with a statement of ours here is wrong with the file.
+    The statements here are fixed, so if SQLite rejects one, the file is at fault.
     """
     found = translated(error, "write the database")
     return found if type(found) is not StorageError else DatabaseFailed(str(found))
 
 
 class Writing(Reading):
-    """The part of a store that makes transactions, and makes them durable."""
+    """The part of a store that runs transactions and makes them durable."""
 
     followed: frozenset[str]
     table_versions: Counter[str]
@@ -77,15 +77,15 @@ class Writing(Reading):
             raise
 
     def write(self, write: Write) -> Applied:
-        """Carry out one write of the core; all of it or, when it raises, nothing.
+        """Carry out one write of the Raft core, atomically.
 
         It is visible at once, and durable after the next ``sync``.
 
         Raises:
             DatabaseFailed: the database cannot be written.
-            DatabaseDamaged: it is not what was written to it.
-            NewerRelease: a committed statement is not for the tables of this release.
-            Nondeterminism: a committed statement fails here, by no fault of its tables.
+            DatabaseDamaged: it is corrupt.
+            NewerRelease: a committed statement needs a table or column that this server lacks.
+            Nondeterminism: a committed statement fails for another reason than a constraint.
         """
         applied = Applied()
         steps: list[Step] = []
@@ -136,10 +136,10 @@ class Writing(Reading):
             self._others = self._others_vote()
 
     def sync(self) -> None:
-        """Return once everything that was written is durable.
+        """Make all writes durable.
 
         Raises:
-            DatabaseFailed: it is not known what is.
+            DatabaseFailed: it is unknown which writes are durable.
         """
         if self._must_sync or self._mirror is None:
             try:
@@ -153,27 +153,27 @@ class Writing(Reading):
 
     @property
     def must_sync_applied(self) -> bool:
-        """Whether a write counts only after a ``sync`` if it did nothing but apply entries."""
+        """Whether a write that only applies entries needs a ``sync``, too."""
         return self._mirror is not None
 
     def _note(self) -> None:
         state = self.state
         if state.initialised:
-            # Before that, the note of a former database shows that there was one.
+            # Until then, keep the previous database's note, which proves that one existed.
             self._note_file.write(Note(state.disk, state.writes, self._others))
 
     def _levelled(self, after: ServerState) -> ServerState:
-        """The state with the content's level, which the transaction may have changed."""
+        """Return the state with the tables' zone level, which the transaction may have changed."""
         return after._replace(level=levels.level(self._writer))
 
     def _save(self, after: ServerState) -> ServerState:
-        """Write the fields that differ, inside the transaction that this counts."""
+        """Write the changed fields in the current transaction, and count that transaction."""
         after = after._replace(writes=self.state.writes + 1)
         return server_state.save(self._writer, self.state, after)
 
     @property
     def wants_checkpoint(self) -> bool:
-        """Whether so much is written ahead that ``checkpoint`` should be called."""
+        """Whether the write-ahead log has grown enough for a ``checkpoint``."""
         return self._ahead > CHECKPOINT_BYTES
 
     @property
@@ -211,7 +211,7 @@ class Writing(Reading):
             self.state = after
 
     def read_back(self) -> ReadBack:
-        """The tables as they are now, for a reader that trusts no memory.
+        """Open the current tables for reading from disk, bypassing caches.
 
         Raises:
             StorageError: the database cannot be read.

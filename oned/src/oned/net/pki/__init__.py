@@ -2,22 +2,21 @@
 
 ``oned.net.tls`` reads certificates here, ``oned.node.transport`` identifies its peers here, and
 ``oned pki`` and a local zone issue certificates here. The operator issues the same certificates
-with its own code: the contract is the URI in the certificate and the file names
-(ARCHITECTURE.md).
+with its own code: the contract is the URI in the certificate and the file names (ARCHITECTURE.md).
 
-Why no host names are checked: a server is reached at addresses that change (a pod's, a
-forwarded port's) while it stays the same server. Its identity is
-``URI:onezone://<zone uuid>/<server name>``, which only the zone's own CA can grant, and
-which ``verify`` compares after the handshake. DNS names and addresses in the certificate are for
-people and for tools that insist on them.
+Host names are not checked, because a server's address can change (a pod's IP, a forwarded port).
+Its identity is ``URI:onezone://<zone uuid>/<server name>``, which only the zone's CA can grant, and
+which ``verify`` checks after the handshake. DNS names and addresses in the certificate are for
+people, and for tools that require them.
 
-files       their names and how they are read and written
-peer        who a certificate speaks for
-authority   the zone's CA and its key
-requests    certificates for keys that stay on another machine
-issuing     certificates of its servers and of the API's port
-possession  a server's own files, checked before they are shown to anybody
-rotation    replacing the CA while the servers go on
+- ``files``: file names, and safe reading and writing
+- ``peer``: the identity in a certificate
+- ``authority``: the zone's CA and its key
+- ``requests``: certificate signing requests
+- ``issuing``: certificates for servers and for the API port
+- ``possession``: validation of a server's own files
+- ``rotation``: replacing the CA without downtime
+- ``ssh``: the key with which servers log in to hosts
 """
 
 from oned.net.pki.authority import Authority, create_authority, load_authority, zone_of

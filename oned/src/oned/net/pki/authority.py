@@ -34,10 +34,10 @@ BACKDATED = timedelta(hours=1)
 
 @dataclass(frozen=True, slots=True)
 class Authority:
-    """A zone's CA with its private key: who holds it can join the zone.
+    """A zone's CA with its private key. Anyone who has the key can join the zone.
 
     Attributes:
-        trusted: what ``ca.crt`` holds: this one, and beside it another while it is replaced.
+        trusted: the certificates in ``ca.crt``: this CA, and a second one during a rotation.
     """
 
     zone_uuid: str
@@ -56,7 +56,7 @@ class Authority:
 
     @property
     def issuing_first_pem(self) -> bytes:
-        """The same, with the one that issues at the head."""
+        """Like ``trusted_pem``, with the issuing CA first."""
         others = [each for each in self.trusted if each != self.certificate]
         return self.certificate_pem + b"".join(
             each.public_bytes(serialization.Encoding.PEM) for each in others
@@ -64,15 +64,15 @@ class Authority:
 
 
 def create_authority(directory: Path, zone_uuid: str | None = None) -> Authority:
-    """Make the CA of a zone: ``ca.crt`` and ``ca.key`` (mode 0600) in ``directory``.
+    """Create a zone's CA: ``ca.crt`` and ``ca.key`` (mode 0600) in ``directory``.
 
     Args:
-        directory: made when absent.
-        zone_uuid: the zone it speaks for; a new one when None.
+        directory: created if missing.
+        zone_uuid: the zone's UUID; None generates one.
 
     Raises:
-        PeerError: there is a CA already (it is left alone), the uuid is none, or the
-            files cannot be written.
+        PeerError: a CA already exists (it is not touched), the UUID is invalid, or the files cannot
+            be written.
     """
     zone_uuid = _zone_uuid(zone_uuid) if zone_uuid is not None else str(uuid.uuid4())
     for name in (AUTHORITY_CERTIFICATE, AUTHORITY_KEY):
@@ -89,7 +89,7 @@ def create_authority(directory: Path, zone_uuid: str | None = None) -> Authority
 
 
 def generate(zone_uuid: str) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:
-    """A new CA of a zone, in memory."""
+    """Generate a CA certificate and key in memory."""
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"zone {zone_uuid}"[:64])])
     start, end = validity(AUTHORITY_DAYS)
@@ -116,10 +116,10 @@ def generate(zone_uuid: str) -> tuple[x509.Certificate, ec.EllipticCurvePrivateK
 
 
 def load_authority(directory: Path) -> Authority:
-    """Read back what ``create_authority`` made.
+    """Load the CA that ``create_authority`` wrote.
 
     Raises:
-        PeerError: a file is missing or unreadable, or the two do not belong together.
+        PeerError: a file is missing or unreadable, or the key does not match the certificate.
     """
     trusted = load_certificates(directory / AUTHORITY_CERTIFICATE)
     path = directory / AUTHORITY_KEY
@@ -131,10 +131,10 @@ def load_authority(directory: Path) -> Authority:
 
 
 def zone_of(certificate: x509.Certificate) -> str:
-    """The uuid of the zone that a CA is of.
+    """Return the zone UUID in a CA certificate.
 
     Raises:
-        PeerError: it is no CA of a zone.
+        PeerError: the certificate names no zone.
     """
     for zone_uuid, name in identities(certificate):
         if not name:

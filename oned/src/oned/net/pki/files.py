@@ -1,4 +1,4 @@
-"""Files of CAs, certificates and keys: their names, how they are read and written."""
+"""The names of certificate and key files, and safe ways to read and write them."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
 
 
 def read_file(path: Path) -> bytes:
-    """A file of the server's user, read by root without lending that user root's rights."""
+    """Read a file of the server's user. Safe for root: links to other users' files are refused."""
     try:
         with _resolved(path) as file:
             return file.read_bytes()
@@ -72,9 +72,9 @@ def read_file(path: Path) -> bytes:
 
 
 def write(path: Path, content: bytes, mode: int) -> None:
-    """Put a file in place whole: a reader sees the old one or the new one, never a part.
+    """Replace a file atomically.
 
-    Written by root, it belongs to whom its directory belongs to: the server reads it as that user.
+    If root writes it, it gets the owner of its directory, because the server runs as that user.
     """
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -103,9 +103,9 @@ def _replace(path: Path, content: bytes, mode: int) -> None:
 
 @contextlib.contextmanager
 def _resolved(path: Path) -> Iterator[Path]:
-    """The file or directory at ``path``, under a name that nobody can redirect.
+    """Resolve ``path`` to a ``/proc/self/fd`` name, which cannot be redirected afterwards.
 
-    A symbolic link in another user's directory must lead to something of that user's. Otherwise a
+    A symbolic link in another user's directory must point to a file of that user. Otherwise a
     compromised daemon could make root read the CA's key for it, or write to /root/.ssh.
     """
     with contextlib.ExitStack() as stack:

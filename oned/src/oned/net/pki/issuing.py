@@ -1,4 +1,4 @@
-"""Certificates that a CA issues: of its zone's servers, and of the API's port."""
+"""Issues certificates for a zone's servers and for the API port."""
 
 from __future__ import annotations
 
@@ -45,24 +45,24 @@ def issue_server(
     directory: Path,
     days: int = SERVER_DAYS,
 ) -> Path:
-    """Make ``<name>.crt``, ``<name>.key`` (mode 0600) and a copy of ``ca.crt`` in ``directory``.
+    """Write ``<name>.crt``, ``<name>.key`` (mode 0600) and a copy of ``ca.crt`` to ``directory``.
 
-    An existing certificate of the server is replaced: that is how one is renewed. A server is
-    both ends of its connections, so the certificate is good for both.
+    An existing certificate is replaced, which is how it is renewed. The certificate is valid for
+    both client and server authentication, because peers connect in both directions.
 
     Args:
-        authority: of the server's zone.
+        authority: the zone's CA.
         name: the server's name in the zone.
-        hosts: DNS names and addresses it is reached at.
-        directory: made when absent.
-        days: validity; never beyond the CA's own.
+        hosts: the server's DNS names and addresses.
+        directory: created if missing.
+        days: the validity, capped at the CA's.
 
     Returns:
         The path of the certificate.
 
     Raises:
-        PeerError: a name, host or number is unusable, or the directory belongs to another
-            CA; nothing was changed.
+        PeerError: an argument is invalid, or the directory belongs to another CA. Nothing was
+            changed.
     """
     key = create_key()
     text = sign_server(authority, name, hosts=hosts, key=key.public_key(), days=days)
@@ -79,10 +79,10 @@ def sign_server(
     key: ec.EllipticCurvePublicKey,
     days: int = SERVER_DAYS,
 ) -> bytes:
-    """The same certificate (PEM) for a key that is elsewhere.
+    """Return a server certificate (PEM) for a public key. See ``issue_server``.
 
     Raises:
-        PeerError: a name, host or number is unusable.
+        PeerError: the name, a host or ``days`` is invalid.
     """
     uri = str(PeerIdentity(authority.zone_uuid, server_name(name)))
     names: list[x509.GeneralName] = [x509.UniformResourceIdentifier(uri)]
@@ -94,23 +94,23 @@ def sign_server(
 def issue_api(
     authority: Authority, *, hosts: Sequence[str], directory: Path, days: int = API_DAYS
 ) -> Path:
-    """Make ``tls.crt``, ``tls.key`` (mode 0600) and a copy of ``ca.crt`` for the API's port.
+    """Write ``tls.crt``, ``tls.key`` (mode 0600) and a copy of ``ca.crt`` for the API port.
 
-    It names no server of the zone and is good for listening only: whoever holds its key can
-    neither join the zone nor call a server's peer port.
+    The certificate names no server and is valid only for server authentication, so its key can
+    neither join the zone nor connect to a peer port.
 
     Args:
-        authority: of the zone.
+        authority: the zone's CA.
         hosts: DNS names and addresses in the URLs that clients use; at least one.
-        directory: made when absent.
-        days: validity; never beyond the CA's own.
+        directory: created if missing.
+        days: the validity, capped at the CA's.
 
     Returns:
         The path of the certificate.
 
     Raises:
-        PeerError: a host or number is unusable, or the directory belongs to another CA;
-            nothing was changed.
+        PeerError: an argument is invalid, or the directory belongs to another CA. Nothing was
+            changed.
     """
     key = create_key()
     text = sign_api(authority, hosts=hosts, key=key.public_key(), days=days)
@@ -126,10 +126,10 @@ def sign_api(
     key: ec.EllipticCurvePublicKey,
     days: int = API_DAYS,
 ) -> bytes:
-    """The same certificate (PEM) for a key that is elsewhere.
+    """Return an API certificate (PEM) for a public key. See ``issue_api``.
 
     Raises:
-        PeerError: a host or number is unusable.
+        PeerError: a host or ``days`` is invalid.
     """
     if not hosts:
         raise PeerError("a certificate of the API names at least one host")
@@ -139,14 +139,17 @@ def sign_api(
 
 
 def sign_issuer(authority: Authority, key: ec.EllipticCurvePublicKey) -> bytes:
-    """A certificate (PEM) for the port at which the CA issues: no server's speaks for that."""
+    """Return a certificate (PEM) for the CA's port.
+
+    A server's certificate is not accepted there.
+    """
     names = [x509.UniformResourceIdentifier(f"{ISSUER_SCHEME}://{authority.zone_uuid}")]
     usages = [ExtendedKeyUsageOID.SERVER_AUTH]
     return _sign(authority, "CA", names, usages, days=AUTHORITY_DAYS, key=key)
 
 
 def named_hosts(authority: Authority, text: str) -> tuple[str, ...]:
-    """The hosts that a certificate of the API names; none if the CA did not issue it."""
+    """Return the hosts in an API certificate, or none if this CA did not issue it."""
     try:
         certificate = x509.load_pem_x509_certificate(text.encode())
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -201,7 +204,7 @@ def _place(
     certificate_path: Path,
     key_path: Path,
 ) -> None:
-    """Put certificate and key in place; between the two a reader finds a pair that does not fit."""
+    """Write a key and its certificate. Between the two writes, readers see a mismatched pair."""
     ours = certificate_path.with_name(AUTHORITY_CERTIFICATE)
     if ours.exists() and not set(authority.trusted) & set(load_certificates(ours)):
         raise PeerError(f"{ours} is another CA's: choose another directory")
@@ -212,10 +215,10 @@ def _place(
 
 
 def server_name(name: str) -> str:
-    """The name, if a server can have it.
+    """Validate a server name and return it.
 
     Raises:
-        PeerError: it cannot.
+        PeerError: the name is invalid.
     """
     if not _SERVER_NAME.fullmatch(name):
         raise PeerError(

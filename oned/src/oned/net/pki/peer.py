@@ -1,4 +1,4 @@
-"""Who a certificate speaks for, and who is at the other end of a connection."""
+"""The identity in a peer certificate, and its verification after a handshake."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ if TYPE_CHECKING:
 SCHEME = "onezone"
 
 ISSUER_SCHEME = "onezone-ca"
-"""Of the URI in the certificate of the port at which a zone's CA issues."""
+"""The URI scheme in the certificate of the CA's port."""
 
 
 @dataclass(frozen=True, slots=True)
 class PeerIdentity:
-    """Who a certificate speaks for."""
+    """The zone and the server that a certificate identifies."""
 
     zone_uuid: str
     name: str
@@ -33,14 +33,14 @@ class PeerIdentity:
 
 
 def identity(certificate: Path | Mapping[str, Any]) -> PeerIdentity:
-    """The zone and the server that a certificate speaks for.
+    """Return the zone and the server that a certificate identifies.
 
     Args:
-        certificate: a PEM file, or what ``getpeercert()`` returned after a handshake that
-            verified the chain: this function believes the certificate.
+        certificate: a PEM file, or the result of ``getpeercert()``. The chain is not verified here,
+            so the handshake must have done that.
 
     Raises:
-        PeerError: it names none, or more than one.
+        PeerError: the certificate does not name exactly one server.
     """
     if isinstance(certificate, Path):
         where = str(certificate)
@@ -64,13 +64,13 @@ def identity(certificate: Path | Mapping[str, Any]) -> PeerIdentity:
 def verify(
     peercert: Mapping[str, Any] | None, *, zone_uuid: str, name: str | None = None
 ) -> PeerIdentity:
-    """Who is at the other end, refused unless it is of our zone, and the server expected if any.
+    """Check that the peer is in this zone, and is the server ``name`` if that is given.
 
-    To be called once a handshake is done, by both ends: the chain alone does not tell two zones
-    apart that share a CA, nor one server from another.
+    Both ends must call this after the handshake. The chain alone does not distinguish two zones
+    that share a CA, or one server from another.
 
     Raises:
-        PeerError: no certificate, another zone's, or another server's.
+        PeerError: the peer has no certificate, or one of another zone or server.
     """
     if not peercert:
         raise PeerError("the peer showed no certificate")
@@ -86,7 +86,7 @@ def verify(
 
 
 def is_issuer(certificate: Mapping[str, Any]) -> bool:
-    """Whether the other end, whose chain was verified, is where the zone's CA issues."""
+    """Whether a certificate, whose chain was verified, belongs to the CA's port."""
     names = certificate.get("subjectAltName", ())
     return any(kind == "URI" and value.startswith(f"{ISSUER_SCHEME}://") for kind, value in names)
 

@@ -1,4 +1,4 @@
-"""What a server holds, before it shows it to anybody: certificate, key and CAs."""
+"""Loads and validates a server's own certificate, key and CAs."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from oned.net.pki.peer import PeerIdentity, identity
 
 
 def read_authorities(path: Path) -> tuple[x509.Certificate, ...]:
-    """The CAs in a PEM file: one, or an old and a new one while they change.
+    """Load the CAs in a PEM file: one, or two during a rotation.
 
     Raises:
-        PeerError: the file is missing, or holds none.
+        PeerError: the file is missing or has no certificate.
     """
     return load_certificates(path)
 
@@ -26,12 +26,12 @@ def read_authorities(path: Path) -> tuple[x509.Certificate, ...]:
 def read_server(
     certificate_path: Path, key_path: Path, authority_path: Path, name: str
 ) -> tuple[x509.Certificate, PeerIdentity]:
-    """A server's own certificate, and whom it speaks for, once all of its files fit each other.
+    """Return a server's certificate and identity, after checking that its files match.
 
-    What is wrong is told here, where a handshake would only send a short alert to the other end.
+    This reports the cause locally. A failed handshake would only send a short alert to the peer.
 
     Raises:
-        PeerError: a file is missing, expired or does not fit the others.
+        PeerError: a file is missing, has expired or does not match the others.
     """
     for path in (certificate_path, key_path, authority_path):
         if not path.exists():
@@ -61,7 +61,7 @@ def read_server(
 
 
 def fingerprint(certificate: x509.Certificate) -> str:
-    """SHA-256 of a certificate, in hexadecimal digits."""
+    """Return the SHA-256 of a certificate, in hex."""
     return certificate.fingerprint(hashes.SHA256()).hex()
 
 

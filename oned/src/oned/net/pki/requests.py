@@ -1,4 +1,4 @@
-"""Certificates for keys that never leave their machine: who wants one sends a signing request."""
+"""Certificate signing requests, so that a private key never leaves its machine."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ from oned.errors import PeerError
 
 
 def create_key() -> ec.EllipticCurvePrivateKey:
-    """A key of the kind that a zone's certificates have."""
+    """Generate a P-256 key, as all of a zone's certificates use."""
     return ec.generate_private_key(ec.SECP256R1())
 
 
 def create_request(key: ec.EllipticCurvePrivateKey) -> str:
-    """A signing request (PEM). It names nobody: the CA decides who the certificate speaks for."""
+    """Return a signing request (PEM) with an empty subject. The CA decides the identity."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([]))
     request = builder.sign(key, hashes.SHA256())
     return request.public_bytes(serialization.Encoding.PEM).decode("ascii")
 
 
 def requested_key(text: str) -> ec.EllipticCurvePublicKey:
-    """The public key in a request, whose sender has shown that the private one is there.
+    """Return the public key of a signing request, after verifying the request's signature.
 
     Raises:
-        PeerError: it is no such request.
+        PeerError: the request is invalid.
     """
     try:
         request = x509.load_pem_x509_csr(text.encode())
@@ -42,7 +42,7 @@ def requested_key(text: str) -> ec.EllipticCurvePublicKey:
 
 
 def key_fingerprint(key: ec.EllipticCurvePublicKey) -> str:
-    """SHA-256 of a public key, in hexadecimal digits."""
+    """Return the SHA-256 of a public key, in hex."""
     text = key.public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )

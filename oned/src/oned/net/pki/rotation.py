@@ -1,12 +1,12 @@
-"""Replacing a zone's CA while its servers go on.
+"""Rotates a zone's CA without downtime.
 
-There are three stages. Every server has to have the files of one before the next one begins:
+There are three stages. Every server needs the files of one stage before the next one begins:
 
-1. a new CA is trusted beside the old one, which still issues;
-2. the new one issues, and the old key is gone;
-3. the new one alone is trusted: whatever the old one issued opens nothing any more.
+1. Both CAs are trusted, and the old one issues.
+2. The new one issues, and the old key is deleted.
+3. Only the new one is trusted, so certificates from the old one are rejected.
 
-The files tell the stage: ``next.key`` is there between the first two, and ``ca.crt`` holds both
+The files show the stage: ``next.key`` exists only in the first, and ``ca.crt`` has both
 certificates until the third.
 """
 
@@ -33,7 +33,7 @@ NEXT_KEY = "next.key"
 
 
 class Stage(IntEnum):
-    """What a call of ``rotate`` has done."""
+    """The stage that ``rotate`` has reached."""
 
     TRUSTED = 1
     ISSUING = 2
@@ -41,10 +41,10 @@ class Stage(IntEnum):
 
 
 def rotate(directory: Path) -> Stage:
-    """Go one stage on with the CA in ``directory``. Interrupted, it can be called again.
+    """Advance the CA in ``directory`` by one stage. Safe to repeat after an interruption.
 
     Raises:
-        PeerError: a file is missing, unusable or cannot be written.
+        PeerError: a file is missing, invalid or cannot be written.
     """
     authority = load_authority(directory)
     others = [each for each in authority.trusted if each != authority.certificate]

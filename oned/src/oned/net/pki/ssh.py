@@ -1,4 +1,4 @@
-"""The key with which all servers of a zone log in to its hosts, and the files beside it."""
+"""The SSH key with which all servers of a zone log in to hosts, and its related files."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PUBLIC_KEY = "id_ed25519.pub"
 KNOWN_HOSTS = "known_hosts"
 CONFIG = "config"
 FILES = (PUBLIC_KEY, KEY, KNOWN_HOSTS, CONFIG)
-"""In the order in which they are written: whoever has the key has its public part."""
+"""In write order, so that the private key never exists without the public key."""
 
 
 def create_key(directory: Path) -> None:
@@ -40,7 +40,7 @@ def create_key(directory: Path) -> None:
 
 
 def read(directory: Path) -> dict[str, bytes]:
-    """Those of the files that exist, by name.
+    """Return the contents of the files that exist, by name.
 
     Raises:
         PeerError: one cannot be read.
@@ -56,7 +56,7 @@ def differing(directory: Path, files: Mapping[str, bytes]) -> list[str]:
 
 
 def install(directory: Path, files: Mapping[str, bytes], *, backup_suffix: str) -> list[Path]:
-    """Write the files that differ, and return the backups of those that were there.
+    """Write the files that differ, and return the paths of the backups of replaced files.
 
     Raises:
         PeerError: one cannot be written.
@@ -72,7 +72,7 @@ def install(directory: Path, files: Mapping[str, bytes], *, backup_suffix: str) 
 
 
 def _create_directory(directory: Path) -> None:
-    """Created by root, it belongs to the owner of its parent, who runs the server."""
+    """Create the directory. As root, give it to the owner of its parent, who runs the server."""
     if directory.is_dir():
         return
     try:

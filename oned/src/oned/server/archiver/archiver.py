@@ -1,7 +1,7 @@
-"""Decides when this server writes to the archive, and keeps the purge from what is not there yet.
+"""Decides when this server writes to the archive, and holds back the purge until it has.
 
-The leader adds its entries at each interval. Every other server adds what is missing once after
-each change of the leader, which covers a new leader with a short log, and a lost quorum.
+The leader appends its entries at each interval. Every other server adds missing entries once after
+each change of leader, which covers a new leader with a short log, and a lost quorum.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ ROUND_SECONDS = 300.0
 """A round that takes longer is abandoned. It writes 64 MB at most."""
 
 UPKEEP_SECONDS = 6 * 3600.0
-"""The same for a base snapshot."""
+"""The timeout of a base snapshot."""
 
 UPKEEP_EVERY_SECONDS = 3600.0
-"""Between searches for ended histories that have expired."""
+"""The interval between searches for ended histories that have expired."""
 
 UPKEEP_RETRY_INTERVALS = 6
 FLUSH_SECONDS = 5.0
@@ -44,7 +44,10 @@ _log = structlog.get_logger()
 
 
 class Archiver:
-    """Does nothing without ``settings``, or in an inactive copy, which has its original's."""
+    """Archives the log, unless ``settings`` is None or the zone is an inactive copy.
+
+    A copy has the settings of its original, and must not write to that archive.
+    """
 
     def __init__(self, node: Node, settings: ArchiveSettings | None) -> None:
         self._node = node
@@ -59,7 +62,7 @@ class Archiver:
         self._errors = {"log": "", "base": ""}
         self._archived = 0
         self._served: tuple[int, int] | None = None
-        """The term and leader for which this server has added what it had."""
+        """The term and leader for which this server has last added its entries."""
         self._leading_since_us = 0
         self._last_confirmed_us: int | None = None
         self._list_again = True
@@ -74,7 +77,7 @@ class Archiver:
             self._task = asyncio.create_task(self._run())
 
     def note_leadership(self) -> None:
-        """Call this before a stop hands over, so that the archive reaches up to this moment."""
+        """Call this before transferring leadership at shutdown, so that the archive reaches to now."""
         now = moments.now()
         self._last_confirmed_us = now if self._leads(is_confirmed=True) else None
 
@@ -88,7 +91,7 @@ class Archiver:
             await self._rest()
 
     def report(self) -> dict[str, Any] | None:
-        """What ``/status`` shows: see docs/reference/admin-api.md."""
+        """Return the archive's section of ``/status``: see docs/reference/admin-api.md."""
         if not (self._is_on and self._leading_since_us and self._node.leads()):
             return None
         found = self._progress
@@ -207,7 +210,7 @@ class Archiver:
         self._list_again = True
 
     async def _rest(self) -> None:
-        """End the work of a role."""
+        """Stop the workers of the previous role."""
         if self._upkeep is not None:
             self._upkeep.cancel()
             await asyncio.gather(self._upkeep, return_exceptions=True)
@@ -215,7 +218,7 @@ class Archiver:
         self._progress, self._errors["base"] = Progress(), ""
 
     def _note(self, job: str, error: str) -> None:
-        """Log a failure and its end once, not at each attempt."""
+        """Log a failure and the recovery from it once, not at each attempt."""
         if error and not self._errors[job]:
             _log.error("the archive cannot be written", job=job, error=error)
         elif self._errors[job] and not error:

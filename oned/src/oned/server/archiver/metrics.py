@@ -1,4 +1,4 @@
-"""Metrics of the archive. The names are an interface: see ``docs/reference/metrics.md``."""
+"""Metrics of the archive. Their names are a public interface: see ``docs/reference/metrics.md``."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _GAUGES = {
 
 
 class Metrics:
-    """The leader's view of the archive; ``report`` is what ``/status`` shows of it."""
+    """The leader's view of the archive. ``report`` returns the archive's section of ``/status``."""
 
     def __init__(
         self,

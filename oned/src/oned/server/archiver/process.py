@@ -27,7 +27,7 @@ def clear(directory: Path) -> None:
 
 
 class Worker:
-    """One job at a time. Close it after cancelling one."""
+    """Runs one job at a time in a worker process. Close it after cancelling a job."""
 
     def __init__(self, database: Path, settings: ArchiveSettings) -> None:
         self._database = database

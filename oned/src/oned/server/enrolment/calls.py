@@ -1,4 +1,4 @@
-"""Calls of the port of a zone's CA."""
+"""The client of the CA's port."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _T = TypeVar("_T")
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """Where the CA is served."""
+    """The address of the CA's port."""
 
     host: str
     port: int = CA_PORT
@@ -35,12 +35,12 @@ class Address:
 
 
 def find_authority(address: Address, fingerprint: str) -> x509.Certificate:
-    """The CA with this fingerprint, as the one at the other end shows it.
+    """Fetch the CA certificate with this fingerprint.
 
-    The server is not authenticated yet: no secret is sent.
+    The other end is not authenticated yet, so no secret is sent.
 
     Raises:
-        JoinError: nobody answers, or it is another CA.
+        JoinError: the port is unreachable, or has another CA.
     """
     anybody = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     anybody.check_hostname = False
@@ -62,17 +62,12 @@ def find_authority(address: Address, fingerprint: str) -> x509.Certificate:
 def call(
     address: Address, context: ssl.SSLContext, path: str, question: msgspec.Struct, kind: type[_T]
 ) -> _T:
-    """Ask the CA's server.
+    """POST ``question`` as JSON to the CA's port, and decode the answer as ``kind``.
 
-    Args:
-        address: where it is.
-        context: trusts the zone's CA alone.
-        path: what for.
-        question: sent as JSON.
-        kind: of the answer.
+    ``context`` must trust only the zone's CA.
 
     Raises:
-        JoinError: it is not the zone's CA that answers, or it refuses.
+        JoinError: the other end is not the zone's CA, or refuses the request.
     """
     text = _exchange(address, context, "POST", path, msgspec.json.encode(question))
     try:
@@ -82,16 +77,16 @@ def call(
 
 
 def get_authorities(address: Address, context: ssl.SSLContext) -> bytes:
-    """What the zone trusts (PEM), the CA that issues first.
+    """Fetch the zone's trusted CAs (PEM), the issuing one first.
 
     Raises:
-        JoinError: it is not the zone's CA that answers.
+        JoinError: the other end is not the zone's CA.
     """
     return _exchange(address, context, "GET", messages.AUTHORITY, None)
 
 
 def trusting(authorities: str) -> ssl.SSLContext:
-    """For calls to the server that has the key of one of these CAs (PEM)."""
+    """Build a client context that trusts only these CAs (PEM)."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname = False  # the identity is the URI, see oned.net.pki

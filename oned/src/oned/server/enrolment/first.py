@@ -1,7 +1,8 @@
-"""The first server of a zone: what a machine lacks that was only installed.
+"""Sets up the first server of a zone on a freshly installed machine.
 
-Credentials, a CA, a certificate and the database are made once. A machine that had a zone, or that
-joined one, is left alone: who makes a second zone in place of a lost disk loses the first.
+Credentials, a CA, a certificate and the database are created once. A machine that had a zone, or
+has joined one, is left alone, because a new zone on a replaced disk would hide the loss of the old
+one.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from oned.server import forced_bootstrap, identity
 from oned.storage import durability_note
 
 BEGUN = ".first-server"
-"""File beside oned.conf while the first server is being made: an interrupted start goes on."""
+"""A marker file beside oned.conf during the setup, so that an interrupted setup is resumed."""
 
 INIT_SECONDS = 120
 
@@ -36,13 +37,13 @@ class Database(Enum):
 
     NONE = auto()
     ALONE = auto()
-    """That of a server without a zone, which SERVER_ID now makes the first of one."""
+    """A solo server's database, which SERVER_ID now turns into the first of a zone."""
     OTHER = auto()
-    """A zone's, a lost one, or one that is not this server's."""
+    """A zone's database, a lost one, or another server's."""
 
 
 class Step(Enum):
-    """What has to be made."""
+    """What the setup has to create."""
 
     CREDENTIALS = auto()
     CERTIFICATE = auto()
@@ -51,14 +52,14 @@ class Step(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """What there is on the machine.
+    """The observed state of the machine.
 
     Attributes:
-        server_id: as oned.conf has it.
-        managed: ONED_BOOTSTRAP or ONED_REBUILD is set: somebody else makes the zone.
-        credentials: oneadmin's.
-        certificate: one of a server, or a CA.
-        begun: an earlier start was interrupted here.
+        server_id: SERVER_ID in oned.conf.
+        managed: ONED_BOOTSTRAP or ONED_REBUILD is set, so something else creates the zone.
+        credentials: oneadmin's credentials exist.
+        certificate: a server certificate or a CA exists.
+        begun: an earlier setup was interrupted.
     """
 
     server_id: int | Literal["AUTO"]
@@ -70,7 +71,7 @@ class Found:
 
 
 def decide(found: Found) -> tuple[Step, ...]:
-    """What to make before the server starts."""
+    """Decide what to create before the server starts."""
     if found.managed or found.database is Database.OTHER:
         return ()
     if found.server_id == SOLO:
@@ -79,7 +80,7 @@ def decide(found: Found) -> tuple[Step, ...]:
     if found.database is Database.ALONE:
         return () if found.certificate else (Step.CERTIFICATE,)
     if found.server_id not in (AUTO, 0) or (found.certificate and not found.begun):
-        return ()  # it is to join a zone, or has done so
+        return ()  # it will join a zone, or already has
     credentials = () if found.credentials else (Step.CREDENTIALS,)
     return (*credentials, Step.CERTIFICATE, Step.DATABASE)
 
@@ -87,7 +88,7 @@ def decide(found: Found) -> tuple[Step, ...]:
 def look(
     config: Config, environment: Environment, authority: Path, environ: Mapping[str, str]
 ) -> Found:
-    """See what there is."""
+    """Observe the state of the machine."""
     path = environment.var / "one.db"
     wanted = config.federation.server_id
     owner = identity.read(path)
@@ -114,10 +115,10 @@ def make(
     authority: Path,
     environ: Mapping[str, str],
 ) -> None:
-    """Make what is missing.
+    """Carry out the steps.
 
     Raises:
-        OnedError: something cannot be made; the next call goes on.
+        OnedError: a step failed. The next call resumes the setup.
     """
     begun = config.path.with_name(BEGUN)
     if Step.DATABASE in steps:
@@ -145,7 +146,7 @@ def _certify(config: Config, environment: Environment, directory: Path) -> None:
 
 
 def _create_database(config: Config, environment: Environment, environ: Mapping[str, str]) -> None:
-    """As the user that the server runs as, who has to be able to write it."""
+    """Run ``oned init`` as the server's user, who must be able to write the database."""
     is_root = os.geteuid() == 0
     owner = environment.var.stat()
     done = subprocess.run(  # noqa: S603 (ourselves)

@@ -1,7 +1,7 @@
-"""Who may join the zone: one file a server, beside the CA's key.
+"""Invitations to join the zone: one file per server, beside the CA's key.
 
-An invitation is for one machine. The first one that shows the secret has it; the same machine may
-ask again with the same key until it expires, since an answer can be lost on the way.
+An invitation is bound to the first key that presents its secret. That key may use it again until it
+expires, because an answer can be lost.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ FOLDER = "invitations"
 
 
 class Invitation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One server's.
+    """The invitation of one server.
 
     Attributes:
         server: its name in the zone.
-        hosts: what its certificate says that it is reached at.
+        hosts: the names and addresses for its certificate.
         secret: SHA-256 of the token's secret.
         expires: seconds since 1970.
         key: SHA-256 of the public key that it was used with; empty until then.
@@ -39,13 +39,13 @@ class Invitation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Invitations:
-    """Those beside a CA's key."""
+    """The invitations in a CA's directory."""
 
     def __init__(self, authority_directory: Path) -> None:
         self._folder = authority_directory / FOLDER
 
     def add(self, invitation: Invitation) -> None:
-        """Note it; the one that the server had is void.
+        """Store an invitation, replacing the server's previous one.
 
         Raises:
             JoinError: it cannot be written.
@@ -57,7 +57,7 @@ class Invitations:
             raise JoinError(f"an invitation cannot be written: {error}") from error
 
     def redeem(self, secret: str, key: str, now: float) -> Invitation | None:
-        """The invitation with this secret, which from now on is for this key alone.
+        """Return the invitation with this secret, and bind it to this key. None if there is none.
 
         Args:
             secret: SHA-256 of the secret.
@@ -74,7 +74,7 @@ class Invitations:
         return None
 
     def _valid(self, now: float) -> Iterator[Invitation]:
-        """Those that have not expired; the others are removed."""
+        """Yield the invitations that have not expired, and delete the others."""
         for path in sorted(self._folder.glob("*.json")):
             try:
                 invitation = msgspec.json.decode(path.read_bytes(), type=Invitation)

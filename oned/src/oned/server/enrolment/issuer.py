@@ -1,7 +1,7 @@
-"""The port of the CA: it joins a machine that has a token, and renews servers' certificates.
+"""The CA's port: joins a machine that has a token, and renews servers' certificates.
 
-Callers are not authenticated until they show a token or a certificate, so connections, requests and
-wrong tokens are limited. Its own certificate is one that no server can have.
+Clients are anonymous until they present a token or a certificate, so connections, requests and
+wrong tokens are limited. The port's own certificate is of a kind that no server can get.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _T = TypeVar("_T")
 
 
 class Issuer:
-    """Answers requests; it decides from files alone, and remembers nothing but wrong tokens."""
+    """Handles requests. Its state is in files, except for the count of wrong tokens."""
 
     def __init__(self, zone: Zone, clock: Callable[[], float] = time.time) -> None:
         self._zone = zone
@@ -46,7 +46,6 @@ class Issuer:
         self._guesses = Guesses()
 
     def application(self) -> web.Application:
-        """The paths that it answers."""
         application = web.Application(client_max_size=REQUEST_BYTES, middlewares=[_explain])
         application.add_routes(
             [
@@ -105,7 +104,7 @@ class Issuer:
 
 
 async def serve(zone: Zone, host: str, port: int) -> None:
-    """Answer until SIGTERM or SIGINT.
+    """Serve until SIGTERM or SIGINT.
 
     Raises:
         OnedError: there is no CA here, or the port cannot be opened.
@@ -168,7 +167,7 @@ def _answer(answer: msgspec.Struct) -> web.Response:
 async def _explain(
     request: web.Request, handler: Callable[[web.Request], Awaitable[Any]]
 ) -> web.StreamResponse:
-    """What went wrong inside goes to the log: the caller may be anybody."""
+    """Log the cause of an internal error, but hide it from the client, who may be anyone."""
     try:
         response: web.StreamResponse = await handler(request)
     except OnedError as error:

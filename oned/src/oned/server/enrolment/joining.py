@@ -1,7 +1,7 @@
-"""A new machine becomes a server: it gets a certificate, credentials and settings.
+"""Joins a new machine to a zone: it gets a certificate, credentials and settings.
 
-Its key is made here and stays here. It is written down before the token is shown, so that a join
-that was cut off anywhere can be repeated with the same token.
+Its private key is created here and never leaves. It is saved before the token is sent, so an
+interrupted join can be repeated with the same token.
 """
 
 from __future__ import annotations
@@ -28,18 +28,18 @@ from oned.storage.store import Store
 
 PENDING_KEY = ".join.key"
 SETTINGS_MODE = 0o640
-"""oned.conf may hold passwords: its group is the one that the server runs as."""
+"""oned.conf may contain passwords. Its group is the server's."""
 
 BEFORE = ".before-join"
 
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """What the machine is now.
+    """The result of a join.
 
     Attributes:
-        name: in the zone.
-        kept: files and databases that were in the way, under the names that they have now.
+        name: the server's name in the zone.
+        kept: the new paths of files and databases that were moved aside.
     """
 
     name: str
@@ -51,17 +51,17 @@ class Server:
 def join(
     address: Address, token: Token, path: Path, environ: Mapping[str, str], *, force: bool = False
 ) -> Server:
-    """Make this machine a server of the zone that the token is of; it has to be started then.
+    """Join this machine to the token's zone. The caller must then start the server.
 
     Args:
-        address: of the zone's CA.
-        token: what was printed there.
-        path: where oned.conf is to be.
-        environ: of the server.
-        force: give up a zone that this machine has, whose database is kept under another name.
+        address: the CA's port.
+        token: the token that was printed there.
+        path: where to write oned.conf.
+        environ: the server's environment.
+        force: abandon another zone on this machine. Its database is renamed and kept.
 
     Raises:
-        OnedError: nothing was changed, or it can be repeated.
+        OnedError: the join failed. Nothing was changed, or it can be repeated.
     """
     authority = calls.find_authority(address, token.authority)
     database = load_environment(Config(), environ).var / "one.db"
@@ -108,7 +108,7 @@ def _has_other_zone(database: Path, zone_uuid: str) -> bool:
 
 
 def _own_name(database: Path) -> str:
-    """The server that this machine is by its database, or nothing."""
+    """Return this server's name according to its database, or ""."""
     owner = identity.read(database)
     member = None if owner is None else owner.configuration.get(owner.state.server_id)
     return "" if member is None else member.name
@@ -120,7 +120,7 @@ def _put_database_aside(database: Path) -> Path:
 
 
 def _let_begin(database: Path) -> None:
-    """An administrator says that the zone has the data: what a lost database noted is void."""
+    """Delete the durability note of a lost database. By joining, the admin accepts the loss."""
     if not database.exists():
         with suppress(FileNotFoundError):
             durability_note.path_of(database).unlink()
@@ -129,10 +129,10 @@ def _let_begin(database: Path) -> None:
 def _place(
     joined: messages.Joined, config: Config, environment: Environment, pending: Path
 ) -> list[Path]:
-    """Put all files in place, the settings last: until then nothing refers to the others."""
+    """Install all files. oned.conf comes last, because nothing refers to the others before."""
     peers = config.peer.directory
     needed = (pki.AUTHORITY_CERTIFICATE, f"{joined.server}.crt")
-    # The only certificate tells the server's name.
+    # Keep only one certificate, because the server derives its name from it.
     kept = [_keep(other) for other in sorted(peers.glob("*.crt")) if other.name not in needed]
     write(peers / pki.AUTHORITY_CERTIFICATE, joined.authorities.encode(), PUBLIC)
     write(peers / f"{joined.server}.key", pending.read_bytes(), PRIVATE)

@@ -1,4 +1,4 @@
-"""What goes over the port of the CA, as JSON."""
+"""The JSON messages of the CA's port."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ class JoinRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A new machine asks to become a server.
 
     Attributes:
-        secret: of its token, in hexadecimal digits.
-        request: for its certificate (PEM).
+        secret: the token's secret, in hex.
+        request: a certificate signing request (PEM).
     """
 
     secret: str
@@ -22,12 +22,12 @@ class JoinRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class CertificateRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A server, which its present certificate names, asks for a new one.
+    """A server, authenticated by its current certificate, asks for a new one.
 
     Attributes:
-        request: for the certificate (PEM).
-        api: for the API's port instead of the peers' port.
-        replaces: the API's present certificate (PEM), whose hosts the new one is to name, if any.
+        request: a certificate signing request (PEM).
+        api: for the API port instead of the peer port.
+        replaces: the current API certificate (PEM), if any. The new one gets the same hosts.
     """
 
     request: str
@@ -36,14 +36,14 @@ class CertificateRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True
 
 
 class Certified(msgspec.Struct, frozen=True):
-    """A certificate, and what is trusted now (PEM)."""
+    """A new certificate, and the currently trusted CAs (PEM)."""
 
     certificate: str
     authorities: str
 
 
 class Joined(msgspec.Struct, frozen=True):
-    """All that makes a machine a server of the zone. Its data comes by replication.
+    """Everything that a machine needs to become a server. The data arrives by replication.
 
     Attributes:
         server: its name in the zone.
@@ -51,7 +51,7 @@ class Joined(msgspec.Struct, frozen=True):
         authorities: see ``Certified``.
         settings: oned.conf.
         credentials: files of ``.one`` by name.
-        ssh: files of ``.ssh`` by name; a former release sends none.
+        ssh: files of ``.ssh`` by name; optional.
     """
 
     server: str

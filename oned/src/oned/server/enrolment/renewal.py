@@ -1,7 +1,7 @@
-"""A server's certificates, before they expire and when the zone's CA changes.
+"""Renews a server's certificates before they expire, and after a CA rotation.
 
-To be run once a day. A certificate is renewed in the last third of its life, which is months: the
-CA's server may be away for long. A running server takes new files without a restart.
+Run this daily. A certificate is renewed in the last third of its validity, which lasts months, so
+the CA's server may be down for a long time. A running server reloads the files without a restart.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ LIFE_LEFT = 1 / 3
 
 
 class Source(Protocol):
-    """Who issues certificates."""
+    """Access to the zone's CA."""
 
     def authorities(self) -> bytes:
-        """What is trusted (PEM), the CA that issues first."""
+        """Return the trusted CAs (PEM), the issuing one first."""
         ...
 
     def certify(self, question: messages.CertificateRequest) -> messages.Certified:
-        """A certificate for this server."""
+        """Issue a certificate for this server."""
         ...
 
 
@@ -58,7 +58,7 @@ class Here:
 
 @dataclass(frozen=True, slots=True)
 class There:
-    """The CA is on another server, which knows this one by its present certificate."""
+    """The CA is on another server, which authenticates this one by its current certificate."""
 
     address: Address
     directory: Path
@@ -80,7 +80,7 @@ class There:
 
 
 def is_due(certificate: x509.Certificate, issuing: x509.Certificate, now: datetime) -> bool:
-    """Whether to replace it: little of its life is left, or another CA issues now."""
+    """Whether to renew a certificate: it expires soon, or another CA issues now."""
     begun, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
     is_old = end - now < (end - begun) * LIFE_LEFT
     return is_old or not pki.has_issued(issuing, certificate)
@@ -89,16 +89,16 @@ def is_due(certificate: x509.Certificate, issuing: x509.Certificate, now: dateti
 def find_source(
     config: Config, environment: Environment, authority: Path, address: Address | None
 ) -> Source:
-    """Where the zone's CA is: on this machine, or on the server that answers for it.
+    """Find the zone's CA, on this machine or on another member.
 
     Args:
         config: oned.conf.
-        environment: who this server is.
-        authority: where the CA's key would be.
-        address: of the CA, if it is not to be looked for.
+        environment: this server's identity.
+        authority: the local directory that would have the CA's key.
+        address: the CA's port; None to search for it.
 
     Raises:
-        OnedError: no server has it; the text says what each answered.
+        OnedError: no server has it. The message quotes each server's answer.
     """
     directory, name = config.peer.directory, environment.server_name
     own = directory / f"{name}.crt"
@@ -128,13 +128,13 @@ def _members(environment: Environment) -> Iterator[Address]:
 def renew(
     config: Config, environment: Environment, source: Source, now: datetime | None = None
 ) -> list[Path]:
-    """Renew what is due, and take over what the CA's server trusts.
+    """Renew the certificates that are due, and update the trusted CAs.
 
     Returns:
         The certificates that were replaced.
 
     Raises:
-        OnedError: the CA refuses, or files cannot be written. What is there stays in use.
+        OnedError: the CA refuses, or files cannot be written. The current files stay in use.
     """
     now = now or datetime.now(UTC)
     own = config.peer.directory / f"{environment.server_name}.crt"
@@ -152,7 +152,7 @@ def renew(
         if files.authority and (not files.authority.exists() or _holds(files.authority, known)):
             _trust(files.authority, text, trusted)
         if not files.certificate.exists() or (
-            # Somebody else's certificate is somebody else's to renew.
+            # Do not renew a certificate that another CA issued.
             any(pki.has_issued(each, load_certificates(files.certificate)[0]) for each in known)
             and is_due(load_certificates(files.certificate)[0], trusted[0], now)
         ):
@@ -171,7 +171,7 @@ def _holds(path: Path, known: set[x509.Certificate]) -> bool:
 
 
 def _replace(source: Source, certificate: Path, key_path: Path, *, api: bool) -> None:
-    """A new key each time. Between the two files a reader finds a pair that does not fit."""
+    """Write a new key and certificate. Between the two writes, readers see a mismatched pair."""
     key = pki.create_key()
     replaces = certificate.read_text(encoding="ascii") if api and certificate.exists() else ""
     question = messages.CertificateRequest(pki.create_request(key), api, replaces)

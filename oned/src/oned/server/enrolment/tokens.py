@@ -1,7 +1,7 @@
-"""What an administrator carries to a new machine: a secret, and the fingerprint of the zone's CA.
+"""The join token that an administrator copies to a new machine: a secret and a CA fingerprint.
 
-The fingerprint comes first: the new machine sends the secret to nobody who has not shown a
-certificate of that CA.
+The machine checks the fingerprint first, and sends the secret only to a port with a certificate
+from that CA.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ _FINGERPRINT_BYTES = 32
 
 @dataclass(frozen=True, slots=True)
 class Token:
-    """One word to copy.
+    """A join token. ``str`` encodes it as one word.
 
     Attributes:
-        secret: proves that an administrator wanted this machine in the zone.
+        secret: proves that an administrator invited this machine.
         authority: SHA-256 of the CA's certificate, in hexadecimal digits.
     """
 
@@ -37,10 +37,10 @@ class Token:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Read what ``str`` made.
+        """Parse the result of ``str``.
 
         Raises:
-            JoinError: it is no token; the text does not show it.
+            JoinError: the token is invalid. The message does not quote it.
         """
         try:
             content = base64.urlsafe_b64decode(text.strip().encode("ascii"))
@@ -58,10 +58,10 @@ class Token:
 
     @property
     def digest(self) -> str:
-        """What the CA's server keeps of the secret."""
+        """The hash of the secret, which the CA's server stores."""
         return digest(self.secret.hex())
 
 
 def digest(secret: str) -> str:
-    """SHA-256 of a secret in hexadecimal digits: with 128 random bits it needs no slow hash."""
+    """Return the SHA-256 of a hex secret. With 128 random bits, it needs no slow hash."""
     return hashlib.sha256(secret.encode()).hexdigest()

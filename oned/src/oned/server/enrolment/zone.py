@@ -1,4 +1,4 @@
-"""What the CA's own server knows of the zone, and gives to others."""
+"""The certificates, settings and credentials that the CA's server hands out."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ class Zone:
     """The zone of this server.
 
     Attributes:
-        config: its oned.conf.
-        environment: who it is.
-        authority: directory of the CA.
+        config: this server's oned.conf.
+        environment: this server's identity.
+        authority: the CA's directory.
     """
 
     config: Config
@@ -39,10 +39,10 @@ class Zone:
         return self.environment.var / "one.db"
 
     def certify(self, name: str, question: CertificateRequest) -> Certified | None:
-        """A new certificate for a server; None when it is no member.
+        """Issue a certificate for a server. Return None if it is not a member.
 
         Raises:
-            PeerError: the request is none, or the CA cannot be used.
+            PeerError: the signing request is invalid, or the CA cannot be loaded.
         """
         authority = pki.load_authority(self.authority)
         hosts = self._hosts_of(name)
@@ -51,7 +51,8 @@ class Zone:
         key: ec.EllipticCurvePublicKey = pki.requested_key(question.request)
         if question.api:
             named = pki.named_hosts(authority, question.replaces)
-            if not set(named) & set(hosts):  # none, or another server's, which anybody can see
+            # Either there is no certificate, or it is another server's, which anyone can obtain.
+            if not set(named) & set(hosts):
                 named = self._api_hosts(hosts)
             certificate = pki.sign_api(authority, hosts=named, key=key)
         else:
@@ -59,26 +60,26 @@ class Zone:
         return Certified(certificate.decode(), authority.trusted_pem.decode())
 
     def settings(self) -> str:
-        """oned.conf for another server: the same, but for its id, which it learns from the zone."""
+        """Return oned.conf for another server: the same, except that its ID comes from the zone."""
         try:
             return for_member(textfiles.read_text(self.config.path))
         except OSError as error:
             raise JoinError(f"{self.config.path} cannot be read: {error}") from error
 
     def credentials(self) -> dict[str, str]:
-        """oneadmin's, those of OpenNebula's services, and the key of encrypted attributes."""
+        """Return the credentials of oneadmin and of OpenNebula's services, and the keys."""
         own = self.environment.auth_file
         if not own.is_file():
             raise JoinError(f"{own} is missing on the CA's server")
         found = {path for pattern in _CREDENTIALS for path in own.parent.glob(pattern)} - {own}
         files = [path for path in sorted(found) if path.is_file()]
         small = [path for path in files if path.stat().st_size <= CREDENTIAL_BYTES]
-        # oneadmin's may have another name here, by ONE_AUTH.
+        # ONE_AUTH may give oneadmin's file another name here.
         named = {path.name: path for path in small} | {"one_auth": own}
         return {name: _credential(name, path) for name, path in named.items()}
 
     def _hosts_of(self, name: str) -> tuple[str, ...] | None:
-        """Where a member is reached."""
+        """Return the hosts in a member's endpoints, or None if it is not a member."""
         owner = identity.read(self.database)
         member = None if owner is None else owner.configuration.named(name)
         if member is None:
@@ -87,13 +88,13 @@ class Zone:
         return tuple(dict.fromkeys(place.hostname for place in places if place.hostname))
 
     def _api_hosts(self, own: tuple[str, ...]) -> tuple[str, ...]:
-        """Where clients reach a server: its own addresses, and the zone's floating one."""
+        """Return the hosts at which clients reach a server: its own, and the floating IP."""
         floating = urlsplit(identity.zone_endpoint(self.database)).hostname
         return own if floating in (None, "localhost", *own) else (*own, str(floating))
 
 
 def _credential(name: str, path: Path) -> str:
-    """A login as text. Anything else is a key, and must arrive byte for byte."""
+    """Read a login file as text. Any other file is a key, and must arrive byte for byte."""
     content = read_file(path)
     try:
         return textfiles.decode(content) if name.endswith("_auth") else content.decode()

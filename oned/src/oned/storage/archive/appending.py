@@ -1,7 +1,7 @@
 """Adds a server's applied entries to the archive.
 
-The leader does so all the time. Any other server may, since applied entries are the same
-everywhere: after a failover it adds what the new leader no longer has in its log.
+The leader does this continuously. Any other server may, too, because applied entries are the same
+everywhere. After a failover, it adds entries that the new leader has already purged.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from oned.storage.archive.files import Archive
 from oned.storage.archive.segments import Timed
 
 SEGMENTS_AT_ONCE = 8
-"""Segments in one round, so that a long backlog reports its progress."""
+"""The most segments in one round, so that progress is reported during a long backlog."""
 
 LIST_SECONDS = 900
-"""Between listings. They show what other servers have added, and what people have deleted."""
+"""The interval between listings, which show other servers' files and manual deletions."""
 
 GAP_SECONDS = 300
-"""For so long after a gap, each round lists the archive: another server may fill it."""
+"""For this long after a gap, each round lists the archive, as another server may fill the gap."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,11 +69,11 @@ class Appender:
         self._left = 0
 
     def append(self, confirmed_us: int | None, *, list_again: bool = False) -> Progress:
-        """Do one round.
+        """Run one round.
 
         Args:
             confirmed_us: on the leader, a time before which every acknowledged change is applied
-                here. Without it, entries are only added to what the archive has.
+                here. If None, this only extends existing runs.
             list_again: another process has changed the archive.
 
         Raises:
@@ -86,7 +86,8 @@ class Appender:
             own = log.point(end.at) if end else None
             purged, applied, newest = log.base, log.applied, log.point(log.applied)
         assert newest is not None
-        # A deposed leader is behind the archive too, but is not confirmed after it has seen that.
+        # A deposed leader is behind the archive, too, but is never confirmed again once it has seen
+        # that.
         has_gone_back, self._seen_end = applied < self._seen_end, end.at if end else 0
         if confirmed_us is not None and (has_gone_back or (end and own and not own.matches(end))):
             branch = history.name._replace(branch=history.name.branch + 1)
@@ -123,7 +124,7 @@ class Appender:
         return history
 
     def _copy(self, history: History, end: Point, last: int, confirmed_us: int | None) -> None:
-        """Store the entries behind ``end`` up to ``last``, if this log continues it."""
+        """Store the entries after ``end``, up to ``last``, if the local log matches at ``end``."""
         while self._left:
             with local_log.opened(self._database) as log:
                 if log.name[:3] != history.name[:3]:
@@ -152,7 +153,7 @@ class Appender:
         return segment
 
     def _drop_outdated(self, history: History) -> None:
-        """Delete the empty segments that a later one has outdated."""
+        """Delete the empty segments that a later segment supersedes."""
         for run in history.runs[-1:]:
             latest = max((each.time_us for each in run.segments), default=0)
             for segment in [it for it in run.segments if it.is_empty and it.time_us < latest]:

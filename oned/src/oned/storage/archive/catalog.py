@@ -1,4 +1,4 @@
-"""What an archive holds, as the names of its files tell, and what can be restored from it."""
+"""Derives an archive's contents and restorable windows from its file names."""
 
 from __future__ import annotations
 
@@ -44,9 +44,10 @@ class Base(NamedTuple):
 
 
 class Segment(NamedTuple):
-    """The entries behind ``after``, up to ``end``. No change acknowledged by ``time_us`` is later.
+    """The entries that follow ``after``, up to ``end``.
 
-    An empty one proves that nothing happened until then.
+    Every change acknowledged by ``time_us`` is at or before ``end``. An empty segment therefore
+    proves that nothing changed until then.
     """
 
     after: int
@@ -71,7 +72,7 @@ File = Base | Segment
 
 
 def parse(path: str) -> File | None:
-    """The file with this path in a history's folder; None for a file that is not ours."""
+    """Parse a path inside a history's folder. Return None for an unrelated file."""
     file: File | None = None
     if found := _BASE.fullmatch(path):
         file = Base(Point(int(found[1]), int(found[2])), int(found[3]), found[4])
@@ -85,11 +86,11 @@ class Name(NamedTuple):
     """Names a history, and its folder. Each restore or rebuild of a zone begins a new one.
 
     Attributes:
-        zone: the beginning of the zone's UUID, or ``solo``.
+        zone: a prefix of the zone's UUID, or ``solo``.
         origin: identifies the zone's creation. Restored zones and copies keep it.
         rebuild: identifies its latest restore or rebuild.
-        branch: counts the times that the database went back without either, as when its
-            machine is reverted to a snapshot.
+        branch: counts the times that the database went back without either, as when its machine is
+            reverted to a snapshot.
     """
 
     zone: str
@@ -99,7 +100,7 @@ class Name(NamedTuple):
 
     @classmethod
     def of(cls, zone_uuid: str, history: str) -> Self:
-        """The first branch of a history of ``oned.model.tables.zone_history``."""
+        """Return the name of a history's first branch. See ``oned.model.tables.zone_history``."""
         parts = history.split(".")
         zone = re.sub(r"[^0-9a-z]", "", zone_uuid.lower())[:8]
         return cls(zone or "solo", parts[0], parts[-1])
@@ -115,7 +116,7 @@ class Name(NamedTuple):
 
 @dataclass(slots=True)
 class Run:
-    """Files without a missing entry between them, in the order of the log."""
+    """Files that cover a contiguous range of the log, in order."""
 
     after: int
     end: Point

@@ -14,28 +14,28 @@ from oned.storage.archive.catalog import File, History, Name
 
 _FOLDERS = ("base", "log")
 _UNFINISHED = re.compile(r"\..+\.(bck|gz)\.[0-9a-f]{8}")
-"""How a directory names a file while it is written."""
+"""Matches the temporary name of a file that is being written to a directory."""
 
 
 class Archive:
-    """The archive at a location. Every method raises ``StorageError`` when it cannot be used."""
+    """The archive at a location. Every method raises ``StorageError`` if it is unavailable."""
 
     def __init__(self, location: str) -> None:
         self.location = location
         self._root = locations.place(location)
 
     def names(self) -> list[Name]:
-        """The histories here. A directory must exist: it may be a volume that is not mounted."""
+        """List the histories. A missing directory is an error: it may be an unmounted volume."""
         return sorted(filter(None, map(Name.parse, self._root.folders())))
 
     def history(self, name: Name) -> History:
         place = self._root.below(str(name))
-        # Bases last: the segments that an old one needs are deleted after it.
+        # List bases last, because retention deletes a base before the segments that it needs.
         paths = [f"{it}/{file}" for it in reversed(_FOLDERS) for file in place.below(it).files()]
         return History.of(name, filter(None, map(catalog.parse, paths)))
 
     def histories(self) -> list[History]:
-        """All of them, in the order in which they ended."""
+        """Return all histories, ordered by their end."""
         found = (self.history(name) for name in self.names())
         return sorted((each for each in found if each.runs), key=lambda each: each.until_us)
 
@@ -57,7 +57,7 @@ class Archive:
         self._root.below(f"{name}/{file.path}").delete()
 
     def tidy(self, name: Name, *, has_ended: bool) -> None:
-        """In a directory, remove what killed writers left, and the folders of an ended history."""
+        """Remove stale temporary files, and the folders of an ended history. Does nothing on S3."""
         if not isinstance(self._root, locations.Directory):
             return
         top = self._root.path / str(name)
@@ -67,5 +67,5 @@ class Archive:
                 if _UNFINISHED.fullmatch(path.name) and (has_ended or is_old):
                     path.unlink()
         for folder in (*(top / each for each in _FOLDERS), top) if has_ended else ():
-            with suppress(OSError):  # it has somebody else's files
+            with suppress(OSError):  # it contains unrelated files
                 folder.rmdir()

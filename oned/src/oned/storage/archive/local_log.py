@@ -1,4 +1,4 @@
-"""The applied entries of a running server's log, read beside it. They are all committed."""
+"""Reads the applied entries of a running server's log from another process."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ from oned.storage.engine import Connection
 from oned.storage.inspection import Frozen, read_only
 
 SEGMENT_BYTES = 8 << 20
-"""Entries in one segment, before compression. It bounds the memory of writers and readers."""
+"""The uncompressed size of a segment, which bounds the memory of writers and readers."""
 
 _ENTRY_BYTES = 100
-"""Counted for each entry on top of its data."""
+"""The overhead that is counted for each entry."""
 
 
 class LocalLog:
-    """One state of the database.
+    """A consistent view of the database.
 
     Attributes:
-        name: of its history.
-        base: the index behind which the log begins.
+        name: the name of its history.
+        base: the index before the log's first entry.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -61,10 +61,10 @@ class LocalLog:
         return Point(state.applied, term)
 
     def entries(self, after: int, last: int) -> list[Timed]:
-        """The entries behind ``after``, up to ``last`` or SEGMENT_BYTES.
+        """Return the entries that follow ``after``, up to ``last`` or SEGMENT_BYTES.
 
         Raises:
-            DatabaseDamaged: one is missing, or not what was written.
+            DatabaseDamaged: one is missing or corrupt.
         """
         rows, size = [], 0
         for row in self._connection.execute(
@@ -82,7 +82,8 @@ class LocalLog:
             if stamp := stamp_of(entry.data):
                 time_us = following = stamp.time_us
             elif entry.data:
-                # Its leader did not archive. Rounding up keeps it out of any earlier time.
+                # No stamp, because its leader was not archiving. Round up, to keep it out of
+                # restores to an earlier time.
                 received = (int(row[0]) + 1) * SECOND
                 time_us = min(received, following or received)
             else:
@@ -93,6 +94,6 @@ class LocalLog:
 
 @contextmanager
 def opened(database: Path) -> Iterator[LocalLog]:
-    """Keep the block short: the server cannot finish a checkpoint during it."""
+    """Open a read transaction. Keep it short: the server cannot finish a checkpoint meanwhile."""
     with read_only(database) as connection:
         yield LocalLog(connection)

@@ -1,4 +1,4 @@
-"""Points in time as microseconds since the epoch, and as people write them."""
+"""Parses and formats times, which are microseconds since the epoch."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def now() -> int:
 
 
 def parse(text: str) -> int:
-    """Read RFC 3339 or ``@`` and a Unix time. Digits beyond microseconds are dropped.
+    """Parse RFC 3339 or ``@`` and a Unix time. Digits beyond microseconds are dropped.
 
     Raises:
         ValueError: with the reason. A time without an offset from UTC is never guessed.
@@ -46,5 +46,5 @@ def parse(text: str) -> int:
 
 
 def show(time_us: int) -> str:
-    """RFC 3339 in UTC, which ``parse`` reads back exactly."""
+    """Format a time as RFC 3339 in UTC, which ``parse`` reads back exactly."""
     return f"{_EPOCH + timedelta(microseconds=time_us):%Y-%m-%dT%H:%M:%S.%fZ}"

@@ -1,4 +1,4 @@
-"""Rebuilds the zone's content at a target, from a base and the log behind it."""
+"""Rebuilds the zone's content at a target, from a base and the log entries after it."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def replay(archive: Archive, route: Route, target: Target, store: Store, scratch
 def _entries(
     archive: Archive, route: Route, target: Target, scratch: Path
 ) -> Iterator[list[Timed]]:
-    """Yield each entry behind the base once, in batches. Files beyond the target are not read."""
+    """Yield each entry after the base once, in batches. Files beyond the target are not read."""
     end, damage = route.base.end, None
     for segment in route.run.segments:
         if target.index == end.at:

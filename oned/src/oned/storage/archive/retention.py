@@ -7,11 +7,11 @@ from oned.storage.archive.catalog import File, History, Name
 from oned.storage.archive.moments import SECOND
 
 REPLAYED_MAX = 1_000_000
-"""Entries after which a base is due early, which bounds the time of a restore."""
+"""After this many entries a base is due early, which bounds the duration of a restore."""
 
 
 def is_base_due(history: History, settings: ArchiveSettings, now_us: int) -> bool:
-    """Whether the end of the log has no base, or one that is old. An idle zone needs none."""
+    """Whether the last run has no base, or an old one. An idle zone needs no new base."""
     if not history.runs or not (run := history.runs[-1]).bases:
         return True
     base = run.bases[-1]
@@ -23,7 +23,7 @@ def is_base_due(history: History, settings: ArchiveSettings, now_us: int) -> boo
 def expired(history: History, settings: ArchiveSettings, now_us: int) -> list[File]:
     """The files that no point within the retention needs.
 
-    Bases come first, and the oldest file first: a deletion that is cut off leaves no gap.
+    Bases come first, and older files first, so an interrupted deletion leaves no gap.
     """
     horizon = now_us - settings.retention_seconds * SECOND
     windows = history.windows
@@ -48,6 +48,6 @@ def is_predecessor(other: Name, own: Name) -> bool:
 
 
 def has_expired(other: History, own: History, settings: ArchiveSettings, now_us: int) -> bool:
-    """Whether a predecessor ended before the retention, and before ``own`` can be restored."""
+    """Whether a predecessor ended before both the retention period and ``own``'s first window."""
     horizon = now_us - settings.retention_seconds * SECOND
     return bool(own.windows) and other.until_us < min(horizon, own.windows[0].since_us)

@@ -21,7 +21,7 @@ _NO_DATA = b"null"
 
 
 class Timed(NamedTuple):
-    """An entry and when it was proposed; 0 for an entry that changes no table."""
+    """An entry and the time of its proposal, which is 0 if it changes no table."""
 
     entry: Entry
     time_us: int
@@ -63,7 +63,7 @@ def read(path: Path) -> tuple[Point, list[Timed]]:
 
     Raises:
         NewerRelease: the file has a newer format.
-        StorageError: it is no segment.
+        StorageError: the file is not a valid segment.
     """
     try:
         with gzip.open(path, "rb") as file:

@@ -1,4 +1,4 @@
-"""The point to which a zone is restored, and the files that lead there. Nothing is guessed."""
+"""Resolves a restore target to a history, a base and segments. An ambiguous one is refused."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ _WINDOWS_SHOWN = 10
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """A time, an index, or with neither the end of the archive.
+    """A time or an index. With neither, the end of the archive.
 
     Attributes:
         time_us: changes up to and including this time are restored.
         index: the last entry that is restored.
-        history: the name of one; needed only if several would fit.
+        history: its name; needed only if several histories have the target.
     """
 
     time_us: int | None = None
@@ -36,7 +36,7 @@ class Target:
 def parse(
     *, time: str | None, index: int | None, latest: bool, history: str | None
 ) -> Target | None:
-    """The target that a user's settings name; None if they name none.
+    """Return the target that the user's options name, or None if they name none.
 
     Raises:
         ConfigError: they contradict each other, or the time is not exact.
@@ -55,7 +55,7 @@ def parse(
 
 
 class Route(NamedTuple):
-    """Where a restore begins, and the run whose segments follow."""
+    """The base at which a restore starts, and the run that has the following segments."""
 
     history: History
     run: Run
@@ -66,7 +66,7 @@ def choose(histories: Sequence[History], target: Target) -> Route:
     """Find the one history that has the target, and the last base before it.
 
     Raises:
-        StorageError: none has it, or several do. The text lists what can be restored.
+        StorageError: none has it, or several do. The message lists what can be restored.
     """
     usable = [history for history in histories if history.windows]
     if not usable:

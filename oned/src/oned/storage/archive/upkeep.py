@@ -1,4 +1,4 @@
-"""Takes base snapshots and deletes expired files. It may be killed anywhere."""
+"""Takes base snapshots and deletes expired files. Safe to kill at any point."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from oned.storage.archive.files import Archive
 
 
 def keep_up(database: Path, settings: ArchiveSettings, name: Name, scratch: Path) -> None:
-    """Do what is due in the history ``name``, which is that of ``database``.
+    """Take a base if one is due, and apply the retention. ``name`` is ``database``'s history.
 
     Raises:
         StorageError: the archive or the database cannot be used.

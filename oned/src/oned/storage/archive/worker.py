@@ -1,7 +1,7 @@
-"""The process that writes a server's archive: a job on each line of stdin, a reply on stdout.
+"""The process that writes a server's archive: one job per line of stdin, one reply on stdout.
 
-A mount that hangs, a slow bucket and compression cost the server nothing, and it can end a job at
-any moment by killing the process. The process ends with its input, and so with its server.
+A hanging mount, a slow bucket or compression cannot block the server, which can abort a job at any
+time by killing the process. The process exits at the end of its input, and so with its server.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _ERROR_CHARACTERS = 500
 
 
 class Setup(msgspec.Struct):
-    """The first line. ``scratch`` is a directory for this process alone."""
+    """The first line of input. ``scratch`` is a directory that only this process uses."""
 
     database: str
     scratch: str
@@ -51,7 +51,7 @@ class Reply(msgspec.Struct):
 
 
 def main() -> None:
-    """Do jobs until stdin ends."""
+    """Run jobs until stdin ends."""
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, signal.SIG_IGN)  # a stopping server has one more job for it
     if not (first := sys.stdin.buffer.readline()):
