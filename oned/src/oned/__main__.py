@@ -5,10 +5,11 @@ import signal
 
 
 def main() -> None:
-    """Run it, and end on SIGTERM from the start.
+    """Run the command, with a SIGTERM handler from the start.
 
     The kernel drops a signal to a container's first process unless it has a handler. The server
-    installs its own after a second or two: a pod deleted before would use up its grace period.
+    installs its own only after a second or two, and a pod deleted before that would use up its
+    grace period.
     """
     if os.getpid() == 1:
         signal.signal(signal.SIGTERM, lambda number, _: os._exit(128 + number))

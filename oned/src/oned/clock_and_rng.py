@@ -1,4 +1,4 @@
-"""Where a server gets time and randomness from. The simulator passes its own."""
+"""A server's clocks and random numbers, which the simulator replaces."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from uuid import UUID
 
 
 def _token(size: int) -> str:
-    """Like ``secrets.token_hex``, without its layers: every call takes one."""
+    """Like ``secrets.token_hex``, but faster, because every API call needs one."""
     return os.urandom(size).hex()
 
 
@@ -20,10 +20,10 @@ class Sources:
     """Clocks and random numbers; by default those of the operating system.
 
     Attributes:
-        now: seconds on a clock that never goes back.
+        now: seconds on a monotonic clock.
         wall: seconds since the epoch.
-        random: a number from 0 up to, but without, 1.
-        token: so many random bytes as hexadecimal digits, which nobody can guess.
+        random: a number in [0, 1).
+        token: the given number of cryptographically random bytes, in hex.
     """
 
     now: Callable[[], float] = time.monotonic

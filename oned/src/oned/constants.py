@@ -10,7 +10,7 @@ ADMIN_PORT = 2636
 """/livez, /healthz, /readyz, /leader, /status, /metrics."""
 
 CA_PORT = 2637
-"""The zone's CA, on the one server that has its key: machines join and renew certificates there."""
+"""The CA's port on the server that has its key, for joining and renewing certificates."""
 
 TUNNEL_ERROR_HEADER = "X-One-Error"
 """Why a tunnel is refused, percent-encoded: WebSocket libraries do not show a response's body."""
@@ -19,4 +19,4 @@ LEVEL = "ONED_LEVEL"
 """The row of ``system_attributes`` with the zone's level: see ``oned.model.tables.levels``."""
 
 OPENNEBULA_VERSION = "7.4.0"
-"""The OpenNebula release whose API we answer with; ``one.system.version`` says this."""
+"""The version of OpenNebula whose API this implements, as ``one.system.version`` reports it."""

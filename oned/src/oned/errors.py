@@ -6,10 +6,10 @@ OnedError
 ├── StorageError            the database cannot be opened, read or written
 │   ├── ForeignDatabase     it belongs to another zone or another server, or has another history
 │   │   └── Superseded      the zone was rebuilt without it
-│   ├── DatabaseFailed      the disk below it did, or what holds it; it may work again later
+│   ├── DatabaseFailed      an I/O error, which may be temporary
 │   │   └── DatabaseFull    there is no space left
-│   ├── DatabaseDamaged     it does not hold what was written to it
-│   ├── NewerRelease        what it holds, or is sent, was written by a newer release
+│   ├── DatabaseDamaged     it is corrupt
+│   ├── NewerRelease        its data, or the leader's, needs a newer version of oned
 │   └── Nondeterminism      a committed statement failed here: this copy has diverged
 ├── PeerError               certificates or peer settings are unusable
 ├── JoinError               a machine cannot become a server of a zone, or renew its certificates
@@ -26,11 +26,11 @@ OnedError
 
 
 class OnedError(Exception):
-    """Base of all expected trouble."""
+    """The base class of all expected errors."""
 
 
 class ConfigError(OnedError):
-    """oned.conf or the environment is wrong; the text names line and allowed values."""
+    """oned.conf or the environment is wrong. The message names the line and the allowed values."""
 
 
 class TemplateError(OnedError):
@@ -50,7 +50,7 @@ class Superseded(ForeignDatabase):
 
 
 class DatabaseFailed(StorageError):
-    """The disk refused a read or a write, or lost it: what is durable must be found out again."""
+    """A read or write failed, or was lost. Reopen the database to find out what is durable."""
 
 
 class DatabaseFull(DatabaseFailed):
@@ -58,18 +58,21 @@ class DatabaseFull(DatabaseFailed):
 
 
 class DatabaseDamaged(StorageError):
-    """The database does not hold what was written to it: it speaks for nothing any more."""
+    """The database is corrupt, so none of its content can be trusted."""
 
 
 class NewerRelease(StorageError):
-    """A newer release wrote this: the server stops, and changes nothing of its database."""
+    """The data needs a newer version of oned.
+
+    The server stops, and leaves its database unchanged.
+    """
 
     def __init__(self, what: str) -> None:
         super().__init__(f"{what}: start this server with the newer release again")
 
 
 class Nondeterminism(StorageError):
-    """A committed statement failed on this server only; going on would diverge."""
+    """A committed statement failed only on this server, which would diverge if it continued."""
 
 
 class PeerError(OnedError):
@@ -97,11 +100,11 @@ class Busy(ProposalError):
 
 
 class MembershipPending(ProposalError):
-    """Certainly not made: one membership change at a time, and none that loses the majority."""
+    """Certainly not made: another membership change is pending, or the quorum would be lost."""
 
 
 class Rejected(ProposalError):
-    """Committed, and refused by the tables in the same way on every server."""
+    """Committed, but a constraint rejected it, on every server alike."""
 
 
 class OutcomeUnknown(ProposalError):

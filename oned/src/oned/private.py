@@ -1,4 +1,4 @@
-"""Files that nobody but the server's own user may read: all that it writes has password hashes."""
+"""Keeps the server's files private to its user, because they contain password hashes."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ _inherited: int | None = None
 
 
 def begin() -> None:
-    """Give others no rights to the files that this program makes from now on."""
+    """Set the umask, so that only the owner can access the files that are created from now on."""
     global _inherited  # noqa: PLW0603 (it belongs to the process)
     if _inherited is None:
         _inherited = os.umask(_OTHERS)
 
 
 def mend(directory: Path) -> None:
-    """Take from others the rights that former releases gave them in a state directory."""
+    """Remove group and other permissions from existing database files and snapshots."""
     for path in (found for pattern in _STATE for found in directory.glob(pattern)):
         with suppress(OSError):
             mode = path.lstat().st_mode
@@ -30,9 +30,9 @@ def mend(directory: Path) -> None:
 
 
 def give_back(database: Path) -> None:
-    """After root made a database: let the owner of its directory, who runs the server, own it.
+    """Give a database that root has created to the owner of its directory.
 
-    Without that a server that does not run as root cannot open it.
+    Otherwise a server that does not run as root cannot open it.
     """
     owner = database.parent.stat()
     if os.geteuid() != 0 or owner.st_uid == 0:
@@ -43,6 +43,6 @@ def give_back(database: Path) -> None:
 
 
 def release() -> None:
-    """In a program that is not ours, before it begins: its files get the rights that it expects."""
+    """Restore the inherited umask. Call this in a child process, before it runs another program."""
     if _inherited is not None:
         os.umask(_inherited)

@@ -1,7 +1,7 @@
 """oned.conf and the environment as frozen settings.
 
-``settings`` says what can be configured, ``kinds`` which values are right, ``reader`` reads the
-file (``guards`` its lists) and ``environment`` the process's variables. Nothing here opens a
+``settings`` declares the attributes, ``kinds`` validates their values, ``reader`` reads the file
+(and ``guards`` its lists), and ``environment`` reads the process's variables. Nothing here opens a
 database or a socket.
 """
 

@@ -13,7 +13,10 @@ _LOCATION = re.compile(r"(?:file://)?/[^\0]*|s3://[A-Za-z0-9._-]+(?:/[^?#\0]*)?"
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """A directory or a folder of a bucket. It cannot hold keys, which the API would show."""
+    """A directory, or a folder of a bucket.
+
+    It cannot contain credentials, which the API would show.
+    """
 
     def parse(self, text: str) -> str:
         if not _LOCATION.fullmatch(text):

@@ -20,7 +20,7 @@ _GATE_URL = types.Pattern(r"(https?://\S+)?", "a URL").tolerating(types.Pattern(
 
 @dataclass(frozen=True, slots=True)
 class DocumentQuotaSettings:
-    """DOCUMENT_QUOTA: what the documents of one user may hold. OpenNebula has no such quota.
+    """DOCUMENT_QUOTA: the limits on one user's documents. OpenNebula has no such quota.
 
     The same limits apply, separately, to a user's templates, networks, network templates, security
     groups, VM groups, virtual routers and backup jobs.

@@ -17,7 +17,7 @@ class Single:
     name: str
     kind: kinds.Kind
     lenient: bool = False
-    """A wrong value is a slip, not an error, because earlier releases ignored the attribute."""
+    """A wrong value is only a slip, because existing files may have one: see ``findings``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,12 +28,12 @@ class Section:
     settings: type[Any]
     optional: bool = False
     required: tuple[str, ...] = ()
-    """Items that an optional section cannot do without."""
+    """The items that an optional section must have."""
 
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """Plain attributes that belong together here and stand alone in oned.conf."""
+    """Top-level attributes of oned.conf that are grouped only in the code."""
 
     settings: type[Any]
 

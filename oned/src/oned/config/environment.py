@@ -1,4 +1,4 @@
-"""The environment of a server: what differs from one server of a zone to the next."""
+"""A server's environment variables, which have the settings that differ between servers."""
 
 from __future__ import annotations
 
@@ -22,29 +22,29 @@ _SERVER_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?")
 
 @dataclass(frozen=True, slots=True)
 class Environment:
-    """Who this server is and where it keeps its state.
+    """This server's identity, and the paths of its state.
 
     Attributes:
         server_name: its name in the zone and in its certificate.
         server_endpoint: its XML-RPC URL, as registered in the zone.
         server_peer: its ``host:port`` for the other servers.
-        zone_endpoint: the zone's floating endpoint, used when the database is made.
+        zone_endpoint: the zone's floating endpoint, used when the database is created.
         bootstrap: name of the one server that may create the zone's database, or empty.
         auth_file: oneadmin's credentials, ``oneadmin:<password>``.
         var: state directory: ``one.db``, ``.one/``, ``config``.
         log_file: the log, if ``LOG/SYSTEM`` is file; ``/var/log/one/oned.log`` by default.
-        fence_file: while it says true, the server takes no part in the zone and only its admin port
-            answers; ``fenced`` in the state directory by default.
+        fence_file: while it contains ``true``, the server takes no part in the zone and only its
+            admin port answers; ``fenced`` in the state directory by default.
         ssh_directory: has ``id_ed25519``, ``known_hosts`` and an optional ``config``, with which
             the server logs in to hosts; ``.ssh`` in the state directory by default.
         node_name: Kubernetes node of the pod, or empty; with the three below, for the hook.
         pod_name: name of the pod, or empty.
         pod_ip: address of the pod, or empty.
         namespace: namespace of the pod, or empty.
-        route_seconds: how long those who route to this server may take to see a change, 0 to 60.
+        route_seconds: how long the routing to this server may take to follow a change, 0 to 60.
             When it is stopped, a leader keeps leading half as long before it transfers leadership,
             and every server keeps answering that long afterwards.
-        is_located: whether somebody stated its endpoint; else that is a guess from its name.
+        is_located: whether its endpoint is configured, rather than guessed from its name.
     """
 
     server_name: str
@@ -66,7 +66,7 @@ class Environment:
 
     @property
     def key_file(self) -> Path:
-        """The key of encrypted attributes, which every server of a zone has a copy of."""
+        """The key for encrypted attributes. Every server of a zone has a copy."""
         return self.auth_file.with_name("one_key")
 
     @property
@@ -122,7 +122,7 @@ def load_environment(config: Config, environ: Mapping[str, str] | None = None) -
 
 
 def peer_address(endpoint: str, config: Config) -> str:
-    """``host:port`` of a server's peer port when nobody stated it: the endpoint's host."""
+    """Return the default ``host:port`` of a server's peer port, from its endpoint's host."""
     host = urlsplit(endpoint).hostname or ""
     return f"[{host}]:{config.peer.port}" if ":" in host else f"{host}:{config.peer.port}"
 

@@ -1,7 +1,7 @@
 """Reads the lists that guard something: restricted and encrypted attributes, and VM operations.
 
-A list replaces its default, so one slip could turn every guard off. Wrong quotes and separators
-are therefore read as meant, and if anything else is wrong the default stays in force as well.
+A list replaces its default, so one slip could turn every guard off. Wrong quotes and separators are
+therefore tolerated, and if anything else is wrong the default stays in force as well.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The kinds of values that only oned.conf has; the others are in ``oned.template.types``.
+"""The value types that only oned.conf uses. The others are in ``oned.template.types``.
 
 A kind turns text into a value and back. ``parse`` raises ``ValueError`` whose text completes the
 sentence "must be …", so that the reader can put file, line and attribute before it.
@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 from oned.template.types import BOOLEAN, Choice, Integer, ListOf, Pattern
 
 AUTO: Literal["AUTO"] = "AUTO"
-"""SERVER_ID of a server that learns its id from the zone, by its name."""
+"""The SERVER_ID of a server that looks up its ID in the zone by its name."""
 
 SOLO = -1
 """SERVER_ID of a server that belongs to no HA zone."""
@@ -28,7 +28,7 @@ class Kind(Protocol):
     """One kind of value."""
 
     def parse(self, text: str) -> Any:
-        """The value; raises ValueError with what it must be."""
+        """Parse a value. Raises ValueError with the allowed forms."""
         ...
 
     def format(self, value: Any) -> str:
@@ -60,7 +60,7 @@ class ServerNumber:
 
 @dataclass(frozen=True, slots=True)
 class YesNoOrEmpty:
-    """A boolean that may be left open; the value is YES, NO or empty."""
+    """A boolean that may be unset: YES, NO or empty."""
 
     def parse(self, text: str) -> str:
         try:
@@ -206,7 +206,7 @@ class Endpoint:
         try:
             url = urlsplit(text)
             valid = url.scheme in {"http", "https"} and is_host(url.hostname or "")
-            # urlsplit looks at the port only when it is asked for.
+            # urlsplit validates the port only when it is accessed.
             valid = valid and (url.port is None or url.port > 0)
         except ValueError:
             valid = False
@@ -220,7 +220,7 @@ class Endpoint:
 
 @dataclass(frozen=True, slots=True)
 class HostPort:
-    """``host:port``; an IPv6 address stands in brackets."""
+    """``host:port``, with an IPv6 address in brackets."""
 
     def parse(self, text: str) -> str:
         host, _, port = text.rpartition(":")

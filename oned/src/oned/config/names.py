@@ -1,4 +1,4 @@
-"""Tells misspelt attribute names from those that this server merely does not use."""
+"""Distinguishes misspelt attribute names from those that this server merely does not use."""
 
 from __future__ import annotations
 

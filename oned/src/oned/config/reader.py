@@ -1,4 +1,4 @@
-"""oned.conf → ``Config``: every value is checked, and every complaint names file and line."""
+"""Parses oned.conf into a ``Config``. Every value is validated, and errors name file and line."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from oned.template.types import Type, bare
 DEFAULT_PATH = Path("/etc/one/oned.conf")
 
 MAXIMUM_SIZE = 4 * 2**20
-"""Bytes; OpenNebula's own file has some 60 thousand."""
+"""In bytes. OpenNebula's own file has about 60 KB."""
 
 _SERVER_ID = re.compile(
     r'^((?:[^#\n"]|"[^"\n]*")*?\bSERVER_ID\s*=\s*)("[^"\n]*"|[^\s,\]]+)',
@@ -46,13 +46,13 @@ def default_text() -> str:
 
 
 def for_member(text: str) -> str:
-    """An oned.conf for a server that learns its id from the zone, and else the same."""
+    """Return oned.conf with SERVER_ID set to AUTO, for a server that joins the zone."""
     return _SERVER_ID.sub(r'\1"AUTO"', text)
 
 
 @functools.cache
 def driver_defaults() -> Template:
-    """OpenNebula's defaults for what this server does not use, and clients ask for."""
+    """Return OpenNebula's defaults for settings that clients read, but this server does not use."""
     return Template.parse(_DRIVERS.read_text(encoding="utf-8"))
 
 
@@ -61,7 +61,7 @@ def load_config(path: Path, environ: Mapping[str, str] | None = None) -> Config:
 
     Args:
         path: the file.
-        environ: with ``ONE_LOCATION``, certificates are looked for below it by default.
+        environ: with ``ONE_LOCATION``, the default peer directory is below it.
 
     Raises:
         ConfigError: with file, line, attribute, the given value and what is allowed.
@@ -233,7 +233,7 @@ class _Reader:
         return (vector.line(name) if vector else 0) or self.attributes.line(section)
 
     def given(self, section: str, name: str) -> bool:
-        """Whether the file says something about this item of a section."""
+        """Whether the file sets this item of a section."""
         return name in (self.attributes.vector(section) or ())
 
     def _note_repetition(self, name: str) -> None:
@@ -268,7 +268,7 @@ class _Reader:
 
 
 def _check(config: Config, reader: _Reader) -> None:
-    """What no single value can be blamed for alone."""
+    """Check the constraints between settings."""
     raft = config.raft
     if raft.broadcast_timeout_ms >= raft.election_timeout_ms:
         raise reader.findings.error(

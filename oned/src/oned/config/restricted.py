@@ -46,4 +46,4 @@ IMPLIED = {
     "EMULATOR": "RAW/DATA",
     **{f"{it}/SECURITY_GROUPS": f"{it}/INHERITED_SECURITY_GROUPS" for it in ("NIC", "NIC_DEFAULT")},
 }
-"""Restricting one also restricts the other, which an older list had no need to name."""
+"""Restricting the key also restricts the value, which OpenNebula's lists do not name."""

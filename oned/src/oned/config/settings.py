@@ -1,4 +1,4 @@
-"""What oned.conf can say, with the default of each attribute.
+"""The attributes of oned.conf, with their defaults.
 
 Each field names its attribute, its kind and, in its group's docstring, its unit and reason. The
 reader and ``Config.to_template`` work from these fields alone, so that an attribute is added by
@@ -56,7 +56,7 @@ class LogSettings:
     """LOG.
 
     Attributes:
-        system: where to, see ``oned.telemetry.destinations``.
+        system: the destination, see ``oned.telemetry.destinations``.
         debug_level: 0 error, 1 warning, 2 info, 3 to 5 debug.
     """
 
@@ -73,8 +73,8 @@ class DatabaseSettings:
             has the tables in MySQL or MariaDB as well: see ``oned.storage.mirror``.
         timeout_ms: has no effect.
         server: host of MySQL, or the path of its socket.
-        port: TCP port; 0 is the usual one, or for ``localhost`` the socket.
-        user: who may do everything with the schema.
+        port: TCP port; 0 means 3306, or the socket for ``localhost``.
+        user: needs all privileges on the schema.
         password: of that user.
         schema: each server needs one of its own.
         connections: accepted; one is used, and one more while tables are compared.
@@ -190,13 +190,13 @@ class PeerSettings:
 
 @dataclass(frozen=True, slots=True)
 class ApiTlsSettings:
-    """API_TLS: the API's port speaks https, and nothing else, when this is given.
+    """API_TLS: if given, the API port serves only HTTPS.
 
     Attributes:
-        certificate: PEM file of the certificate and what leads from it to a CA.
+        certificate: PEM file of the certificate and its chain.
         key: PEM file of its private key.
-        authority: PEM file of the CAs of the other servers' certificates; those of the
-            system when None.
+        authority: PEM file of the CAs of the other servers' certificates; those of the system when
+            None.
     """
 
     certificate: Path = single("CERTIFICATE", kinds.Directory(), Path("/etc/one/tls/tls.crt"))
@@ -206,7 +206,7 @@ class ApiTlsSettings:
 
 @dataclass(frozen=True, slots=True)
 class AdminSettings:
-    """ADMIN: health, status and metrics; it answers everybody and tells no secrets."""
+    """ADMIN: the port for health, status and metrics. It has no authentication, and no secrets."""
 
     listen_address: str = single("LISTEN_ADDRESS", kinds.Host(), "0.0.0.0")  # noqa: S104
     port: int = single("PORT", kinds.PORT, ADMIN_PORT)
@@ -299,14 +299,14 @@ class Config:
     """The settings of one server, as oned.conf gives them.
 
     Attributes:
-        restricted_attributes: by resource (``USER``): what only oneadmin's group may set;
-            ``NIC/*`` means every item of the vector.
+        restricted_attributes: by resource (``USER``): what only oneadmin's group may set; ``NIC/*``
+            means every item of the vector.
         encrypted_attributes: by resource: what is stored encrypted.
-        attributes: the file itself, with what this server does not know.
+        attributes: the parsed file, including unknown attributes.
         slips: mistakes that the server starts with.
         hazards: the slips that fail ``oned check``.
         warnings: the slips, followed by notes on what has no effect; one sentence each.
-        path: where the file was.
+        path: the file's path.
     """
 
     port: int = single("PORT", kinds.PORT, RPC_PORT)
@@ -382,7 +382,7 @@ class Config:
 
     @property
     def api_scheme(self) -> str:
-        """What a URL of the API begins with: its port speaks one of both, never both."""
+        """The scheme of the API's URLs. The port serves either HTTP or HTTPS, never both."""
         return "http" if self.api_tls is None else "https"
 
     @property
@@ -417,7 +417,7 @@ class Config:
 
 
 def _write(settings: Any, template: Template) -> None:
-    """Put each setting in place of what ``template`` has under its name."""
+    """Write each setting into ``template``, replacing any value with its name."""
     for item in fields(settings):
         value = getattr(settings, item.name)
         match item.metadata.get(METADATA):

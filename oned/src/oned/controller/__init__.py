@@ -1,7 +1,7 @@
-"""What a leader does by itself: it sends orders, monitors hosts and datastores, and places VMs.
+"""The leader's background loops: sending orders, monitoring hosts and datastores, placing VMs.
 
-All that it must know is in the tables, so the next leader continues from there. It decides
-nothing: decisions are functions of ``oned.resources``, and take the same path as calls of the API.
+All their state is in the tables, so the next leader continues from there. They decide nothing
+themselves: decisions are functions of ``oned.resources``, and take the same path as API calls.
 """
 
 from oned.controller.controller import FOLLOWED, Controller

@@ -24,7 +24,7 @@ Shell: TypeAlias = Callable[[str, str], Awaitable[str]]
 """Runs a script on a machine, and returns its output or raises ``Unreachable``."""
 
 Probe: TypeAlias = Callable[[str], Awaitable[original.Answer | None]]
-"""Asks the server at an XML-RPC URL for its history; None if there is none."""
+"""Asks the server at an XML-RPC URL for its history. Returns None if no server answers."""
 
 SURVEY_SECONDS = 25
 """Shorter than the timeout of the command line."""
@@ -73,7 +73,10 @@ async def settle_copy(changes: Changes) -> None:
 
 
 class AskingFirst:
-    """A ``Driver`` that takes no host from the original just because it answered late."""
+    """A ``Driver`` for a copied zone, which first asks each host whether the original controls it.
+
+    Otherwise the copy would take over a host that merely answered the survey late.
+    """
 
     def __init__(self, driver: Driver, shell: Shell, changes: Changes) -> None:
         self._driver, self._shell, self._changes = driver, shell, changes

@@ -1,4 +1,4 @@
-"""Starts the backups that wait. Their queue is in the tables, so the next leader continues."""
+"""Starts queued backups. The queue is in the tables, so the next leader continues it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from oned.resources.vms.methods import backup_queue
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = 0.25
-"""Between two looks at the queue, since each change of any VM asks for one."""
+"""The minimum interval between checks of the queue, since every change of any VM triggers one."""
 
 
 class BackupQueue:
@@ -28,7 +28,7 @@ class BackupQueue:
         self._has_moves.set()
 
     def zone_changed(self) -> None:
-        """A VM, a job or the fence of a host has changed."""
+        """Wake up, because a VM, a backup job or a host's fence has changed."""
         if not self._is_empty:
             self._has_changed.set()
 

@@ -1,4 +1,4 @@
-"""Starts the leader's work with each term, tells it what the log changes, and ends it."""
+"""Starts the leader's loops in each term, passes them row changes, and stops them."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ FOLLOWED = frozenset(
 
 
 class _Leadership:
-    """The work of one term."""
+    """The loops of one term."""
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks, execute: Execute) -> None:
         self._database = changes.services.database
@@ -103,7 +103,7 @@ class _Leadership:
             self._follow_fence(fence.body, exists=True)
 
     async def load(self) -> None:
-        """Take up what is in the tables, orders first, a row at a time so that Raft goes on."""
+        """Load the tables, orders first, and start the loops. Yields after each row, for Raft."""
         for table, column in ((orders.TABLE, "name"), (_HOSTS, "oid"), (_DATASTORES, "oid")):
             body_of = rows.select(table, "body", by=column)
             for (key,) in self._database.reader.rows(f"SELECT {column} FROM {table}"):  # noqa: S608
@@ -197,7 +197,7 @@ class _Leadership:
 
 
 class Controller:
-    """One for each server; its node calls ``leading``, ``following`` and ``changed``."""
+    """Runs the loops while this server leads. Call ``leading``, ``following`` and ``changed``."""
 
     def __init__(
         self,
@@ -222,7 +222,7 @@ class Controller:
         changes.ask = self._ask
 
     def leading(self, term: Term) -> None:
-        """This server leads, and has applied all entries of former terms."""
+        """Start the loops. This server leads, and has applied all entries of earlier terms."""
         self._end()
         self._term = term
         self._tasks.start("copy", partial(activator.settle_copy, self._changes))
@@ -233,7 +233,7 @@ class Controller:
         self._prepare_drivers()
 
     def changed(self, changes: Sequence[RowChange]) -> None:
-        """Entries were applied that changed these rows."""
+        """Handle the row changes of applied entries."""
         if self._leadership is not None and self._services.phase is not Phase.ACTIVE:
             assert self._term is not None
             self.leading(self._term)  # a copy has found its original after all
@@ -253,7 +253,7 @@ class Controller:
             self._tasks.start("drivers", self._prepare)
 
     def ages(self) -> list[int]:
-        """For how many seconds each order has been open."""
+        """Return the age of each open order, in seconds."""
         found = self._leadership.sender.open.values() if self._leadership else ()
         return [max(self._services.now() - row.since, 0) for row in found]
 
@@ -261,7 +261,7 @@ class Controller:
         return self._leadership.fencer.summary() if self._leadership else Summary()
 
     async def close(self) -> None:
-        """Stop; hosts go on with what they have."""
+        """Stop the loops. Hosts continue the orders that they have."""
         self._end()
         await self._tasks.ended()
 

@@ -14,13 +14,16 @@ from oned.resources.catalogue import MIGRATIONS
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = 0.01
-"""Between two batches, so that API calls keep a share of the server."""
+"""The pause between batches, which leaves time for API calls."""
 
 _log = structlog.get_logger()
 
 
 class Migrator:
-    """Commits one batch at a time. A migration that fails is retried, and the others continue."""
+    """Commits one batch at a time.
+
+    A data migration that fails is retried, and the others continue.
+    """
 
     def __init__(self, changes: Changes, tasks: Tasks) -> None:
         self._changes = changes
@@ -28,7 +31,7 @@ class Migrator:
         self._turn = asyncio.Lock()
 
     def resume(self) -> None:
-        """Start each unfinished migration that is not running."""
+        """Start each unfinished data migration that is not running."""
         for progress in PROGRESS.find(self._changes.services.database.reader):
             if (task := f"data migration {progress.name}") not in self._tasks:
                 name, _, done, total = progress

@@ -48,13 +48,14 @@ TABLES = frozenset({PORTS.name, GENERATIONS.name, _GROUPS, _NETWORKS})
 
 @dataclass(slots=True)
 class _Firewall:
-    """One host's.
+    """The state of one host's rule set.
 
     Attributes:
         is_outdated: the tables have changed since the last build of ``wanted`` began.
-        compiler: of that build. It keeps the compiled groups and networks in memory.
-        sent_over: the connection that answered for it. Over another, the host may have rebooted.
-        error: of that answer.
+        compiler: the compiler of that build. It keeps the compiled groups and networks in memory.
+        sent_over: the connection over which the host answered. After a reconnect, it may have
+            rebooted.
+        error: the error in that answer, if any.
     """
 
     wanted: Wanted | None = None
@@ -68,7 +69,7 @@ class _Firewall:
 
 
 class Firewalls:
-    """Those of one term. A new leader sends every rule set again."""
+    """Keeps hosts' rule sets current during one term. A new leader sends every rule set again."""
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
         self._changes, self._links, self._tasks = changes, links, tasks
@@ -80,7 +81,7 @@ class Firewalls:
             self._outdate(host_id)
 
     def follow(self, change: RowChange) -> None:
-        """A row of one of ``TABLES`` has changed."""
+        """Handle a change to a row of ``TABLES``."""
         before, after = change.before or {}, change.after or {}
         if after and before.get("body") == after.get("body"):
             return  # a confirmation
@@ -131,9 +132,9 @@ class Firewalls:
         firewall.compiler = Compiler(call, self._compiled)
         paced = Paced(enforcement.build(call, host_id, firewall.compiler))
         for _ in chain([None], paced):
-            async with self._next_slice:  # However many hosts wait, one gets a turn of the loop.
+            async with self._next_slice:  # one build per loop iteration, however many hosts wait
                 await pause()
-        del former  # It has kept its objects in the cache until now.
+        del former  # it kept its objects in the weak cache until now
         return paced.result
 
     async def _reconcile(self, host_id: int) -> None:

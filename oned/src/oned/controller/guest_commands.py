@@ -27,7 +27,7 @@ class GuestCommands:
             self.follow(command.vm)
 
     def follow(self, oid: int) -> None:
-        """A VM's command has started or ended."""
+        """Start or restart polling, because a VM's command has started or ended."""
         self._tasks.start(("command", oid), partial(self._collect, oid))
 
     async def _collect(self, oid: int) -> None:

@@ -22,7 +22,7 @@ from oned.transactions.changes import Changes
 Execute: TypeAlias = Callable[[Invocation, Target | None], Awaitable[Outcome]]
 
 HEAD_START_SECONDS = 0.1
-"""An idle hook waits so long, so that the caller gets its answer first, as in OpenNebula."""
+"""An idle hook waits this long, so that the caller gets its answer first, as in OpenNebula."""
 
 _BACKLOGS = "SELECT hook, SUM(size) FROM hook_queue GROUP BY hook"
 _BATCH = "SELECT oid FROM hook_queue WHERE hook = ? LIMIT 64"
@@ -34,7 +34,7 @@ async def no_commands(command: Invocation, _target: Target | None) -> Outcome:
 
 
 class HookRunner:
-    """The hooks' work in one term."""
+    """Runs the hooks' queues during one term."""
 
     def __init__(self, changes: Changes, tasks: Tasks, execute: Execute) -> None:
         self._changes, self._tasks, self._execute = changes, tasks, execute

@@ -1,4 +1,4 @@
-"""Fences silent hosts, has their VMs moved, and takes them back. Idle while all hosts answer."""
+"""Fences silent hosts, has their VMs restarted, and readmits them. Idle while all hosts answer."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from oned.resources.vms.scheduler.offers import Offers
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = (0.25, 5.0)
-"""Between two looks at a host: right after a change, and when nothing has changed for long."""
+"""The interval between checks of a host: right after a change, and after a long time without."""
 _SLOWDOWN = 1.05
 
 _log = structlog.get_logger()
@@ -40,7 +40,10 @@ class _Member(NamedTuple):
 
 
 class Fencer:
-    """The fencing of one term. It acts once ``is_loaded`` says that it knows all hosts."""
+    """Fences hosts during one term.
+
+    It waits for ``is_loaded``, which means that it knows all hosts.
+    """
 
     def __init__(self, changes: Changes, offers: Offers, tasks: Tasks) -> None:
         self._changes, self._tasks = changes, tasks
@@ -79,7 +82,7 @@ class Fencer:
             self._look_now(oid)
 
     def note_silence(self, oid: int, *, is_confirmed: bool) -> None:
-        """Record a broken connection, or a failed attempt to open the next, which confirms it."""
+        """Record a broken connection. A failed attempt to reconnect confirms the silence."""
         if oid not in self._silence.confirmed:
             self._silence.note(oid, self._now(), is_confirmed=is_confirmed)
             self._look_now(oid)

@@ -30,12 +30,12 @@ machine may be known by two names: as a host and in a BRIDGE_LIST."""
 ASK_AGAIN_SECONDS = 2.0
 
 IDLE_SECONDS = 600.0
-"""A connection that nobody has used for so long is closed."""
+"""A connection that is unused for this long is closed."""
 
 QUERY_SECONDS = STAT_SECONDS + 5
 """Longer than the host's own limit, so that its explanation arrives."""
 QUERIES_PER_USER = 2
-"""That run on one host at once."""
+"""The most concurrent queries of one user on one host."""
 QUEUED_PER_USER = 32
 QUEUED_SECONDS = 30.0
 
@@ -56,7 +56,7 @@ class _Link:
 
 
 class Links:
-    """The connections of one term. Each begins with the term's fencing token."""
+    """The connections of one term. Each starts by sending the leader token."""
 
     def __init__(self, drivers: Mapping[str, Driver], token: Token, tasks: Tasks) -> None:
         self._drivers = drivers
@@ -69,10 +69,10 @@ class Links:
 
     @asynccontextmanager
     async def to(self, target: Target) -> AsyncIterator[Connection]:
-        """The connection to a host; after ``Unreachable`` or a timeout inside, the next is new.
+        """Yield the connection to a host. ``Unreachable`` or a timeout in the block drops it.
 
         Raises:
-            Unreachable: callers may try again at once, since the pause between attempts is here.
+            Unreachable: callers may retry immediately, because the backoff is applied here.
         """
         link = self._links.get(target)
         if link is None:
@@ -94,7 +94,7 @@ class Links:
             link.users -= 1
 
     async def ask(self, target: Target, query: Query, uid: int) -> Result:
-        """A host's answer to a user's query; ``failed`` when there is none."""
+        """Run a user's query on a host. The outcome is ``failed`` if there is no answer."""
         pool = target, query["query"]  # Slow URLs must not delay measurements.
         if self._queries.waiting(pool, uid) < QUEUED_PER_USER:
             with suppress(TimeoutError):
@@ -140,7 +140,8 @@ class Links:
             self._failures.pop(target, None)
             link.tried.set()
             await asyncio.sleep(longest)
-            del self._pauses[target]  # not before: a host may accept connections and drop them
+            # reset the backoff only now: a host may accept connections and then drop them
+            del self._pauses[target]
             await asyncio.sleep(IDLE_SECONDS)
             while link.users:  # noqa: ASYNC110
                 await asyncio.sleep(IDLE_SECONDS)

@@ -32,17 +32,20 @@ RETRY_SECONDS = 60.0
 """The longest pause after a round that failed."""
 
 MISSING_ROUNDS = 3
-"""An app is removed when so many lists in a row have lacked it."""
+"""An app is removed when this many consecutive listings lack it."""
 
 _BATCH = 16
 _PAGES_MAX = 100
-"""Of a bucket's listing, with 1000 objects each."""
+"""The most pages of a bucket's listing, each with 1000 objects."""
 
 T = TypeVar("T")
 
 
 class Markets:
-    """The marketplaces of one term. A new leader begins with a round, so none is left half done."""
+    """Monitors marketplaces during one term.
+
+    A new leader starts a round, so none stays half done.
+    """
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
         self._changes = changes
@@ -64,7 +67,7 @@ class Markets:
                 self._start(app.market_id)
 
     def _follow(self, oid: int) -> None:
-        """A marketplace was written or deleted. It is asked at once if its settings are new."""
+        """Handle a changed or deleted marketplace. New settings trigger a round immediately."""
         settings = monitoring.settings(self._load(oid))
         if settings is None:
             self._watched.pop(oid, None)

@@ -1,4 +1,4 @@
-"""Metrics of orders and fencing. The names are an interface: see ``docs/reference/metrics.md``."""
+"""Metrics of orders and host fencing. Their names are stable: see ``docs/reference/metrics.md``."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from oned.resources.hosts.fences import Phase
 
 
 class Metrics:
-    """The open orders of a leader; ``ages`` says for how many seconds each has been open."""
+    """The leader's gauges. ``ages`` returns the age of each open order, in seconds."""
 
     def __init__(
         self,

@@ -27,13 +27,13 @@ from oned.resources.vms.model import Vm
 from oned.transactions.changes import Changes
 
 LATE_SECONDS = 10.0
-"""How late a report may be before its connection is given up."""
+"""How late a report may be before the connection is dropped."""
 
 SECOND_CHANCE_SECONDS = 4.0
-"""A host that reports again so soon after its connection broke was never lost."""
+"""A host that reports again this soon after a broken connection is not marked as lost."""
 
 SETTLE_SECONDS = 3.0
-"""So long after an order, its effect is in the host's report."""
+"""This long after an order, the host's report shows its effect."""
 
 UNMEASURED_SECONDS = 10.0
 """Between attempts to measure a datastore that could not be measured."""
@@ -43,7 +43,7 @@ SYSTEM_SECONDS = 30.0
 
 
 class Monitor:
-    """The hosts and datastores of one term."""
+    """Monitors hosts and datastores during one term."""
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks, fencer: Fencer) -> None:
         self._fencer = fencer
@@ -65,7 +65,7 @@ class Monitor:
         """VMs whose last order may be newer than their host's report."""
 
     def follow_host(self, oid: int, host: Host | None) -> None:
-        """A host was written, or deleted. One in INIT is asked for a report at once."""
+        """Handle a changed or deleted host. A host in INIT is asked for a report immediately."""
         former = self._watched.get(oid)
         if host and former == (host.name, host.vm_mad) and host.state not in (INIT, OFFLINE):
             return
@@ -80,7 +80,10 @@ class Monitor:
             self._tasks.start(("host", oid), partial(self._watch, host))
 
     def follow_datastore(self, oid: int, datastore: Datastore | None) -> None:
-        """A datastore was written, or deleted. It is measured when its settings have changed."""
+        """Handle a changed or deleted datastore.
+
+        It is measured again if its settings have changed.
+        """
         if datastore is None or datastore.read_only or not datastore.has_own_space:
             self._measured.pop(oid, None)
             del self._turns[oid]
@@ -95,12 +98,12 @@ class Monitor:
             self._tasks.start(("datastore", oid), partial(self._measure, oid))
 
     def order_closed(self, row: OpenOrder) -> None:
-        """Reports are ignored for a VM with an open order, so the last one is looked at again."""
+        """Check the host's last report again, since it was ignored for a VM with an open order."""
         if (oid := self._ids.get(row.target.host)) is not None:
             if row.kind == Vm.KIND.root:
                 self._settling.add(row.oid)
                 self._tasks.start(("settle", row.oid), partial(self._settle, row.oid, oid))
-            # One for each second: with a single one, later orders would keep putting it off.
+            # One task per second. With a single key, later orders would keep postponing it.
             key = "compare", oid, self._changes.services.now()
             self._tasks.start(key, partial(self._compare, oid, SETTLE_SECONDS))
 

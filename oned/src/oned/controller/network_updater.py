@@ -16,7 +16,7 @@ from oned.transactions.changes import Changes
 
 TABLES = (MARKS.name, SWEEPS.name)
 WINDOW = 16
-"""While this many updates are open, one more begins after each pause: some hosts may be dead."""
+"""With this many updates open, only one more starts per pause. It must, as hosts may be dead."""
 PAUSE_SECONDS = 1
 
 _log = structlog.get_logger()

@@ -29,14 +29,14 @@ class Planner:
         self._is_loaded = False
 
     def load(self) -> None:
-        """Begin, now that the offers are complete."""
+        """Start planning. Call this once the offers are complete."""
         self._is_loaded = True
         for plan in PLANS.find(self._services.database.reader):
             self.follow(plan.cluster_id)
         self._tasks.start("periodic plans", self._request_periodically)
 
     def follow(self, oid: int) -> None:
-        """The plan of this cluster has changed."""
+        """Handle a change to a cluster's plan."""
         if self._is_loaded and (TABLE, oid) not in self._tasks:
             self._tasks.start((TABLE, oid), partial(self._run, oid))
 

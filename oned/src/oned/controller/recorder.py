@@ -1,4 +1,4 @@
-"""Puts the results of orders into the log. Those of VMs that arrive together share an entry."""
+"""Commits the results of orders. Results for VMs that arrive together share a log entry."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from oned.transactions.changes import Changes
 
 BATCH = 16
 ATTEMPTS = 3
-"""A batch that conflicts with other changes more often is split into single results."""
+"""A batch that conflicts with other changes more often than this is split into single results."""
 
 
 class _Batch:

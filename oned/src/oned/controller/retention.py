@@ -14,10 +14,10 @@ from oned.resources.zone.database.purging import END, Batch, Period
 from oned.transactions.changes import Changes
 
 FIRST_SECONDS, INTERVAL_SECONDS = 10, 3600
-"""A new leader has more urgent work at first."""
+"""The first run is delayed, because a new leader has more urgent work."""
 
 PAUSE_SECONDS = 0.05
-"""Between two batches, so that API calls keep most of the server."""
+"""The pause between batches, which leaves most of the time to API calls."""
 
 _DAY_SECONDS = 86400
 _log = structlog.get_logger()

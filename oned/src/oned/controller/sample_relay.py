@@ -24,7 +24,7 @@ TICK_SECONDS = 1.0
 SAVE_SECONDS = 10.0
 MESSAGE_SAMPLES = 5000
 CURRENT_SECONDS = 60
-"""A sample stays current for two monitoring intervals and this long."""
+"""A sample stays current for two monitoring intervals plus this time."""
 
 _CLOCK_SKEW_SECONDS = 3600
 

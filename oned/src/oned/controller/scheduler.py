@@ -23,20 +23,23 @@ from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import Work, pause
 
 RETRY_SECONDS = 10.0
-"""Between looks at the VMs that wait, for changes that are not followed, such as rights."""
+"""The retry interval for waiting VMs.
+
+It covers changes that are not followed, such as permissions.
+"""
 
 PAUSE_FACTOR = 9
-"""VMs that fit nowhere get a tenth of the leader's time at most."""
+"""VMs that fit nowhere take at most a tenth of the leader's time."""
 
 WINDOW_SECONDS = 0.25
-"""Between looks at a window that is open."""
+"""The polling interval while a scheduling window is open."""
 
 _PENDING = State.PENDING.value[0]
 _log = structlog.get_logger()
 
 
 class Scheduler:
-    """The VMs that wait for a host, or for their images, in one term."""
+    """Places the VMs that wait for a host or for their images, during one term."""
 
     def __init__(self, changes: Changes, offers: Offers) -> None:
         self._changes = changes
@@ -51,7 +54,7 @@ class Scheduler:
         self._one_at_a_time = asyncio.Lock()  # each sees the capacity that the last one took
 
     def follow(self, oid: int, state: object, uid: int) -> None:
-        """A VM was written with this STATE and owner."""
+        """Handle a changed VM, given its STATE and owner."""
         if (former := self._owners.pop(oid, None)) is not None:
             self._waiting[former].remove(oid)
             if not self._waiting[former]:
@@ -68,7 +71,7 @@ class Scheduler:
             self._has_new.set()
 
     def zone_changed(self) -> None:
-        """A host, a datastore or an image has."""
+        """Retry the waiting VMs, because a host, a datastore or an image has changed."""
         self._zone_changed.set()
 
     async def close_windows(self) -> None:
@@ -106,14 +109,17 @@ class Scheduler:
             await asyncio.sleep(min(max(PAUSE_FACTOR * wasted, 0.005), 1.0))
 
     def _begin_passes(self) -> None:
-        """Queue the VMs of each owner who is due: nobody waits for the end of another's pass."""
+        """Queue the VMs of each owner who is due. No owner waits for the end of another's pass."""
         for uid in [uid for uid in self._due if not self._retries.has_owner(uid)]:
             self._due.remove(uid)
             for oid in sorted(self._waiting.get(uid, ())):
                 self._retries.add(uid, oid)
 
     async def _try_next(self, backlog: Backlog) -> float:
-        """Try to place the next VMs; return the seconds that this took if the first still waits."""
+        """Try to place the next VMs.
+
+        Return the seconds spent if the first one still waits, else 0.
+        """
         now = self._changes.services.sources.now
         async with self._one_at_a_time:
             (uid, oid), started = backlog.pop(), now()

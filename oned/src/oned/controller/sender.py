@@ -1,4 +1,4 @@
-"""Sends each open order until its host gives a result, and puts that result into the log."""
+"""Resends each open order until its host returns a result, and commits that result."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from oned.resources.zone.restores import holds
 from oned.transactions.changes import Changes
 
 GRACE_SECONDS = 30
-"""After an order's own time and this, it is sent again over a new connection."""
+"""After an order's timeout plus this time, it is sent again over a new connection."""
 
 HELD_SECONDS = 2
 """Between checks of an order that a restore holds back."""
@@ -37,10 +37,10 @@ _COPIES = ("import", "create", "await-upload", "restore-image", "publish")
 
 
 class Sender:
-    """The open orders of one term; ``closed`` is told each that ends.
+    """Sends the open orders during one term. ``closed`` is called for each order that ends.
 
     Attributes:
-        open: by the key of their row.
+        open: the open orders, by the key of their row.
     """
 
     def __init__(
@@ -63,7 +63,7 @@ class Sender:
         self._progress = changes.services.observed.orders
 
     def follow(self, name: str, row: OpenOrder | None) -> None:
-        """An entry that is applied has written or deleted an order."""
+        """Handle a written or deleted order."""
         if row == self.open.get(name):
             return
         if former := self.open.pop(name, None):
@@ -105,7 +105,10 @@ class Sender:
             raise
 
     def _slot(self, row: OpenOrder) -> AbstractAsyncContextManager[None]:
-        """Only new images and adoptions wait. Orders that cancel a copy never do."""
+        """Return the slot that an order must hold. Only new images and adoptions need one.
+
+        An order that cancels a copy never waits.
+        """
         work = row.order["work"]
         if work["action"] in ("adopt-vm", "adopt-image"):
             return self._copies.hold(row.target, (work["action"], may_copy(work)))
@@ -114,7 +117,7 @@ class Sender:
         return self._copies.hold(row.target, self._changes.read(results.copy_account, row))
 
     async def _result(self, row: OpenOrder, progress: Progress) -> Result:
-        """Silence is not failure: only the host can say what became of an order."""
+        """Retry until the host answers. Only the host knows whether an order has failed."""
         order = self._changes.read(results.decrypted, row.order)
 
         def note(line: str) -> None:

@@ -13,16 +13,16 @@ from oned.model.calls.failures import Failure
 from oned.transactions.fair_scheduling import Turns, Work
 
 RETRY_SECONDS = (0.2, 10.0)
-"""First and longest pause before work that failed starts again."""
+"""The first and the longest pause before a failed task is retried."""
 
 _log = structlog.get_logger()
 
 
 class Tasks:
-    """One task for each key. Each starts again until it returns or is cancelled.
+    """Runs one task per key, and retries each until it returns or is cancelled.
 
-    They take turns, since thousands may be ready at once and must not delay Raft's heartbeats.
-    One account keeps them in order of arrival, so the scheduler cannot outrun its own orders.
+    They take turns, since thousands may be ready at once and must not delay Raft's heartbeats. One
+    account keeps them in order of arrival, so the scheduler cannot outrun its own orders.
     """
 
     def __init__(self, now: Callable[[], float] = SYSTEM.now) -> None:
@@ -34,7 +34,7 @@ class Tasks:
         return key in self._current
 
     def start(self, key: Hashable, work: Callable[[], Awaitable[None]]) -> None:
-        """Run ``work`` instead of what runs under this key."""
+        """Start ``work``, cancelling any task with the same key."""
         self.cancel(key)
         task = self._current[key] = asyncio.create_task(self._run(key, work))
         self._unfinished.add(task)
@@ -49,7 +49,7 @@ class Tasks:
             self.cancel(key)
 
     async def ended(self) -> None:
-        """Wait for all, the cancelled ones included."""
+        """Wait for all tasks, including the cancelled ones."""
         if self._unfinished:
             await asyncio.wait(self._unfinished)
 

@@ -1,4 +1,4 @@
-"""In a restored zone, asks hosts what their unknown guests use, and has that reserved."""
+"""In a restored zone, asks hosts what their unknown guests use, and reserves it."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from oned.resources.zone.restores import guests
 from oned.transactions.changes import Changes
 
 DOMAINS_AT_ONCE = 20
-"""In one query, which has a deadline."""
+"""The most domains in one query, which has a deadline."""
 
 _log = structlog.get_logger()
 
 
 class Zombies:
-    """Looks at each host once in a term, and again when its unknown domains change."""
+    """Checks each host once per term, and again when its unknown domains change."""
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
         self._changes = changes

@@ -33,7 +33,7 @@ class Admission:
     """Checks the membership of peers, and proves this server's.
 
     Args:
-        name: of this server.
+        name: this server's name.
         token: generates a random key.
     """
 
@@ -50,7 +50,7 @@ class Admission:
 
     @property
     def keys(self) -> tuple[bytes, ...]:
-        """The keys in this server's tables; read again when those change."""
+        """The member keys in this server's tables, cached until those change."""
         version = self._replica.store.table_versions["system_attributes"]
         if version != self._version:
             # On a read error, keep the cached keys. The store has reported the error.
@@ -63,7 +63,7 @@ class Admission:
         return recognition.prove(self.keys, sender=self._name, receiver=name)
 
     def is_listed(self, name: str) -> bool:
-        """Whether this server's member set has the name, or there is no such set yet."""
+        """Whether the configuration lists the name, or is still empty."""
         configuration = self._replica.core.configuration
         return not configuration.members or configuration.named(name) is not None
 
@@ -88,7 +88,7 @@ class Admission:
         return link.hello
 
     def reconcile(self) -> None:
-        """On the leader, create a member key if there is none, as in zones of older releases."""
+        """On the leader, create a member key if the zone has none."""
         if not self.keys and (self._renewal is None or self._renewal.done()):
             self._renewal = asyncio.create_task(self._begin())
 

@@ -75,7 +75,7 @@ class Adoption:
         _log.info("adopted", server_id=adopt.server_id, term=adopt.term, leader=link.name)
 
     async def _take(self, adopt: Adopt) -> None:
-        """Take the identity that the leader gives.
+        """Store the identity that the leader has assigned.
 
         Raises:
             ForeignDatabase: this database belongs to another zone.
@@ -102,7 +102,7 @@ class Adoption:
         """
         own = self._lineage.history
         if adopt.discard != self._replica.store.state.disk:
-            return  # it is done already
+            return  # already replaced
         if own == adopt.history and adopt.term < self._replica.core.term:
             return
         if own != adopt.history and not self._may_join(link, own, adopt.history):

@@ -20,7 +20,7 @@ class Connections:
         self.peers: Peers | None = None
 
     def link(self, name: str) -> Link | None:
-        """The newest connection to the peer of this name."""
+        """Return the newest connection to this peer."""
         return None if self.peers is None else self.peers.link(name)
 
     def greeted(self) -> Sequence[Link]:

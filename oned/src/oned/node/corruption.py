@@ -5,7 +5,7 @@ opens a read snapshot at exactly that index while writes continue. A server that
 majority steps down, moves its database aside and gets a copy from the leader (see ``recovery``),
 one server at a time. If no majority agrees, all servers keep running and report the mismatch.
 
-Only peers whose greeting says ``digests`` are asked: a release without them would close the
+Only peers that announce ``digests`` in their handshake are asked. Others would close the
 connection.
 """
 
@@ -52,7 +52,7 @@ _log = structlog.get_logger()
 
 @dataclass(slots=True)
 class _Round:
-    """One digest request of the leader, with its replies."""
+    """One digest request from the leader, and its replies."""
 
     number: int
     asked: frozenset[ServerId]
@@ -79,8 +79,8 @@ class CorruptionCheck:
     """One server's part in the comparison.
 
     Args:
-        pass_seconds: the shortest time in which all tables are compared; 0: they never are.
-        database_failed: called for a database that cannot be read, or that is to be replaced.
+        pass_seconds: the minimum duration of a pass over all tables; 0 disables the check.
+        database_failed: called for a database that cannot be read, or must be replaced.
 
     Attributes:
         disagreement: describes the current mismatch; empty if there is none.
@@ -211,7 +211,7 @@ class CorruptionCheck:
     # --- as the leader ---------------------------------------------------------------------
 
     def reconcile(self, now: float) -> None:
-        """Begin the next comparison when it is time. Called while this server leads."""
+        """Start the next comparison if it is due. Called while this server leads."""
         is_wanted = self._pass_seconds > 0 and len(self._replica.core.voters) > 1
         if is_wanted and now >= self._next and not self._is_comparing:
             self._is_comparing = True
@@ -233,7 +233,7 @@ class CorruptionCheck:
             self._is_comparing = False
 
     def _leads(self) -> bool:
-        """Whether this server still leads: leadership may be lost while it waits for the others."""
+        """Whether this server still leads. Leadership may be lost while waiting for replies."""
         return self._replica.core.is_leading and self._replica.core.serving
 
     def _proceed(self, which: Range) -> None:
@@ -256,7 +256,7 @@ class CorruptionCheck:
         return found is not None
 
     async def _ask(self, which: Range) -> tuple[Index, Judgement] | None:
-        """Ask all voters for the range at one index, which all of them have yet to reach."""
+        """Ask all voters for a range's digest, at an index that none of them has passed."""
         for margin in MARGINS:
             core = self._replica.core
             if not self._leads():

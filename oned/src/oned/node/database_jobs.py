@@ -11,7 +11,7 @@ Found = TypeVar("Found")
 
 
 class DatabaseJobs:
-    """One thread that writes, one job after another; readers have threads of their own."""
+    """One thread runs all writes in order. Other work runs in the default thread pool."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -19,11 +19,11 @@ class DatabaseJobs:
         self._jobs: set[asyncio.Future[Any]] = set()
 
     def write(self, work: Callable[[], Found]) -> asyncio.Future[Found]:
-        """Run ``work`` in the thread that writes, after what runs there."""
+        """Queue ``work`` for the writer thread."""
         return self._begin(self._writer, work)
 
     def beside(self, work: Callable[[], Found]) -> asyncio.Future[Found]:
-        """Run ``work``, which does not hold up writes, in a thread of its own."""
+        """Run ``work`` in another thread, concurrently with writes."""
         return self._begin(None, work)
 
     def _begin(self, thread: Executor | None, work: Callable[[], Found]) -> asyncio.Future[Found]:

@@ -24,10 +24,10 @@ class Judgement(NamedTuple):
 
 
 def judge(digests: Mapping[ServerId, str], voters: frozenset[ServerId]) -> Judgement | None:
-    """Compare what the voters answered; None when too few did.
+    """Compare the voters' digests. Return None if too few answered.
 
-    A majority of all voters must agree, not of those that answered: two of five that hold the
-    same wrong text must not outvote a third.
+    A majority of all voters must agree, not just of those that answered. Otherwise two of five
+    servers with the same corruption could outvote a third.
     """
     answers = {server: digest for server, digest in digests.items() if server in voters}
     majority = len(voters) // 2 + 1

@@ -1,4 +1,4 @@
-"""Drives ``raft``: feeds it time, messages and proposals, and carries out what it says."""
+"""Drives ``raft``: feeds it time, messages and proposals, and carries out its output."""
 
 from __future__ import annotations
 
@@ -75,12 +75,12 @@ class Driver:
             return
         self._mailbox.deliver(now)
         if is_gathering := self._proposals.is_gathering(now):
-            self._steps.schedule()  # no timer: the batch goes as soon as the loop has no more calls
+            self._steps.schedule()  # no timer: the batch is written as soon as no more calls arrive
         elif not (self._commits.is_writing or self._commits.is_purge_behind):
             # Group commit: proposals that queued during a write go to followers in one frame and
             # one transaction. That adds at most one sync of latency, and only under load.
             self._proposals.append_to(core)
-        # The coming batch carries the commit index, so only a heartbeat cannot wait for it.
+        # The next batch carries the commit index, so while it gathers, tick only for a heartbeat.
         leadership = core.leadership
         if now >= (leadership.next_heartbeat if leadership and is_gathering else core.deadline()):
             core.tick(now)
@@ -117,7 +117,7 @@ class Driver:
         self._steps.schedule_at(min(core.deadline(), self._status.stuck_at), now)
 
     def written(self, write: Write, applied: Applied, seconds: float) -> None:
-        """A write is complete: report it to the core and to the callers that waited for it."""
+        """Report a completed write to the core, and to the callers that waited for it."""
         core = self._replica.core
         before = core.applied
         core.written(self._steps.now(), write)

@@ -21,7 +21,10 @@ class Elections:
             self._seen.append((term, leader, now, is_own or bool(self._seen)))
 
     def report(self, now: float) -> dict[str, object]:
-        """The age is not exact for the first leader after a start, which may have led for long."""
+        """Report the elections.
+
+        The first one's age is inexact: it may predate this server's start.
+        """
         return {
             "elections": [
                 {"term": term, "leader_id": leader, "age_seconds": now - at, "is_exact": is_exact}

@@ -23,13 +23,13 @@ class _File:
 
 
 class Exports:
-    """At most one file; streams that begin while others run use the same one.
+    """Keeps at most one snapshot file, which concurrent streams share.
 
     Args:
-        database: path of this server's database.
+        database: the path of this server's database.
         directory: where the file is written.
-        export: writes the file.
-        kind: prefix of its name; other files in the directory are left alone.
+        export: writes the snapshot.
+        kind: the prefix of its name; other files in the directory are left alone.
     """
 
     def __init__(
@@ -48,7 +48,7 @@ class Exports:
         """Return a snapshot at index ``oldest`` or later. Release it with ``give_back``.
 
         Raises:
-            StorageError: it could not be made.
+            StorageError: the export failed.
         """
         file = self._file
         if file is None or not self._fits(file, oldest):
@@ -68,7 +68,7 @@ class Exports:
         """Release the file. After an incomplete stream, keep it for a while."""
         file = self._file
         if file is None or file.path != path:
-            path.unlink(missing_ok=True)  # a newer one has taken its place
+            path.unlink(missing_ok=True)  # a newer file has replaced it
             return
         file.streams -= 1
         if file.streams:

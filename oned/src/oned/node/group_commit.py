@@ -1,7 +1,6 @@
-"""Group commit: one write at a time, and the next one takes all that queued up meanwhile.
+"""Group commit: one write at a time, and the next one includes everything that queued meanwhile.
 
-A commit is made on the event loop, which is quick; one thread makes it durable, which takes as
-long as the disk does.
+The commit runs on the event loop, because it is fast. The sync runs in the writer thread.
 """
 
 from __future__ import annotations
@@ -32,7 +31,10 @@ Including the loop's delay, this is detected within a second.
 """
 
 CHECKPOINT_SECONDS = 5.0
-"""The same for a checkpoint that writes wait for: a slow disk takes its time for megabytes."""
+"""The same limit for a checkpoint that blocks writes.
+
+It is higher, because this writes megabytes.
+"""
 
 CHECKPOINT_PASSES = 4
 """Maximum passes alongside writes. Each copies what was written during the one before."""
@@ -49,7 +51,7 @@ class GroupCommit:
     """The only writer of a healthy database.
 
     Args:
-        apply: makes a write in the database; it need not be durable then.
+        apply: commits a write to the database, without syncing it.
         written: called for each completed write, with what it applied and how long it took.
         database_failed: called on a storage error.
     """
@@ -88,7 +90,6 @@ class GroupCommit:
 
     @property
     def is_writing(self) -> bool:
-        """Whether a write is under way."""
         return self._under_way is not None
 
     @property
@@ -101,10 +102,10 @@ class GroupCommit:
     # --- a write -------------------------------------------------------------------
 
     def begin(self) -> None:
-        """Begin the next write, if there is one and none is under way.
+        """Start the next write, if there is one and none is in progress.
 
         Raises:
-            StorageError: nothing of it was written.
+            StorageError: the write failed, and changed nothing.
         """
         if self._under_way is not None or self._paused or self._status.failed.done():
             return
@@ -188,21 +189,19 @@ class GroupCommit:
             self._steps.schedule()
 
     async def exclusively(self, work: Callable[[], Found], *, seconds: float = NEVER) -> Found:
-        """Run ``work`` in the database's thread while no write is under way.
+        """Run ``work`` in the writer thread while no write is in progress.
 
-        Args:
-            work: what to run.
-            seconds: the database is stuck when it takes longer.
+        The database counts as stuck if this takes more than ``seconds``.
 
         Raises:
-            StorageError: the database failed, before or by this.
+            StorageError: the database had already failed, or failed in ``work``.
         """
         async with self._idle():
             return await self._run(work, seconds=seconds)
 
     @asynccontextmanager
     async def _idle(self) -> AsyncIterator[None]:
-        """Wait until nothing else writes, and keep it so. Raises the database's error, if any."""
+        """Wait for the current write, and block new ones. Raises the database's error, if any."""
         with self.pause():
             async with self._exclusive:
                 while self._under_way is not None:
@@ -244,7 +243,7 @@ class GroupCommit:
         retention = store.retained(max(self._settings.log_retention, self._observers.unarchived()))
         if not store.has_records_beyond(retention):
             return
-        # Fixed now, or the purge would follow new writes a few records at a time.
+        # Fix the end now, or the purge would chase new writes a few records at a time.
         last = min(store.state.applied - retention, store.state.base_index + limit)
         while self._status.state is State.RUNNING:
             async with self._idle():
@@ -252,7 +251,7 @@ class GroupCommit:
                 base = store.purge_target(retention=retention, limit=count)
                 if base is None:
                     break
-                # First, or Raft might look for a deleted record and take that for damage.
+                # Compact first, or Raft might look for a deleted record and report corruption.
                 self._replica.core.log.compact(base, store.term_at(base))
                 await self._run(
                     partial(store.purge, retention=retention, limit=count), seconds=STUCK_SECONDS

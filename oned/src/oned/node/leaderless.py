@@ -23,7 +23,7 @@ class Reach(NamedTuple):
     """Which voters this server has a connection to; it counts itself.
 
     Attributes:
-        emptied: those that are reached, but run without the database that they voted with.
+        emptied: voters that are reachable, but have lost the disk that they were registered with.
     """
 
     reached: frozenset[str]
@@ -32,7 +32,7 @@ class Reach(NamedTuple):
 
     @property
     def needed(self) -> int:
-        """How many must vote for a leader."""
+        """The number of votes that a leader needs."""
         return (len(self.reached) + len(self.missing)) // 2 + 1
 
     def reason(self) -> str:

@@ -45,7 +45,7 @@ class Levels:
         self._raise: asyncio.Task[None] | None = None
 
     def lagging(self, wanted: int) -> tuple[str, ...]:
-        """The members whose release does not know a level, or who are not connected."""
+        """Return the members that do not support a level, or are not connected."""
         known = {self._settings.name: self._settings.latest_level}
         for member in self._replica.core.configuration.members:
             link = self._connections.link(member.name)
@@ -60,7 +60,7 @@ class Levels:
         return None if self._raise is None or self._raise.done() else self._raise
 
     def reconcile(self) -> None:
-        """As the leader: raise the level, unless something is in the way."""
+        """On the leader, start raising the level if nothing prevents it."""
         if self.change is None and self._may_raise():
             self._raise = asyncio.create_task(self._raise_in(self._replica.core.term))
 
@@ -72,7 +72,7 @@ class Levels:
         return is_due and not (self._held() or self.lagging(latest))
 
     def report(self, *, serves: bool) -> dict[str, Any]:
-        """What ``/status`` shows: see docs/reference/admin-api.md."""
+        """Return the level's section of ``/status``: see docs/reference/admin-api.md."""
         return {
             "zone": self._replica.store.state.level,
             "known": self._settings.latest_level,

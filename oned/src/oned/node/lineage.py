@@ -3,9 +3,9 @@
 In the handshake, each server reports its own disk's state and the last state it saw of the peer's.
 Both sides check these before any vote or append counts. A peer is refused if its data
 
-- is of another *history*: its zone was rebuilt without it, or it never was of this zone;
+- has another *history*: its zone was rebuilt without it, or it never belonged to this zone;
 - has *diverged*: it has applied an entry that the zone does not have;
-- was *rolled back*: it holds less than it did, so that it has lost votes and acknowledgements.
+- was *rolled back*: it has less than before, and so has lost votes and acknowledgements.
 
 The leader repairs refused peers: see ``membership``.
 """
@@ -63,13 +63,13 @@ def has_diverged(core: Raft, holds: Holdings) -> bool:
         return None not in (own, applied.checksum) and own != applied.checksum
     if applied.index < core.log.base_index:
         return False
-    # What was committed up to a leader's term is in its log (paper, 5.4.3).
+    # A leader's log has everything that was committed up to its term (Raft paper, 5.4.3).
     is_known = core.leadership is not None and holds.promised[0] <= core.term
     return is_known or applied.index <= core.applied
 
 
 def data_checksum(core: Raft, index: Index) -> int | None:
-    """CRC-32 of an entry's data; None when it is compacted."""
+    """Return the CRC-32 of an entry's data, or None if it is compacted."""
     found = core.log.slice(index, 1, 1)
     return zlib.crc32(found[0].data) if found else None
 
@@ -134,7 +134,7 @@ class Lineage:
         return self._applied
 
     def has_news(self, now: float) -> bool:
-        """Whether it is time to tell the peers what this disk holds."""
+        """Whether it is time to send the peers this disk's state."""
         if now < self._say_at or self._promised == self._said:
             return False
         self._say_at, self._said = now + GREETING_SECONDS, self._promised
@@ -155,7 +155,8 @@ class Lineage:
         assert hello is not None
         state, core = self._replica.store.state, self._replica.core
         known = hello.remembers
-        # Not the term on the disk: a new leader shortens the log before its term is durable.
+        # Use the core's term, not the durable one: a new leader can truncate this log before its
+        # term is on disk.
         current = core.term, core.writes.durable
         held = current if known is not None and known.run == self.run else self._opened
         if is_rolled_back(state.disk, held, known):
@@ -180,8 +181,8 @@ class Lineage:
             return Refusal.HISTORY
         if hello.holds is None:
             return Refusal.NONE
-        # Only earlier promises count: a greeting may arrive long after those of a later run have
-        # come over another connection.
+        # Compare only with what was known before this handshake was sent. It may arrive long after
+        # a later run's handshakes on another connection.
         known = link.remembered
         is_later_run = known is not None and known.run != hello.holds.run
         if is_later_run and is_rolled_back(hello.disk, hello.holds.opened, known):
@@ -199,7 +200,7 @@ class Lineage:
                     " its database is kept"
                 )
             return False
-        # Older releases send no history. Accept a disk known to have got its data from this zone.
+        # The peer sent no history. Accept a disk that is known to have got its data from this zone.
         members = self._replica.core.configuration.members
         return (
             not zone_history.was_rebuilt(self.history)

@@ -13,12 +13,10 @@ from oned.raft.messages import TO_BE_COUNTED, Message
 from oned.raft.types import Member, ServerId
 
 MAX_INBOX = 8192
-"""Messages that may wait for the core; beyond that they are lost, which Raft expects."""
+"""The most messages that may wait for the core. Further ones are dropped, which Raft tolerates."""
 
 
 class Mailbox:
-    """The messages of one server."""
-
     def __init__(self, replica: Replica, connections: Connections) -> None:
         self._replica = replica
         self._connections = connections

@@ -1,13 +1,13 @@
 """The leader's management of members and their disks.
 
-A voter's membership is bound to the disk that it was granted to. A server that shows
-another disk has forgotten its votes and its log, so the leader
+A voter's membership is bound to its disk. A server that reports another disk has lost its votes and
+its log, so the leader
 
-1. makes it a learner through the log, and waits until that is committed: from then on
-   nobody counts on what the server promised before;
-2. adopts it: tells it its id, and a term in which it has voted already (for this leader);
+1. demotes it to a learner, and waits for that to commit, after which nothing relies on the server's
+   earlier promises;
+2. adopts it: sends it its ID, and a term in which it counts as having voted for this leader;
 3. sends it the log or a snapshot, and
-4. makes it a voter again when it has caught up.
+4. promotes it to a voter when it has caught up.
 
 A newly added server starts at step 2. No progress is stored: each pass starts from the
 configuration and the peers' handshakes.
@@ -76,7 +76,7 @@ class Membership:
         if member is None or not isinstance(message, COUNTED):
             named = self._admission.admits(link) if member is None else member.name == link.name
             return named and link.hello is not None and link.hello.server_id == message.sender
-        # An older connection may still deliver what was acknowledged with the disk before.
+        # An older connection may still deliver acknowledgements from the previous disk.
         newest = self._connections.link(member.name)
         return member.name == link.name and all(
             is_bound(one, member) for one in (link, newest or link)
@@ -95,7 +95,7 @@ class Membership:
             self._replica.core.forget_progress(member.server_id)
 
     def reconcile(self, now: float) -> None:
-        """Look at every member once; at most one change is proposed at a time."""
+        """Check every member once. At most one change is proposed at a time."""
         core = self._replica.core
         configuration = core.configuration
         for member in configuration.members:
@@ -156,7 +156,7 @@ class Membership:
             _log.info("member change not confirmed", error=str(error))
 
     def report(self, now: float) -> list[dict[str, Any]]:
-        """The members, with what only a leader knows of them, for ``/status``."""
+        """Return the members for ``/status``. Only a leader knows their progress."""
         core = self._replica.core
         return [
             {

@@ -77,7 +77,7 @@ class Metrics:
         self._commit_seconds.observe(seconds)
 
     def election(self, outcome: str, seconds: float | None = None) -> None:
-        """This server's candidacy ended: ``won`` (with its duration) or ``lost``."""
+        """Count the end of this server's candidacy: ``won``, with its duration, or ``lost``."""
         self._elections.labels(outcome).inc()
         if seconds is not None:
             self._election_seconds.observe(seconds)

@@ -50,11 +50,11 @@ from oned.storage.export import Export
 from oned.storage.store import Store
 
 READ_SECONDS = 5.0
-"""How long a read waits for the proof that it is up to date; another server may be quicker."""
+"""The timeout of a read barrier, after which the client may try another server."""
 
 
 class Node:
-    """One server: its core, its database, its peers, and the callers that wait for them."""
+    """One server's Raft core, database and peers, and the callers that wait for them."""
 
     def __init__(
         self,
@@ -251,11 +251,11 @@ class Node:
         self._peer_handler.begin_anew()
 
     async def hand_over(self) -> None:
-        """Give leadership away, so that a stop costs no election timeout."""
+        """Transfer leadership, so that a shutdown does not cost an election timeout."""
         await self.roles.hand_over()
 
     async def stop(self) -> None:
-        """Hand over leadership if anybody can take it, then stop."""
+        """Transfer leadership if possible, then stop."""
         await self.roles.hand_over()
         self._status.stop()
         self._steps.stop()
@@ -369,7 +369,7 @@ class Node:
             raise NotLeader("this server cannot show in time what is true now") from None
 
     async def transfer_leadership(self, to: ServerId | None = None) -> bool:
-        """Hand over to ``to`` or the best follower; False when nobody took over in time."""
+        """Transfer leadership to ``to`` or the best follower. Return False on a timeout."""
         return await self.roles.transfer(to)
 
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:
@@ -398,12 +398,12 @@ class Node:
         return list(self._report.of_troubles())
 
     async def reset_server(self, server_id: ServerId) -> None:
-        """Send a server a fresh snapshot whatever its log holds."""
+        """Send a server a new snapshot, regardless of its log."""
         self._replica.core.force_snapshot(server_id)
         self._steps.schedule()
 
     def report(self) -> dict[str, Any]:
-        """What ``/status`` shows: see docs/reference/admin-api.md."""
+        """Return ``/status``: see docs/reference/admin-api.md."""
         return self._report.of_all()
 
     # --- callbacks of the parts ---------------------------------------------------
@@ -417,7 +417,7 @@ class Node:
             self.observers.changed(applied.rows)
 
     def _installed(self) -> None:
-        """A snapshot has replaced this server's tables."""
+        """React to a snapshot that has replaced this server's tables."""
         self.lineage.read_history()
         self._peer_handler.meet_again()
         self.observers.installed()

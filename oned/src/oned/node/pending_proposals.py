@@ -35,7 +35,7 @@ GATHER_SECONDS = 0.05
 FATE_SECONDS = 3.0
 """How long a caller waits for the outcome of a change after leadership is lost.
 
-An election takes less, and clients wait longer; beyond that the outcome is unknown.
+An election is shorter, and clients' timeouts are longer. After this, the outcome is unknown.
 """
 
 
@@ -70,7 +70,7 @@ class Proposal:
 
 
 class PendingProposals:
-    """The queue of proposals, those in the log, and those undecided."""
+    """Proposals that are queued, in the log, or undecided."""
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
@@ -83,10 +83,10 @@ class PendingProposals:
     def add(
         self, data: bytes, configuration: Configuration | None, term: Term
     ) -> asyncio.Future[None]:
-        """Queue a change; its future tells the outcome.
+        """Queue a change, and return a future for its outcome.
 
         Raises:
-            Busy: too many wait.
+            Busy: too many proposals are waiting.
         """
         if len(self._queue) + len(self._in_flight) + len(self._undecided) >= MAX_PROPOSALS:
             raise Busy("too many changes wait already, try again")
@@ -107,7 +107,7 @@ class PendingProposals:
             await asyncio.wait(waiting)
 
     def append_to(self, core: Raft) -> None:
-        """Put all that queued up into the log of this server, if it leads."""
+        """Append all queued proposals to the log, or refuse them if this server does not lead."""
         for batch in self._batches(core.term):
             try:
                 first = core.propose([(p.data, p.configuration) for p in batch])
@@ -151,7 +151,7 @@ class PendingProposals:
     ) -> None:
         """Resolve the proposals of applied entries, and pass each one's latency to ``commit``.
 
-        ``term_at`` tells the term of an applied entry, while it is in the log.
+        ``term_at`` returns the term of an applied entry, or None once it is purged.
         """
         if self._undecided:
             self._decide(first, last, rejected, term_at)

@@ -43,17 +43,19 @@ class PendingReads:
         """Wait for a round and an index; the future fails when leadership is lost.
 
         Raises:
-            Busy: too many wait.
+            Busy: too many reads are waiting.
         """
         done = self._new_read()
         self._reads.append(_Read(number, index, done))
         return done
 
     def add_index_read(self, ticket: int) -> asyncio.Future[None]:
-        """Wait for the leader's answer and for the tables; the future fails when none comes.
+        """Wait until the leader's read index is applied.
+
+        The future fails if the leader does not answer.
 
         Raises:
-            Busy: too many wait.
+            Busy: too many reads are waiting.
         """
         done = self._new_read()
         self._index_reads.append(_IndexRead(ticket, done))
@@ -80,7 +82,7 @@ class PendingReads:
                 self._reads.append(read)
 
     def release_index_reads(self, reads: Reads) -> None:
-        """The same for reads on a follower."""
+        """Release or fail a follower's reads that have an outcome."""
         if not self._index_reads:
             return
         waiting, self._index_reads = self._index_reads, []

@@ -38,7 +38,7 @@ from oned.node.steps import Steps
 from oned.storage import backup
 
 PAUSE_SECONDS = (0.2, 2.0)
-"""First and longest pause before the database is tried again; it doubles in between."""
+"""The first and the longest pause between attempts to reopen the database. It doubles each time."""
 
 _log = structlog.get_logger()
 

@@ -29,7 +29,7 @@ class Removal:
     """Whether this server was removed.
 
     Args:
-        name: of this server.
+        name: this server's name.
         changed: called when ``is_removed`` has changed.
     """
 
@@ -40,7 +40,7 @@ class Removal:
         self._lineage = lineage
         self._name = name
         self._changed = changed
-        # A file, because former releases refuse a database with state that they do not know.
+        # Use a file, because a server that is downgraded refuses unknown rows in ``raft_state``.
         self._path = replica.store.path.with_name(f"{replica.store.path.name}.removed")
         self._index, self._database = 0, ""
         with suppress(OSError, ValueError):

@@ -92,7 +92,7 @@ class Report:
         return Follower(core.log.last_index - progress.match, silence)
 
     def of_all(self) -> dict[str, Any]:
-        """What ``/status`` shows: see docs/reference/admin-api.md."""
+        """Return ``/status``: see docs/reference/admin-api.md."""
         core, state, now = self._replica.core, self._replica.store.state, self._now()
         database, staleness = self._status.database, core.staleness(now)
         serves = self.serves()

@@ -29,7 +29,7 @@ class RoleChanges:
     """Announces changes of this server's role.
 
     Attributes:
-        changed: set whenever this server has begun or ceased to lead.
+        changed: set whenever this server gains or loses leadership.
         elections: the leaders that it has seen.
     """
 
@@ -64,7 +64,7 @@ class RoleChanges:
         self._standing_since: float | None = None
 
     def note(self) -> None:
-        """Tell callers and hooks when this server begins or ceases to lead."""
+        """Notify callers and hooks if this server has gained or lost leadership."""
         core = self._replica.core
         led_term = core.term if core.is_leading else None
         if led_term != self._led_term:
@@ -131,7 +131,7 @@ class RoleChanges:
         return self._replica.core.leadership is None
 
     async def hand_over(self) -> None:
-        """Give leadership away, so that a stop costs no election timeout."""
+        """Transfer leadership, so that a shutdown does not cost an election timeout."""
         core = self._replica.core
         if core.leadership is not None and len(core.voters) > 1:
             taken = await self.transfer(None)

@@ -19,7 +19,7 @@ class Runtime(Sources):
     """Clocks, random numbers and processes.
 
     Attributes:
-        export: works in a process of its own.
+        export: writes a snapshot in a separate process.
     """
 
     export: Exporter = write_beside

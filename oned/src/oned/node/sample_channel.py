@@ -10,11 +10,11 @@ from oned.node.transport.codec import SAMPLES, SampleData
 from oned.node.transport.links import Link
 
 BACKLOG_BYTES = 2**20
-"""A peer with so much data waiting gets no samples, which would delay Raft's messages."""
+"""A peer with this much queued data gets no samples, which would delay Raft's messages."""
 
 
 class SampleChannel:
-    """Leaves out peers of earlier releases, which close the connection on an unknown frame.
+    """Exchanges samples with the members that support it. Others would close the connection.
 
     Attributes:
         deliver: gets the sender's name and the data of each frame.

@@ -11,7 +11,7 @@ from oned.raft.timing import NEVER
 
 
 class State(Enum):
-    """What a server is doing. It takes part in its zone while it is ``RUNNING``, and only then."""
+    """A server's state. It takes part in its zone only while ``RUNNING``."""
 
     RUNNING = auto()
     RECOVERING = auto()
@@ -25,10 +25,10 @@ class ServerStatus:
     """The status of one server.
 
     Attributes:
-        state: changed by the methods here alone.
+        state: changed only by this class's methods.
         trouble: what is wrong with the database; None while it works.
         stuck_at: deadline of the current database operation. Set from any thread.
-        failed: has the error with which the server has failed.
+        failed: a future that gets the server's fatal error.
     """
 
     def __init__(self, now: Callable[[], float]) -> None:

@@ -25,9 +25,9 @@ class Settings:
     fixed_id: ServerId | None
     name: str
     latest_level: int = LATEST
-    """The level that this release knows; a simulated server may be of a former one."""
+    """The highest level that this server supports. Only simulated servers use a lower one."""
     digest_pass_seconds: float = 60.0
-    """The shortest time in which all tables are compared with those of other servers; 0: never."""
+    """The minimum duration of a pass of the corruption check; 0 disables it."""
     config: Config = field(default_factory=Config)
     """For the objects that a zone gets with a new level."""
 

@@ -33,13 +33,7 @@ _log = structlog.get_logger()
 
 
 class Snapshots:
-    """Streams of one server, in both directions; one file each way, replaced by the next.
-
-    Args:
-        directory: for these files.
-        installed: called when a snapshot has replaced this server's tables.
-        database_failed: called for a database that cannot be read.
-    """
+    """Snapshot streams in both directions. Only the newest file of each direction is kept."""
 
     def __init__(
         self,
@@ -176,10 +170,10 @@ class Snapshots:
     async def receive(
         self, name: str, headers: Mapping[str, str], offset: int, blocks: AsyncIterator[bytes]
     ) -> int:
-        """Store a stream, and install the snapshot once it is whole.
+        """Store a stream, and install the snapshot once it is complete.
 
         Raises:
-            PeerError: it is not for this server, of a former leader, or damaged.
+            PeerError: it is for another server, from an earlier term, or damaged.
         """
         if self._receiving.locked():
             raise PeerError("another snapshot is being received")

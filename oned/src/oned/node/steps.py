@@ -19,7 +19,7 @@ class Steps:
     """One step at a time, while the server is running.
 
     Args:
-        status: of the server.
+        status: the server's status.
         now: see the attribute.
         step: runs one step, given the current time.
         database_failed: called when a step raises a storage error.
@@ -45,7 +45,7 @@ class Steps:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def schedule(self) -> None:
-        """Run a step soon; inputs that arrive before it share it."""
+        """Run a step soon. Several requests before it starts result in one step."""
         if not self._is_scheduled and self._status.state is not State.STOPPED:
             self._is_scheduled = True
             self._loop.call_soon(self._begin)

@@ -1,6 +1,6 @@
-"""Consensus with nothing but consensus in it.
+"""The Raft consensus core, without I/O.
 
-No asyncio, clock, I/O or randomness: events and the time (monotonic seconds) go
-in, messages, writes and the next deadline come out. ``oned.node`` is the
-production driver, the tests' simulator is another.
+There is no asyncio, clock or randomness here. The inputs are events and the time (monotonic
+seconds), and the outputs are messages, writes and the next deadline. ``oned.node`` drives it in
+production, and the simulator in tests.
 """

@@ -1,4 +1,4 @@
-"""Terms, candidacies and votes (paper, 5.2 and 5.4.1)."""
+"""Terms, campaigns and votes (paper, 5.2 and 5.4.1)."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from oned.raft.types import NO_SERVER, Role, ServerId, Term
 
 
 def become_follower(state: State, now: float, term: Term, why: Ending) -> None:
-    """Lead and stand no more, in a term that is this one or has just been heard of."""
+    """Become a follower, in the current term or a higher one."""
     if term > state.term:
         state.term, state.voted_for = term, NO_SERVER
-        state.writes.messages = []  # acknowledgements of a former term are nobody's business
+        state.writes.messages = []  # drop the replies of the previous term
     if (leadership := state.leadership) is not None:
         is_asked = why is Ending.HIGHER_TERM and leadership.transfer and leadership.transfer.told
         leadership.ending = Ending.TRANSFERRED if is_asked else why
@@ -27,10 +27,10 @@ def become_follower(state: State, now: float, term: Term, why: Ending) -> None:
 
 
 def campaign(state: State, now: float, *, pre: bool, transfer: bool = False) -> bool:
-    """Ask for votes; first (``pre``) only whether there would be any (dissertation, 9.6).
+    """Start an election, or with ``pre`` a pre-vote (dissertation, 9.6).
 
     Returns:
-        Whether the election is won at once, by the only voter.
+        Whether the election is already won, because this is the only voter.
     """
     state.pre_campaign = pre
     state.by_transfer = transfer
@@ -49,10 +49,10 @@ def campaign(state: State, now: float, *, pre: bool, transfer: bool = False) -> 
 
 
 def ask_for_vote(state: State, peer: ServerId) -> None:
-    """Ask a voter that has not given its vote in this campaign; it may be asked again."""
+    """Send a vote request to a voter that has not granted its vote yet. Safe to repeat."""
     if state.role is not Role.CANDIDATE or peer not in state.voters - state.granted:
         return
-    # A vote for oneself must be durable before anybody hears of it, hence after the write.
+    # The candidate's own vote must be durable first, so the request is sent after the write.
     state.writes.messages.append(
         VoteRequest(
             term=Term(state.term + 1) if state.pre_campaign else state.term,
@@ -67,10 +67,10 @@ def ask_for_vote(state: State, peer: ServerId) -> None:
 
 
 def on_leader_gone(state: State, now: float) -> None:
-    """The leader's process has ended, or so it seems: be elected once its lease has expired.
+    """Campaign as soon as the lease expires, because the leader's process seems to have ended.
 
-    It may live, behind connections that something else closes and refuses. So whoever heard it
-    keeps the promise that its lease is made of, and a leader that is heard again stays.
+    It may still be alive, if something else closes and refuses its connections. The promise behind
+    its lease is therefore kept, and a leader that is heard again stays.
     """
     if not state.may_campaign or state.hurried_until != NOT_YET:
         return
@@ -81,13 +81,13 @@ def on_leader_gone(state: State, now: float) -> None:
 
 
 def on_vote_request(state: State, now: float, request: VoteRequest) -> None:
-    """Give a vote, or refuse it; once the answer is durable it is sent."""
+    """Grant or refuse a vote. The reply is sent once the vote is durable."""
     if state.is_bound(now) and not request.transfer and request.term > state.term:
-        return  # a server that hears its leader helps nobody to depose it
+        return  # a server that hears its leader ignores candidates
     if not request.pre and request.term > state.term:
         become_follower(state, now, request.term, Ending.HIGHER_TERM)
     current = request.term > state.term if request.pre else request.term == state.term
-    # A promise to a leader outlives the news of a later term.
+    # A promise to a leader holds even after a higher term is seen.
     may_vote = state.voted_for == NO_SERVER and (request.transfer or not state.is_bound(now))
     free = request.pre or may_vote or state.voted_for == request.sender
     granted = (
@@ -111,12 +111,12 @@ def on_vote_request(state: State, now: float, request: VoteRequest) -> None:
 
 
 def on_vote_reply(state: State, now: float, reply: VoteReply) -> bool:
-    """Count a vote; whether the election is won by it."""
+    """Count a vote, and return whether the election is won."""
     if state.role is not Role.CANDIDATE or reply.pre != state.pre_campaign:
         return False
     if not reply.granted:
         if now < state.hurried_until and not reply.pre:
-            # Two stood at once: who of them tries again first is for chance to say.
+            # A split vote: retry after a short random delay.
             again = now + state.options.heartbeat * state.random()
             state.election_deadline = min(state.election_deadline, again)
         return False

@@ -1,17 +1,17 @@
-"""Raft's own refusals, so that this room imports nothing above it."""
+"""The Raft core's own exceptions, so that it imports nothing from the rest of the daemon."""
 
 
 class RaftError(Exception):
-    """Base of what the core refuses. A refused input has changed nothing."""
+    """The core refused an input, and changed nothing."""
 
 
 class NotLeading(RaftError):
-    """Only a leader, and one that is not handing over, takes proposals and reads."""
+    """This server is not the leader, or is transferring leadership."""
 
 
 class ChangePending(RaftError):
-    """A configuration change waits for the one before it, and for the term's own no-op."""
+    """A configuration change must wait for the previous one, and for the term's no-op."""
 
 
 class UnsafeChange(RaftError):
-    """A configuration may differ from the one before it by one voter at most."""
+    """A configuration may differ from the previous one by at most one voter."""

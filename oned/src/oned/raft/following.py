@@ -1,4 +1,4 @@
-"""What a follower does: it takes its leader's log, says how far it is, and asks for readers."""
+"""The follower's side: appending the leader's entries, replying, and requesting read indexes."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from oned.raft.types import NO_SERVER, Entry, Index, Role, ServerId, Term
 
 
 def hear_leader(state: State, now: float, leader: ServerId, lease: float = 0.0) -> None:
-    """The leader of this term has spoken, and said for how long it counts on that."""
+    """Record a message from this term's leader, and the lease that it relies on."""
     assert state.leadership is None, f"two leaders in term {state.term}: {leader} too"
     another = state.leader_id != leader
     state.role = Role.FOLLOWER
@@ -31,10 +31,10 @@ def reply(
     index: Index,
     hint_term: Term = Term(0),
 ) -> None:
-    """Answer a leader, once what it sent is durable."""
+    """Queue a reply to the leader, which is sent once its entries are durable."""
     heard = request if isinstance(request, AppendRequest) else None
     if request.term != state.term:
-        heard = None  # its sender may lead again: what it named then says nothing of this term
+        heard = None  # its sender may lead again, and must not apply an old round to this term
     asks = 0
     if heard is not None and heard.round > state.reads.heartbeat:
         state.reads.heartbeat = heard.round
@@ -55,11 +55,11 @@ def reply(
 
 
 def on_append_request(state: State, request: AppendRequest) -> None:
-    """Take the leader's entries if they go on from ours (paper, 5.3)."""
+    """Append the leader's entries if the logs match at ``prev_index`` (paper, 5.3)."""
     if request.answers:
         on_answer(state, state.last_contact, request.answers, request.commit)
     if request.prev_index < state.log.base_index and request.prev_index < state.commit:
-        # Everything up to the commit index is equal by definition.
+        # Committed entries are equal on all servers.
         reply(state, request, success=True, index=state.commit if request.prev_index else Index(0))
         return
     if state.log.term_at(request.prev_index) != request.prev_term:
@@ -77,7 +77,7 @@ def on_append_request(state: State, request: AppendRequest) -> None:
 
 
 def replace_tail(state: State, entries: tuple[Entry, ...]) -> None:
-    """Append the leader's entries, after removing ours that contradict them."""
+    """Append the leader's entries, after removing the local ones that conflict with them."""
     first = entries[0].index
     if first <= state.log.last_index:
         assert first > state.commit, f"entry {first} is committed, {state.commit}"
@@ -87,7 +87,7 @@ def replace_tail(state: State, entries: tuple[Entry, ...]) -> None:
 
 
 def ask_for_readers(state: State, now: float) -> None:
-    """One question at a time speaks for all who came before it was sent."""
+    """Request a read index if reads are waiting. One request covers all earlier reads."""
     if state.reads.must_ask:
         number = state.reads.sent(
             now,
@@ -98,13 +98,13 @@ def ask_for_readers(state: State, now: float) -> None:
 
 
 def ask(state: State, number: int) -> None:
-    """Put a question to the leader, if there is one; 0 is none."""
+    """Send a read index request to the leader, if one is known. A ``number`` of 0 does nothing."""
     if number and state.role is Role.FOLLOWER and state.leader_id != NO_SERVER:
         state.outbox.append(ReadIndexRequest(state.term, state.server_id, state.leader_id, number))
 
 
 def on_answer(state: State, now: float, number: int, index: Index) -> None:
-    """The leader has answered a question."""
+    """Handle a read index from the leader."""
     state.reads.answer(number, index)
     state.reads.applied(state.applied)
     ask_for_readers(state, now)

@@ -1,7 +1,7 @@
-"""What a server holds only while it leads: progress of the others, reads, a transfer.
+"""The state that only a leader has: followers' progress, pending reads and a transfer.
 
-It is made when a term is won and thrown away when the term is over, so nothing of
-one leadership can leak into the next.
+It is created when an election is won and discarded when leadership ends, so nothing can leak from
+one term into the next.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ from oned.raft.types import Configuration, Entry, Index, ServerId, Term
 from oned.raft.writes import Writes
 
 BATCH_ENTRIES = 512
-"""Entries in one append request at most."""
+"""The most entries in one append request."""
 
 BATCH_BYTES = 1 << 20
-"""Bytes of entries in one append request at most, but for a single larger entry."""
+"""The most bytes of entries in one append request. A single entry may be larger."""
 
 CLOCK_DRIFT = 0.1
-"""How much faster than ours a voter's clock may run: a lease ends this much early."""
+"""How much faster a voter's clock may run than the leader's. The lease ends this much earlier."""
 
 
 class Ending(Enum):
@@ -42,7 +42,7 @@ class Ending(Enum):
 
 @dataclass(slots=True)
 class Transfer:
-    """A transfer under way: to whom, until when, and whether it was told to start."""
+    """A leadership transfer in progress. ``told`` is set once TimeoutNow was sent."""
 
     to: ServerId
     deadline: float
@@ -51,7 +51,10 @@ class Transfer:
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """A follower wants a read index: ``index``, once a quorum has answered ``round``."""
+    """A follower's read index request.
+
+    The answer is ``index``, once a quorum confirms ``round``.
+    """
 
     number: int
     round: int
@@ -62,11 +65,11 @@ class Leadership:
     """One server's leadership, for one term.
 
     Attributes:
-        tell_commit_at: when a commit that no request has carried along is told by itself.
-        term_start: index of the no-op of this term; when it is applied the leader serves.
-        round_wanted: a round that reads wait for; it begins when the one under way is answered.
-        questions: read index requests that wait, one a server at most.
-        ending: why it is over, once it is. The default holds if the whole core is discarded.
+        tell_commit_at: when to send the commit index separately, unless a request carries it first.
+        term_start: the index of this term's no-op. The leader serves once it is applied.
+        round_wanted: a round that reads wait for. It starts when the current one is confirmed.
+        questions: the waiting read index requests, at most one per server.
+        ending: why the leadership ended. The default holds if the whole core is discarded.
     """
 
     def __init__(
@@ -110,13 +113,16 @@ class Leadership:
         }
 
     def committed(self, voters: frozenset[ServerId]) -> Index:
-        """The highest index that a quorum holds durably; ours counts only once written."""
+        """Return the highest index that is durable on a quorum.
+
+        The leader's copy counts once written.
+        """
         matched: dict[ServerId, int] = {peer: p.match for peer, p in self.progress.items()}
         matched[self.server_id] = self.writes.durable
         return Index(quorum.reached(matched, voters))
 
     def quorum_contact(self, now: float, voters: frozenset[ServerId]) -> float:
-        """The latest moment at which a quorum, ourselves included, had been heard."""
+        """Return the latest time at which a quorum, including the leader, had been heard."""
         times = {
             peer: self.started if p.last_reply is None else p.last_reply
             for peer, p in self.progress.items()
@@ -125,7 +131,7 @@ class Leadership:
         return quorum.reached(times, voters)
 
     def new_round(self, now: float) -> None:
-        """Start a heartbeat round; its answers renew the lease and release reads."""
+        """Start a heartbeat round. Its replies renew the lease and release reads."""
         self.round += 1
         self._round_sent.append((self.round, now))
         self.next_heartbeat = now + self.heartbeat
@@ -133,12 +139,15 @@ class Leadership:
             progress.probing = False
 
     def answer_questions(self) -> None:
-        """This server leads right now: its commit index answers all that was asked before."""
+        """Let the commit index answer all piggybacked questions.
+
+        Call only while holding the lease.
+        """
         for progress in self.progress.values():
             progress.answers = progress.asks
 
     def acknowledge_round(self, voters: frozenset[ServerId]) -> bool:
-        """Note the newest round that a quorum has answered; whether it is a newer one."""
+        """Record the newest round that a quorum has answered, and return whether it advanced."""
         answered: dict[ServerId, int] = {peer: p.round for peer, p in self.progress.items()}
         answered[self.server_id] = self.round
         reached = quorum.reached(answered, voters)
@@ -152,22 +161,22 @@ class Leadership:
     def holds_lease(self, now: float) -> bool:
         """Whether no other leader can have been elected yet (dissertation, 6.4.1).
 
-        A voter that answered a round helps no other candidate for the time of the lease by its
-        own clock; ours may be slower by the drift. A transfer breaks that promise, and the
-        request to start one may arrive long after it was given up.
+        A voter that has answered a round votes for no other candidate during the lease, by its own
+        clock. The leader's clock may be slower by ``CLOCK_DRIFT``. A transfer lifts that promise,
+        and its TimeoutNow may arrive long after the transfer was abandoned.
         """
         if self.transfer is not None or self._lease_broken:
             return False
         return now < self.lease_start + self.lease * (1 - CLOCK_DRIFT)
 
     def give_up_transfer(self) -> None:
-        """Nobody took over in time: go on leading."""
+        """Abandon the transfer, and continue leading."""
         if self.transfer is not None and self.transfer.told:
-            self._lease_broken = True  # for good: the word may still arrive in this term
+            self._lease_broken = True  # for the rest of the term, as TimeoutNow may still arrive
         self.transfer = None
 
     def untold(self, commit: Index) -> list[ServerId]:
-        """The servers that were sent every entry, and no request with this commit index."""
+        """Return the servers that were sent every entry, but not yet this commit index."""
         return [
             peer
             for peer, progress in self.progress.items()
@@ -177,7 +186,7 @@ class Leadership:
         ]
 
     def requests(self, peer: ServerId, commit: Index) -> Iterator[AppendRequest]:
-        """Everything that may be sent to ``peer`` now; empty when it must wait."""
+        """Yield the append requests that flow control allows for ``peer`` now."""
         progress = self.progress[peer]
         # Also when the window is full: if the requests in flight were lost, only a refused
         # heartbeat would reopen it, and a heartbeat cannot name a compacted entry.
@@ -193,9 +202,9 @@ class Leadership:
             yield self._request(peer, previous, previous_term, tuple(entries), commit)
 
     def heartbeat_to(self, peer: ServerId, commit: Index) -> AppendRequest:
-        """An append request with no entries, which asks whether the logs agree so far.
+        """Build an append request without entries, which also checks that the logs match.
 
-        To a server that waits for a snapshot it names no entry: nothing can agree yet.
+        For a server that waits for a snapshot it names no entry, because nothing can match yet.
         """
         progress = self.progress[peer]
         previous = Index(progress.next - 1)
@@ -224,7 +233,7 @@ class Leadership:
         )
 
     def note_reply(self, reply: AppendReply, now: float) -> bool:
-        """Take in a server's answer; whether something more may be sent to it now."""
+        """Record a server's reply, and return whether more may be sent to it now."""
         progress = self.progress.get(reply.sender)
         if progress is None:
             return False
@@ -243,7 +252,7 @@ class Leadership:
         return True
 
     def successor(self) -> ServerId | None:
-        """The voter that would take over soonest: the one with the longest matching log."""
+        """Return the best transfer target: the voter with the longest matching log."""
         voters = self.log.configuration.voters
         candidates = [
             (p.match, p.last_reply, peer)

@@ -12,23 +12,23 @@ from typing import Protocol
 from oned.raft.types import Configuration, Entry, Index, Term
 
 TAIL_ENTRIES = 8192
-"""Entries kept in memory at most, once they are applied: what a short absence needs."""
+"""The most applied entries kept in memory, which covers a follower's short absence."""
 
 TAIL_BYTES = 16 << 20
-"""The same in bytes of their data."""
+"""The same limit in bytes of data."""
 
 _SLACK = 8
-"""One part in so many is forgotten at a time: each time costs as much as what is kept."""
+"""The tail may exceed its limits by one part in this many, since each trim copies the rest."""
 
 HINT_STEPS = 1024
-"""How far one refusal looks back for a common entry; a longer search takes more refusals."""
+"""How far one rejection searches back for a common entry. A longer search takes more of them."""
 
 
 class LogReader(Protocol):
-    """Entries that are no longer in memory."""
+    """Reads entries that are no longer in memory."""
 
     def entries(self, first: Index, last: Index, max_bytes: int) -> Sequence[Entry]:
-        """Entries from ``first`` to ``last`` at most, at least one, fewer when they get large."""
+        """Return entries from ``first`` up to ``last`` or ``max_bytes``, but at least one."""
         ...
 
     def term_at(self, index: Index) -> Term:
@@ -74,7 +74,7 @@ class Log:
 
     @property
     def configuration(self) -> Configuration:
-        """The newest configuration, committed or not: the one in force."""
+        """The newest configuration, which is in force even before it is committed."""
         return self._configurations[-1][1]
 
     @property
@@ -89,7 +89,7 @@ class Log:
         return self._configurations[0][1]
 
     def term_at(self, index: Index) -> Term | None:
-        """The term of an entry, or None when it is compacted or not there yet."""
+        """Return the term of an entry, or None if it is compacted or beyond the end."""
         if index == self.base_index:
             return self.base_term
         if index < self.base_index or index > self.last_index:
@@ -101,7 +101,7 @@ class Log:
         return self._reader.term_at(index)
 
     def is_newer_than(self, last_index: Index, last_term: Term) -> bool:
-        """Whether this log is more up to date than one that ends so (paper, 5.4.1)."""
+        """Whether this log is more up to date than one with this last entry (paper, 5.4.1)."""
         return (self.last_term, self.last_index) > (last_term, last_index)
 
     def append(self, entries: Sequence[Entry]) -> None:
@@ -118,7 +118,7 @@ class Log:
         )
 
     def truncate(self, first: Index) -> None:
-        """Remove the entries from ``first`` on; the caller made sure that none is committed."""
+        """Remove the entries from ``first`` on. The caller ensures that none is committed."""
         assert first > self.base_index, (first, self.base_index)
         if first >= self._tail_from:
             self._tail_bytes -= _bytes(self._tail[first - self._tail_from :])
@@ -151,10 +151,10 @@ class Log:
         return entries
 
     def hint(self, index: Index, term: Term) -> tuple[Index, Term]:
-        """The last entry at or before ``index`` whose term is at most ``term``.
+        """Return the last entry at or before ``index`` whose term is at most ``term``.
 
-        A follower answers a refused append with it, and the leader looks on from there:
-        one refusal skips a whole term of diverged entries.
+        A follower rejects an append with this hint, and the leader continues its search there. One
+        rejection thus skips a whole term of diverged entries.
         """
         at = Index(min(index, self.last_index))
         for _ in range(HINT_STEPS):
@@ -167,7 +167,7 @@ class Log:
         return at, self.term_at(at) or Term(0)
 
     def forget(self, applied: Index) -> None:
-        """Keep no more applied entries in memory than the tail allows."""
+        """Drop applied entries from memory when the tail exceeds its limits."""
         too_many = len(self._tail) >= TAIL_ENTRIES + TAIL_ENTRIES // _SLACK
         if not too_many and self._tail_bytes < TAIL_BYTES + TAIL_BYTES // _SLACK:
             return
@@ -189,7 +189,7 @@ class Log:
         self._last_before_tail = (last.index, last.term)
 
     def compact(self, index: Index, term: Term) -> None:
-        """Entries up to ``index`` have been purged from storage."""
+        """Move the base to ``index``, because storage purges the entries up to it."""
         assert self.base_index <= index <= self.last_index
         self.base_index, self.base_term = index, term
         kept = [pair for pair in self._configurations if pair[0] > index]
@@ -200,7 +200,7 @@ class Log:
             self._last_before_tail = (index, term)
 
     def reset(self, index: Index, term: Term, configuration: Configuration) -> None:
-        """A snapshot has taken the place of everything."""
+        """Discard the whole log after a snapshot."""
         self.base_index, self.base_term = index, term
         self._tail, self._tail_bytes, self._tail_from = [], 0, Index(index + 1)
         self._last_before_tail = (index, term)
@@ -208,5 +208,5 @@ class Log:
 
 
 def _bytes(entries: Sequence[Entry]) -> int:
-    """What entries take, but for a constant each."""
+    """Return the size of the entries' data, without per-entry overhead."""
     return sum([len(entry.data) for entry in entries])

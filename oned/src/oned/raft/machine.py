@@ -1,19 +1,19 @@
-"""One server's Raft: time and messages in; messages, writes and a deadline out.
+"""One server's Raft. Time and messages go in; messages, writes and a deadline come out.
 
-How a driver uses it, in this order (``oned.node`` and the simulator both do):
+A driver (``oned.node`` or the simulator) must, in this order:
 
 1. feed inputs: ``tick``, ``receive``, ``propose`` …
-2. send ``take_messages()`` at once: they claim nothing that is not durable;
-3. if no write is under way, ``take_write()``, make it durable in one transaction,
-   apply what it commits in the same one, call ``written`` and only then send its
-   ``messages``: votes and acknowledgements, which speak for durability;
-4. call ``tick`` again at ``deadline()`` at the latest.
+2. send ``take_messages()`` immediately, since these need nothing more to be durable;
+3. if no write is in progress, call ``take_write()``, store it and apply its committed entries in
+   one durable transaction, call ``written``, and only then send its ``messages``, which are votes
+   and acknowledgements;
+4. call ``tick`` again no later than ``deadline()``.
 
-What it holds is in ``state``, what each role does with it in ``elections``, ``following`` and
-``replication``; here is what a driver sees, and which of them an input goes to.
+``state`` has the data, and ``elections``, ``following`` and ``replication`` have each role's logic.
+This module is the driver's interface, and dispatches inputs to them.
 
-References are to "In Search of an Understandable Consensus Algorithm" (paper) and to
-Ongaro's dissertation.
+References are to "In Search of an Understandable Consensus Algorithm" (paper) and to Ongaro's
+dissertation.
 """
 
 from __future__ import annotations
@@ -52,14 +52,14 @@ from oned.raft.writes import Write
 
 
 class Raft(State):
-    """The core of one server."""
+    """The Raft core of one server."""
 
-    # --- what can be asked ---------------------------------------------------------
+    # --- queries -------------------------------------------------------------------
 
     def keeps_quorum(self, now: float, configuration: Configuration) -> bool:
-        """Whether a majority of the voters there would be was heard within an election timeout.
+        """Whether a majority of the proposed voters was heard within an election timeout.
 
-        A change that leaves the zone to servers which do not answer could not be taken back.
+        A change that leaves the zone without a reachable quorum could not be undone.
         """
         if self.leadership is None:
             return True
@@ -73,10 +73,10 @@ class Raft(State):
         return min(self.election_deadline if self.may_campaign else NEVER, self.reads.deadline)
 
     def staleness(self, now: float) -> float | None:
-        """Everything acknowledged so many seconds ago or before is in these tables.
+        """Return an upper bound on the age of this server's tables in seconds, or None if unknown.
 
-        It needs no clock but this server's own, and on a leader those of its voters to
-        keep within the drift that leases allow for. None: nothing is known yet.
+        Everything that was acknowledged at least that long ago is applied here. This relies only on
+        the local clock and, on a leader, on its voters' clocks keeping within ``CLOCK_DRIFT``.
         """
         if self.lease_read(now):
             return 0.0
@@ -86,12 +86,12 @@ class Raft(State):
         return None if fresh_at == NOT_YET else max(0.0, now - fresh_at)
 
     def hears_leader(self, now: float) -> bool:
-        """Whether this server follows a leader that has spoken within an election timeout."""
+        """Whether this server follows a leader that it heard within an election timeout."""
         follows = self.role is Role.FOLLOWER and self.leader_id != NO_SERVER
         return follows and now < self.last_contact + self.options.election_timeout
 
     def lease_read(self, now: float) -> bool:
-        """Whether a read is linearizable here and now, without asking anybody."""
+        """Whether a local read is linearizable now, without contacting other servers."""
         if self.role is Role.SOLO:
             return True
         return (
@@ -103,7 +103,7 @@ class Raft(State):
     # --- inputs --------------------------------------------------------------------
 
     def tick(self, now: float) -> None:
-        """Time has passed."""
+        """Handle expired timers."""
         if self.leadership is not None:
             replication.tick(self, self.leadership, now)
             return
@@ -113,7 +113,7 @@ class Raft(State):
             following.ask(self, self.reads.outstanding)
 
     def receive(self, now: float, message: Message) -> None:
-        """A message for this server has arrived, from a member or a future leader of it."""
+        """Handle a message from a member, or from a leader that this log does not list yet."""
         if self.role is Role.SOLO:
             return
         if isinstance(message, VoteRequest):
@@ -131,10 +131,10 @@ class Raft(State):
         self._take(now, message)
 
     def _take(self, now: float, message: Message) -> None:
-        """A message of this term."""
+        """Handle a message of the current term."""
         match message:
             case VoteRequest():
-                pass  # answered before, whatever its term
+                pass  # handled in ``receive``, for any term
             case VoteReply():
                 self._count(now, message)
             case AppendRequest():
@@ -153,16 +153,16 @@ class Raft(State):
                 following.on_answer(self, now, message.number, message.index)
 
     def propose(self, proposals: Sequence[Proposal]) -> Index:
-        """Append proposals in one go and send them on; they are committed later or never.
+        """Append proposals and start replicating them. They may be committed later, or never.
 
         Returns:
             The index of the first one; the others follow it.
 
         Raises:
             NotLeading: nothing was appended.
-            ChangePending: a configuration must wait for the one before it to be committed,
-                and for the no-op of this term (Ongaro's correction of single-server changes).
-            UnsafeChange: more than one voter would come or go.
+            ChangePending: a configuration must wait for the one before it to be committed, and for
+                the no-op of this term (Ongaro's correction of single-server changes).
+            UnsafeChange: more than one voter would be added or removed.
         """
         if not self.is_leading or (self.leadership is not None and self.leadership.transfer):
             raise NotLeading
@@ -181,7 +181,7 @@ class Raft(State):
         return first
 
     def read_round(self, now: float) -> tuple[int, Index]:
-        """Begin to prove that this server still leads (dissertation, 6.4).
+        """Start confirming leadership for a read (dissertation, 6.4).
 
         Returns:
             A round and an index: a read is linearizable once ``quorum_round`` has reached
@@ -193,11 +193,11 @@ class Raft(State):
         return replication.round_from_now(self, self.leadership, now), index
 
     def read_index(self, now: float) -> int:
-        """Begin to ask the leader how far this server must be to read what is true now.
+        """Request a read index from the leader, for a linearizable read on this follower.
 
         Returns:
-            A ticket: ``reads.outcome`` tells whether the read may go on, waits, or was given
-            up because no leader answered within an election timeout.
+            A ticket for ``reads.outcome``. The read fails if no leader answers within an election
+                timeout.
 
         Raises:
             NotLeading: no leader is known, or there is no database to read.
@@ -209,12 +209,14 @@ class Raft(State):
         return ticket
 
     def transfer(self, now: float, to: ServerId | None = None) -> ServerId:
-        """Hand over to ``to`` or the most advanced voter; proposals are refused meanwhile.
+        """Transfer leadership to ``to`` or the most advanced voter.
 
-        It is given up after an election timeout.
+        Proposals are refused meanwhile.
+
+        The transfer is abandoned after an election timeout.
 
         Raises:
-            NotLeading: this server does not lead, or nobody can take over.
+            NotLeading: this server does not lead, or no voter can take over.
         """
         if self.leadership is None:
             raise NotLeading
@@ -223,37 +225,37 @@ class Raft(State):
             raise NotLeading
         if target not in self.leadership.progress:
             raise NotLeading
-        self.leadership.give_up_transfer()  # one under way is told already, or replaced
+        self.leadership.give_up_transfer()  # the new transfer replaces any current one
         self.leadership.transfer = Transfer(target, now + self.options.election_timeout)
         replication.continue_transfer(self, self.leadership)
         replication.replicate(self)
         return target
 
     def step_down(self, now: float) -> None:
-        """Stop leading, in the same term: this server cannot do its work."""
+        """Stop leading, without changing the term, because the database does not work."""
         if self.leadership is not None:
             elections.become_follower(self, now, self.term, Ending.DATABASE)
 
     def unreachable(self, peer: ServerId) -> None:
-        """The connection to ``peer`` broke: what was in flight is lost."""
+        """Report a broken connection to ``peer``. Requests in flight count as lost."""
         progress = self.leadership.progress.get(peer) if self.leadership else None
         if progress is not None and progress.flow is Flow.REPLICATE:
             progress.probe_from(Index(progress.match + 1))
 
     def reachable(self, peer: ServerId) -> None:
-        """There is a way to ``peer`` again: it may not have heard that its vote is asked for.
+        """Report a new connection to ``peer``, and repeat a vote request that it may have missed.
 
-        Who has just come back, and is handed leadership at once, has connections to few.
+        A server that has just restarted and is handed leadership may have few connections yet.
         """
         elections.ask_for_vote(self, peer)
 
     def gone(self, now: float, peer: ServerId) -> None:
-        """``peer`` has no connection to this server and takes none: its process has ended."""
+        """Report that ``peer`` refuses connections, so its process has probably ended."""
         if self.role is Role.FOLLOWER and peer == self.leader_id:
             elections.on_leader_gone(self, now)
 
     def snapshots_wanted(self) -> list[ServerId]:
-        """The servers whose next entry is compacted: stream them a snapshot."""
+        """Return the servers that need a snapshot, because their next entry is compacted."""
         if self.leadership is None:
             return []
         return [
@@ -261,21 +263,21 @@ class Raft(State):
         ]
 
     def snapshot_ended(self, peer: ServerId, index: Index | None) -> None:
-        """A stream ended: the server holds everything up to ``index``, or nothing new (None)."""
+        """Report the end of a snapshot stream: the peer's new ``index``, or None if it failed."""
         progress = self.leadership.progress.get(peer) if self.leadership else None
         if progress is not None and progress.flow is Flow.SNAPSHOT:
             progress.probe_from(Index((progress.match if index is None else index) + 1))
 
     def force_snapshot(self, peer: ServerId) -> None:
-        """Send ``peer`` a snapshot whatever its log holds (``one.zone.resetserver``)."""
+        """Send ``peer`` a snapshot regardless of its log (``one.zone.resetserver``)."""
         if self.leadership is not None and peer in self.leadership.progress:
             self.leadership.progress[peer].needs_snapshot()
 
     def installed(self, now: float, index: Index, term: Term, configuration: Configuration) -> None:
-        """A snapshot that ends with this entry is durable and has replaced the tables.
+        """Report that a snapshot up to this entry is durable, and has replaced the tables.
 
-        Entries behind it stay when the logs agree at its end: they may have been
-        acknowledged (paper, figure 13). No write may be under way.
+        Later entries are kept if the log matches at that entry, because they may have been
+        acknowledged (paper, figure 13). No write may be in progress.
         """
         assert not self.writes.is_under_way
         agrees = self.log.term_at(index) == term
@@ -295,12 +297,12 @@ class Raft(State):
             )
 
     def forget_progress(self, peer: ServerId) -> None:
-        """What ``peer`` acknowledged is void: it has another disk now."""
+        """Discard what ``peer`` has acknowledged, because it has another disk now."""
         if self.leadership is not None and peer in self.leadership.progress:
             self.leadership.progress[peer] = Progress(next=Index(self.log.last_index + 1))
 
     def caught_up(self, peer: ServerId, entries: int) -> bool:
-        """Whether a member's log ends less than ``entries`` before ours, and keeps up."""
+        """Whether a member is replicating, and is less than ``entries`` behind."""
         progress = self.leadership.progress.get(peer) if self.leadership else None
         return (
             progress is not None
@@ -325,10 +327,10 @@ class Raft(State):
     # --- outputs -------------------------------------------------------------------
 
     def take_messages(self) -> list[Message]:
-        """Messages that claim nothing undurable: send them now.
+        """Return the messages that may be sent now, without waiting for a write.
 
-        While this server's term is not durable there are none: a lone voter that wins a
-        term and forgets it would win it twice, with other entries.
+        There are none until this server's term is durable. Otherwise a sole voter could win a term,
+        forget it in a crash, and win it again with other entries.
         """
         if not self.writes.is_durable(self._hard_state):
             return []
@@ -336,13 +338,13 @@ class Raft(State):
         return messages
 
     def take_write(self) -> Write | None:
-        """The next transaction, or None when there is nothing to write, apply or send."""
+        """Return the next transaction, or None if there is nothing to write, apply or send."""
         return self.writes.take(
             self.log, self._hard_state, commit=self.commit, applied=self.applied
         )
 
     def written(self, now: float, write: Write) -> None:
-        """The transaction is durable, and everything it commits is applied."""
+        """Report that the transaction is durable, and its committed entries are applied."""
         self.writes.ended(write, self.log.last_index)
         self.applied = write.apply_to
         self.log.forget(self.applied)

@@ -1,4 +1,4 @@
-"""What servers say to each other, and nothing about how it travels."""
+"""The Raft messages, independent of their encoding and transport."""
 
 from __future__ import annotations
 
@@ -10,10 +10,9 @@ from oned.raft.types import Entry, Index, ServerId, Term
 
 @dataclass(frozen=True, slots=True)
 class VoteRequest:
-    """Ask for a vote, or with ``pre`` whether one would be given (dissertation, 9.6).
+    """Requests a vote, or with ``pre`` a pre-vote (dissertation, 9.6).
 
-    ``transfer`` says that the leader itself asked for this election, so that voters
-    need not protect it.
+    ``transfer`` means that the leader asked for this election, so voters ignore its lease.
     """
 
     term: Term
@@ -38,17 +37,17 @@ class VoteReply:
 
 @dataclass(frozen=True, slots=True)
 class AppendRequest:
-    """Log entries after ``prev_index``; with none it is a heartbeat, checked just the same.
+    """Log entries after ``prev_index``. Without any, it is a heartbeat, with the same log check.
 
-    Because a heartbeat names the entry before it, a follower never moves its commit
-    index past what is proven equal to this leader's log.
+    Because a heartbeat names the entry before it, a follower never moves its commit index past what
+    is proven equal to this leader's log.
 
     Attributes:
-        round: the leader's count of heartbeats, echoed by the reply: what reads wait for.
+        round: the leader's heartbeat counter, which the reply echoes. Reads wait for it.
         answers: the newest of the receiver's questions that ``commit`` answers, see
             ``oned.raft.reads``; 0 for none.
-        lease: seconds for which the sender counts on the receiver's help against other
-            candidates. 0 is a release that does not say so: it counts on an election timeout.
+        lease: for how many seconds the receiver must not vote for another candidate. 0 means an
+            election timeout.
         promised: the last committed entry on the sender's own disk; ``commit`` can be ahead of it.
             The receiver remembers it, to notice if that disk is rolled back.
     """
@@ -71,12 +70,12 @@ class AppendReply:
     """Answer to an append request.
 
     Attributes:
-        success: whether the entry before the new ones was there.
-        index: on success the last index that is known equal to the leader's log and durable
-            here; on refusal the last index where the logs may agree.
+        success: whether the logs matched at ``prev_index``.
+        index: on success the last index that is known equal to the leader's log and durable here;
+            on refusal the last index where the logs may agree.
         hint_term: on refusal, the term of the entry at ``index``.
         rejected: on refusal, the ``prev_index`` that was refused.
-        asks: a question that the sender puts along the way, see ``oned.raft.reads``.
+        asks: a piggybacked read index question, see ``oned.raft.reads``.
     """
 
     term: Term
@@ -92,7 +91,7 @@ class AppendReply:
 
 @dataclass(frozen=True, slots=True)
 class TimeoutNow:
-    """The leader asks its successor to hold an election at once (dissertation, 3.10)."""
+    """The leader tells its successor to start an election now (dissertation, 3.10)."""
 
     term: Term
     sender: ServerId
@@ -111,7 +110,7 @@ class SnapshotOffer:
 
 @dataclass(frozen=True, slots=True)
 class ReadIndexRequest:
-    """A follower asks its leader how far it must be to show what is true now.
+    """A follower asks its leader for the index that a linearizable read must wait for.
 
     Attributes:
         number: the question, see ``oned.raft.reads``; the reply repeats it.
@@ -125,7 +124,7 @@ class ReadIndexRequest:
 
 @dataclass(frozen=True, slots=True)
 class ReadIndexReply:
-    """The sender led when it got the question, and had committed no more than ``index``."""
+    """The sender was the leader when it got the question, and had committed at most ``index``."""
 
     term: Term
     sender: ServerId
@@ -146,7 +145,7 @@ Message: TypeAlias = (
 )
 
 COUNTED = (VoteReply, AppendReply)
-"""Answers of which a quorum is made: they are worth something only from a disk that remembers."""
+"""Replies that count towards a quorum. They are valid only from a member's registered disk."""
 
 TO_BE_COUNTED = (VoteRequest, AppendRequest, TimeoutNow)
-"""What is said for the sake of such an answer."""
+"""The requests that lead to such replies."""

@@ -9,7 +9,7 @@ from enum import Enum
 from oned.raft.types import Index
 
 WINDOW = 16
-"""Append requests with entries that may be in flight to one server."""
+"""The most append requests with entries in flight to one server."""
 
 
 class Flow(Enum):
@@ -19,10 +19,10 @@ class Flow(Enum):
     """One request at a time, until the common entry is found."""
 
     REPLICATE = "replicate"
-    """Requests follow each other without waiting, up to the window."""
+    """Requests are pipelined, up to ``WINDOW``."""
 
     SNAPSHOT = "snapshot"
-    """What it needs is compacted: heartbeats only, until a snapshot has arrived."""
+    """Its next entry is compacted. It gets only heartbeats until a snapshot has arrived."""
 
 
 @dataclass(slots=True)
@@ -31,12 +31,12 @@ class Progress:
 
     Attributes:
         next: the index that is sent next.
-        match: the last index known to be durable there and equal to ours.
+        match: the last index known to be durable there and equal to the leader's.
         last_reply: when it last answered in this term; None before it has.
         round: the last heartbeat round that it has answered.
         told_commit: the commit index in the last request that was sent.
-        asks: the question that it put last along the way, see ``oned.raft.reads``.
-        answers: the newest of its questions that our commit index answers.
+        asks: its latest piggybacked question, see ``oned.raft.reads``.
+        answers: the newest of its questions that the commit index answers.
     """
 
     next: Index
@@ -58,7 +58,7 @@ class Progress:
         return self.flow is Flow.REPLICATE and len(self.inflight) < WINDOW
 
     def sent(self, last: Index) -> None:
-        """Entries up to ``last`` have gone out."""
+        """Record that the entries up to ``last`` were sent."""
         if self.flow is Flow.PROBE:
             self.probing = True
         elif last >= self.next:
@@ -66,7 +66,7 @@ class Progress:
             self.next = Index(last + 1)
 
     def succeeded(self, match: Index) -> None:
-        """The server has everything up to ``match``."""
+        """Record that the server has everything up to ``match``."""
         self.match = max(self.match, match)
         self.next = max(self.next, Index(self.match + 1))
         while self.inflight and self.inflight[0] <= match:
@@ -75,10 +75,10 @@ class Progress:
             self.flow, self.probing = Flow.REPLICATE, False
 
     def refused(self, rejected: Index, common: Index) -> bool:
-        """The server did not have ``rejected``; look for agreement at ``common``.
+        """Record that the server rejected an append after ``rejected``, and probe at ``common``.
 
         Returns:
-            False when the refusal is an old one and says nothing new.
+            False if the rejection is stale.
         """
         if self.flow is Flow.SNAPSHOT or rejected <= self.match:
             return False
@@ -88,7 +88,7 @@ class Progress:
         return True
 
     def probe_from(self, index: Index) -> None:
-        """Forget what is in flight and feel the way from ``index``."""
+        """Forget the requests in flight, and probe from ``index``."""
         self.flow, self.probing, self.next = Flow.PROBE, False, index
         self.inflight.clear()
 

@@ -11,7 +11,7 @@ Comparable = TypeVar("Comparable", int, float)
 
 
 def majority(voters: int) -> int:
-    """How many of ``voters`` make a quorum; of none, one that can never be reached."""
+    """Return the size of a quorum. Without voters it is 1, which can never be reached."""
     return voters // 2 + 1
 
 
@@ -21,10 +21,10 @@ def is_quorum(granted: Iterable[ServerId], voters: frozenset[ServerId]) -> bool:
 
 
 def reached(values: Mapping[ServerId, Comparable], voters: frozenset[ServerId]) -> Comparable:
-    """The largest value that a majority of voters has reached; who is missing counts as 0.
+    """Return the largest value that a majority of voters has reached. A missing one counts as 0.
 
-    Over matched log indexes this is the highest index on a quorum; over times of last
-    contact it is the latest moment at which a quorum had been heard.
+    For match indexes, this is the highest index on a quorum. For times of last contact, it is the
+    latest time at which a quorum had been heard.
     """
     ordered = sorted((values.get(voter, 0) for voter in voters), reverse=True)
     needed = majority(len(voters))
@@ -32,5 +32,5 @@ def reached(values: Mapping[ServerId, Comparable], voters: frozenset[ServerId]) 
 
 
 def differ_by_one(before: frozenset[ServerId], after: frozenset[ServerId]) -> bool:
-    """Whether at most one voter was added or removed: then any two majorities overlap."""
+    """Whether at most one voter was added or removed, so that any two majorities overlap."""
     return len(before.symmetric_difference(after)) <= 1

@@ -1,14 +1,14 @@
-"""How a server that does not lead learns how far it must be to show what is true now.
+"""Linearizable reads on a follower, with the read index protocol (dissertation, 6.4).
 
-It puts numbered questions to its leader, which answers with an index once it is sure that it
-led when it got the question. When this server has applied that index, its tables hold all
-that was acknowledged anywhere before the question was put (dissertation, 6.4). That stays
-true whoever leads afterwards.
+The follower sends numbered *questions* to its leader, which answers each with an index once it has
+confirmed that it led when the question arrived. When the follower has applied that index, its
+tables have everything that was acknowledged before the question was sent. That holds even if the
+leader changes afterwards.
 
-A question is put in two ways. A read index request goes out as soon as somebody wants to
-read; there is one at a time, and it speaks for all reads that came before it was sent. And
-each first answer to a heartbeat puts one along the way, which a later append request
-answers: it costs no message, and bounds how old this server's tables can be.
+A question is sent in two ways. A read index request is sent as soon as a read waits. There is only
+one at a time, and it covers all reads that arrived before it. In addition, the first reply to each
+heartbeat piggybacks a question, which a later append request answers. That costs no message, and
+bounds the staleness of the follower's tables.
 """
 
 from __future__ import annotations
@@ -20,24 +20,24 @@ from oned.raft.timing import NEVER, NOT_YET
 from oned.raft.types import Index
 
 QUESTIONS = 64
-"""Questions that are remembered; the answer to an older one is of no use any more."""
+"""How many questions are remembered. An answer to an older one is ignored."""
 
 ANSWERS = 16
-"""Answers that wait to be applied; beyond that the newest takes the place of the last."""
+"""The most answers that wait to be applied. Beyond that, the newest replaces the last."""
 
 _NUMBERS = 1 << 52
-"""Where numbers begin, at random: no run of a server takes an answer for its predecessor's."""
+"""Numbers start at random below this, so a restarted server ignores answers to its last run."""
 
 
 class Reads:
-    """The questions of one server, what is answered, and the reads that wait for it.
+    """One follower's questions, their answers, and the reads that wait for them.
 
     Attributes:
         reached: the newest question whose answer is applied here.
-        fresh_at: when that one was put: what was acknowledged before is in these tables.
-        outstanding: the question that a read index request carries now; 0 for none.
-        deadline: when that request must be repeated or given up.
-        heartbeat: the leader's round whose answer put the last question along the way.
+        fresh_at: when that question was sent. Everything acknowledged earlier is applied.
+        outstanding: the question of the current read index request; 0 for none.
+        deadline: when that request must be repeated or abandoned.
+        heartbeat: the leader's round whose reply piggybacked the last question.
     """
 
     __slots__ = (
@@ -70,18 +70,18 @@ class Reads:
         self._failed = 0
 
     def put(self, now: float) -> int:
-        """The number of a new question, put now."""
+        """Create a question, and return its number."""
         self._last = self._newest() + 1
         self._questions.append((self._last, now))
         return self._last
 
     def join(self) -> int:
-        """Wait for the answer to any question that is put from now on: its least number."""
+        """Register a read, and return its ticket: the lowest question number that can cover it."""
         self._wanted = self._newest() + 1
         return self._wanted
 
     def outcome(self, ticket: int) -> bool | None:
-        """What became of a read that joined: it may go on, was given up, or (None) waits."""
+        """Return True if a read may proceed, False if it has failed, and None while it waits."""
         if self.reached >= ticket:
             return True
         if self._answers and self._answers[-1][0] >= ticket:
@@ -90,18 +90,21 @@ class Reads:
 
     @property
     def must_ask(self) -> bool:
-        """Whether reads wait for a question that was not put yet, and may be put now."""
+        """Whether reads are waiting, and no request is outstanding."""
         return not self.outstanding and self._wanted > 0
 
     def sent(self, now: float, *, retry_seconds: float, patience_seconds: float) -> int:
-        """Put the one question that speaks for all who joined; its number."""
+        """Create the question that covers all waiting reads, and return its number."""
         self.outstanding = self.put(now)
         self._give_up_at = now + patience_seconds
         self.deadline = min(now + retry_seconds, self._give_up_at)
         return self.outstanding
 
     def repeat(self, now: float, retry_seconds: float) -> bool:
-        """The deadline has passed: whether to send the request again, or reads were given up."""
+        """Handle the deadline.
+
+        Return True to resend the request, or fail the reads and return False.
+        """
         if now >= self._give_up_at:
             self.give_up()
             return False
@@ -109,16 +112,16 @@ class Reads:
         return True
 
     def give_up(self) -> None:
-        """Nobody answers: the reads that wait for an answer will not get one."""
+        """Fail the reads that have no answer yet."""
         self._failed = self._last = max(self._wanted, self._last)
         self.outstanding = self._wanted = 0
         self.deadline = self._give_up_at = NEVER
 
     def answer(self, number: int, index: Index) -> None:
-        """The leader has answered a question: everything up to ``index`` must be applied."""
+        """Record an answer: the question's reads must wait until ``index`` is applied."""
         questions = self._questions
         if not questions or not questions[0][0] <= number <= questions[-1][0]:
-            return  # answered before, forgotten, or put by a former run of this server
+            return  # a duplicate, too old, or from a previous run of this server
         while questions[0][0] < number:
             questions.popleft()
         if questions[0][0] != number:
@@ -135,7 +138,7 @@ class Reads:
             self.deadline = self._give_up_at = NEVER
 
     def applied(self, index: Index) -> None:
-        """Everything up to ``index`` is applied here."""
+        """Record that everything up to ``index`` is applied."""
         while self._answers and self._answers[0][1] <= index:
             self.reached, _, at = self._answers.popleft()
             self.fresh_at = max(self.fresh_at, at)

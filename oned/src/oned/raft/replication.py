@@ -1,4 +1,4 @@
-"""What a leader does: rounds of heartbeats, replication, commits, reads of others, a transfer."""
+"""The leader's side: heartbeats, replication, commits, followers' reads and transfers."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from oned.raft.types import Entry, Proposal, Role
 
 
 def begin(state: State, now: float) -> None:
-    """The election is won: begin to lead."""
+    """Become the leader, after winning an election."""
     state.role = Role.LEADER
     state.leader_id = state.server_id
-    state.reads.give_up()  # who waits reads as of a leader now
+    state.reads.give_up()  # waiting follower reads must be repeated as leader reads
     state.leadership = Leadership(
         server_id=state.server_id,
         term=state.term,
@@ -26,17 +26,17 @@ def begin(state: State, now: float) -> None:
         now=now,
         options=state.options,
     )
-    # Entries of former terms are committed by this one, never by counting (paper, 5.4.2).
+    # This no-op commits the entries of earlier terms, which counting must never do (paper, 5.4.2).
     state.log.append([Entry(state.leadership.term_start, state.term)])
     heartbeat(state, state.leadership, now)
     replicate(state)
 
 
 def tick(state: State, leadership: Leadership, now: float) -> None:
-    """Time has passed."""
+    """Check the quorum, expire a transfer, and send the heartbeats that are due."""
     silence = now - leadership.quorum_contact(now, state.voters)
     if state.voters != {state.server_id} and silence > state.options.election_timeout:
-        # Check-quorum: others may have a leader by now.
+        # Check-quorum: the others may have elected another leader.
         elections.become_follower(state, now, state.term, Ending.NO_QUORUM)
         return
     if leadership.transfer is not None and now >= leadership.transfer.deadline:
@@ -48,7 +48,7 @@ def tick(state: State, leadership: Leadership, now: float) -> None:
 
 
 def heartbeat(state: State, leadership: Leadership, now: float) -> None:
-    """Begin a round: everybody is sent something, and its answer proves that this server leads."""
+    """Start a round: send every member a request, whose reply confirms this leadership."""
     leadership.new_round(now)
     if state.serving and leadership.holds_lease(now):
         leadership.answer_questions()
@@ -59,9 +59,9 @@ def heartbeat(state: State, leadership: Leadership, now: float) -> None:
 
 
 def round_from_now(state: State, leadership: Leadership, now: float) -> int:
-    """A round that begins now or later; its answers prove that this server led by then.
+    """Return a round that starts now or later, so its replies prove leadership as of now.
 
-    While one is under way, the next one speaks for all reads that come meanwhile.
+    While a round is in progress, all new reads share the next one.
     """
     if leadership.quorum_round == leadership.round:
         heartbeat(state, leadership, now)
@@ -71,14 +71,14 @@ def round_from_now(state: State, leadership: Leadership, now: float) -> int:
 
 
 def on_read_index_request(state: State, now: float, request: ReadIndexRequest) -> None:
-    """A follower asks how far it must be to show what is true now (dissertation, 6.4)."""
+    """Handle a follower's read index request (dissertation, 6.4)."""
     leadership = state.leadership
     if leadership is None or request.sender not in leadership.progress:
         return
     waiting = leadership.questions.get(request.sender)
     if waiting is None or waiting.number != request.number:
         leased = leadership.holds_lease(now)
-        # What former leaders acknowledged comes before the no-op of this term.
+        # Everything that earlier leaders acknowledged precedes this term's no-op.
         index = max(state.commit, leadership.term_start)
         round_ = 0 if leased else round_from_now(state, leadership, now)
         leadership.questions[request.sender] = Question(request.number, round_, index)
@@ -101,14 +101,14 @@ def answer_questions(state: State, leadership: Leadership) -> None:
 
 
 def continue_reads(state: State, leadership: Leadership, now: float) -> None:
-    """A quorum may have answered a round: go on with the reads that wait for one."""
+    """Continue the reads that wait for a round, which a quorum may just have answered."""
     if leadership.round_wanted > leadership.round == leadership.quorum_round:
         heartbeat(state, leadership, now)
     answer_questions(state, leadership)
 
 
 def replicate(state: State) -> None:
-    """Send every server what it may be sent."""
+    """Send every server the entries that flow control allows."""
     assert state.leadership is not None
     for peer in state.leadership.progress:
         state.outbox.extend(state.leadership.requests(peer, state.commit))
@@ -117,7 +117,7 @@ def replicate(state: State) -> None:
 
 
 def on_append_reply(state: State, now: float, reply: AppendReply) -> None:
-    """A server says how far it is: send what follows, commit, go on with what waits for it."""
+    """Handle a reply: send more entries, advance the commit index, and continue what waits."""
     leadership = state.leadership
     if leadership is None:
         return
@@ -131,7 +131,7 @@ def on_append_reply(state: State, now: float, reply: AppendReply) -> None:
 
 
 def advance_commit(state: State, leadership: Leadership, now: float) -> None:
-    """Commit what a quorum holds, if the last of it is of this term (paper, 5.4.2)."""
+    """Commit the highest entry on a quorum, if it is from this term (paper, 5.4.2)."""
     index = leadership.committed(state.voters)
     if index <= state.commit or state.log.term_at(index) != state.term:
         return
@@ -146,7 +146,7 @@ def advance_commit(state: State, leadership: Leadership, now: float) -> None:
 
 
 def tell_commit(state: State, leadership: Leadership) -> None:
-    """Send the commit index where no request has carried it along."""
+    """Send the commit index to the servers that no request has told."""
     leadership.tell_commit_at = NEVER
     state.outbox.extend(
         leadership.heartbeat_to(peer, state.commit) for peer in leadership.untold(state.commit)
@@ -154,7 +154,7 @@ def tell_commit(state: State, leadership: Leadership) -> None:
 
 
 def continue_transfer(state: State, leadership: Leadership) -> None:
-    """Tell the successor to stand, once it has the whole log."""
+    """Send the successor TimeoutNow, once it has the whole log."""
     transfer = leadership.transfer
     if transfer is None or transfer.told:
         return
@@ -165,7 +165,7 @@ def continue_transfer(state: State, leadership: Leadership) -> None:
 
 
 def check_configurations(state: State, proposals: Sequence[Proposal]) -> None:
-    """Raise unless the members that are proposed may be appended: see ``Raft.propose``."""
+    """Raise unless the proposed configuration may be appended: see ``Raft.propose``."""
     changes = [configuration for _, configuration in proposals if configuration is not None]
     if not changes:
         return

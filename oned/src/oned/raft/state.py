@@ -1,4 +1,4 @@
-"""All that one server's core holds; the other modules say what it does with it."""
+"""The state of one server's Raft core. The other modules have the logic that changes it."""
 
 from __future__ import annotations
 
@@ -14,25 +14,25 @@ from oned.raft.writes import Writes
 
 
 class State:
-    """What a server knows and is, and what follows from that at once.
+    """A server's Raft state, and the properties that follow directly from it.
 
     Args:
         server_id: this server's id; ``NO_SERVER`` for a solo server.
-        initialised: False for a database that holds no zone yet: it neither votes nor
-            campaigns, and waits for a leader's snapshot.
-        solo: OpenNebula's state before high availability: alone, without elections.
+        initialised: False for a database that holds no zone yet: it neither votes nor campaigns,
+            and waits for a leader's snapshot.
+        solo: OpenNebula's mode without high availability: one server, and no elections.
         random: numbers in [0, 1), for election timeouts.
 
     Attributes:
-        leadership: what it holds only while it leads; None otherwise.
-        writes: what is durable, and what is to become so.
-        outbox: messages that claim nothing undurable.
-        last_contact: when a leader was heard last.
-        promise: for how many seconds after that this server helps no other candidate.
-        hurried_until: until then elections follow each other quickly, for the leader is gone.
-        election_deadline: when it stands for election if it may, unless it hears a leader before.
-        granted: who would vote for it (``pre_campaign``), or has.
-        by_transfer: whether it stands because the leader has asked it to.
+        leadership: the leader's state; None on other servers.
+        writes: what is durable, and what is still to be written.
+        outbox: messages that need not wait for a write.
+        last_contact: when a leader was last heard.
+        promise: for how many seconds after that this server votes for no other candidate.
+        hurried_until: until then, election timeouts are short, because the leader is gone.
+        election_deadline: when it campaigns, unless it hears a leader first.
+        granted: the servers that have granted their vote, or their pre-vote if ``pre_campaign``.
+        by_transfer: whether the leader asked for this campaign.
     """
 
     def __init__(
@@ -92,7 +92,7 @@ class State:
 
     @property
     def serving(self) -> bool:
-        """Whether an answer from here reflects everything that was acknowledged before.
+        """Whether this server may serve calls: it leads, or follows a known leader.
 
         A leader's tables are complete once its own no-op is applied (paper, section 8).
         """
@@ -110,7 +110,7 @@ class State:
 
     @property
     def may_campaign(self) -> bool:
-        """Whether it stands for election at its deadline; each entry can give or take that."""
+        """Whether it campaigns at its deadline. Any configuration entry can change this."""
         return (
             self.initialised
             and self.role in (Role.FOLLOWER, Role.CANDIDATE)
@@ -118,15 +118,14 @@ class State:
         )
 
     def is_bound(self, now: float) -> bool:
-        """Whether a leader may count on this server's help against other candidates."""
+        """Whether this server must refuse other candidates, because of a leader's lease."""
         return self.leadership is not None or now < self.last_contact + self.promise
 
     def wait_for_leader(self, now: float, *, patiently: bool = False) -> None:
-        """Draw a new election deadline.
+        """Pick a new random election deadline.
 
-        Args:
-            now: the time.
-            patiently: an election is under way that can still be won, however slow the disks are.
+        ``patiently`` forces the full timeout, so that an election in progress can be won even with
+        slow disks.
         """
         hurried = now < self.hurried_until and not patiently
         timeout = self.options.heartbeat if hurried else self.options.election_timeout
@@ -134,5 +133,5 @@ class State:
         self.election_deadline = max(deadline, self.last_contact + self.promise)
 
     def commit_to(self, index: Index) -> None:
-        """Everything up to ``index`` is committed."""
+        """Advance the commit index to ``index``, unless it is already higher."""
         self.commit = max(self.commit, index)

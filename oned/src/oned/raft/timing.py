@@ -1,4 +1,4 @@
-"""Times of the core: the caller's monotonic seconds, and bounds for what has no time."""
+"""The core's timeouts. All times are the caller's monotonic seconds."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import math
 from dataclasses import dataclass
 
 NEVER = math.inf
-"""Later than any time: what is not to happen."""
+"""Later than any time: a deadline that is not set."""
 
 NOT_YET = -NEVER
-"""Earlier than any time: what has not happened."""
+"""Earlier than any time: an event that has not happened."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,11 +17,11 @@ class Options:
     """Timers in seconds.
 
     Attributes:
-        election_timeout: the shortest silence of a leader that starts an election; each
-            server adds up to as much again at random.
-        heartbeat: how often a leader is heard when nothing happens.
-        commit_delay: how long the news of a commit may wait for a request that carries it
-            along: one writer's next entry mostly comes sooner. Without it, it is told at once.
+        election_timeout: the shortest silence of a leader that starts an election; each server
+            waits one to two times as long, at random.
+        heartbeat: the interval between heartbeats.
+        commit_delay: how long a new commit index may wait for a request to carry it. A single
+            writer's next entry usually comes sooner. With 0, it is sent immediately.
     """
 
     election_timeout: float = 1.0
@@ -30,9 +30,9 @@ class Options:
 
     @property
     def lease(self) -> float:
-        """How long a voter that has heard this server lead lets nobody else be elected.
+        """For how long a voter that has heard this leader votes for no other candidate.
 
-        Each heartbeat renews it, so that the answers to one may be a heartbeat late. It is also
-        what an election waits for when the leader's process is known to have ended.
+        Each heartbeat renews the lease, and one round of replies may be late. When the leader's
+        process is known to have ended, an election waits only this long.
         """
         return min(2 * self.heartbeat, self.election_timeout)

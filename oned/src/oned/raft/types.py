@@ -1,4 +1,4 @@
-"""The words of Raft: ids, terms, entries, members and what must survive a crash."""
+"""Raft's basic types: IDs, terms, entries, members and the hard state."""
 
 from __future__ import annotations
 
@@ -33,9 +33,8 @@ class Member:
         name: the server's name, also in its certificate.
         endpoint: public XML-RPC URL, where followers forward writes to.
         peer_endpoint: ``host:port`` of the server's peer port.
-        disk: identity of the database that this membership was granted to; empty until
-            the first database has been seen. A server that shows another one has
-            forgotten its votes and its log.
+        disk: the ID of the database that this membership is bound to; empty until the member is
+            promoted. A server that reports another one has lost its votes and its log.
         voter: False for a learner, which is sent the log but counts in no quorum.
     """
 
@@ -52,7 +51,8 @@ class Configuration:
     """The members of a zone, ordered by id. It takes effect when appended (Ongaro, 4.1).
 
     Attributes:
-        level: what they have to know to apply the log, see ``oned.model.tables.levels``.
+        level: the zone level that they must support to apply the log, see
+            ``oned.model.tables.levels``.
     """
 
     members: tuple[Member, ...] = ()
@@ -109,12 +109,12 @@ class Entry:
 
 
 Proposal: TypeAlias = tuple[bytes, Configuration | None]
-"""What an entry is to hold."""
+"""The data and configuration of a proposed entry."""
 
 
 @dataclass(frozen=True, slots=True)
 class HardState:
-    """What a server must not forget: its term and whom it voted for in it."""
+    """The state that must survive a crash: the term, and the vote in it."""
 
     term: Term = Term(0)
     voted_for: ServerId = NO_SERVER
@@ -125,7 +125,7 @@ class Follower(NamedTuple):
 
     Attributes:
         lag: how many entries of the leader's log it is not known to hold.
-        silence_seconds: since it last answered; None before it has in this term.
+        silence_seconds: the time since its last reply; None if it has not replied in this term.
     """
 
     lag: int

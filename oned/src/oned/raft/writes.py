@@ -1,7 +1,7 @@
-"""What of a server's state is on its disk, on the way there, and still to go.
+"""Tracks which of a server's state is durable, being written, or still to be written.
 
-A server acts on its log and its term at once, and speaks for them when they are durable. One
-transaction is under way at a time; what comes meanwhile goes with the next one.
+A server uses its log and term immediately, but sends votes and acknowledgements only once they are
+durable. One transaction is in progress at a time, and later changes go into the next one.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ class Writes:
     """The transactions of one server.
 
     Attributes:
-        durable: the last entry that is on the disk, and not cut since.
-        messages: what the next transaction makes true: votes and acknowledgements.
+        durable: the last index that is on disk, and has not been truncated since.
+        messages: votes and acknowledgements that must wait for the next transaction.
     """
 
     def __init__(self, hard_state: HardState, last_index: Index) -> None:
@@ -55,7 +55,7 @@ class Writes:
 
     @property
     def is_under_way(self) -> bool:
-        """Whether a transaction was handed out that has not ended."""
+        """Whether a transaction was taken, and has not ended yet."""
         return self._under_way is not None
 
     @property
@@ -70,7 +70,7 @@ class Writes:
     def take(
         self, log: Log, hard_state: HardState, *, commit: Index, applied: Index
     ) -> Write | None:
-        """The next transaction, or None when there is nothing to write, apply or send."""
+        """Return the next transaction, or None if there is nothing to write, apply or send."""
         assert self._under_way is None, "one write at a time"
         entries: tuple[Entry, ...] = ()
         if self._handed_out < log.last_index:
@@ -97,16 +97,16 @@ class Writes:
         return write
 
     def ended(self, write: Write, last_index: Index) -> None:
-        """The transaction is durable; the log ends at ``last_index`` by now."""
+        """Record that the transaction is durable. ``last_index`` is the log's current end."""
         assert self._under_way is not None
-        # Entries that were truncated while the write was under way are not ours any more.
+        # Entries that were truncated during the write do not count as durable.
         self.durable = max(min(self.durable, last_index), self._under_way)
         self._under_way = None
         if write.hard_state is not None:
             self._durable_hard_state = write.hard_state
 
     def cut(self, first: Index) -> None:
-        """The log has lost its entries from ``first`` on: so must the disk, what it has of them."""
+        """Record that the log was truncated from ``first``, and schedule the same on disk."""
         kept = Index(first - 1)
         if first <= self._handed_out:
             cut = first if self._truncate_from is None else min(first, self._truncate_from)
@@ -117,10 +117,10 @@ class Writes:
             self._under_way = min(self._under_way, kept)
 
     def replaced(self, index: Index, *, log_agrees: bool) -> None:
-        """A snapshot that ends at ``index`` is durable; the log went unless it agrees with it."""
+        """Record a durable snapshot up to ``index``. The log was discarded unless it agrees."""
         if not log_agrees:
             self._handed_out = Index(0)
         if self._handed_out < index:
-            # What was stored did not reach so far, or parted before: the snapshot is all there is.
+            # The stored log was shorter or had diverged, so only the snapshot remains.
             self.durable = self._handed_out = index
             self._truncate_from = None

@@ -1,1 +1,1 @@
-"""What an operator of the zone sees of a server: logs, metrics, and the admin port."""
+"""A server's observability: logs, metrics, the admin port, and notifications to systemd."""

@@ -1,7 +1,7 @@
 """The admin port: health, readiness, leadership, status and metrics over plain HTTP.
 
-Probes of Kubernetes, external load balancers and Prometheus ask here. It reads, it never changes
-anything, and shows no secrets. Each refusal says why, since a probe's log is often all there is.
+Kubernetes probes, external load balancers and Prometheus use this port. It is read-only, and shows
+no secrets. Each failure has a reason, because a probe's log is often the only evidence.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 __all__ = ["AdminServer", "readiness"]
 
 SHUTDOWN_SECONDS = 1.0
-"""How long open scrapes may hold up a stop."""
+"""How long open scrapes may delay a shutdown."""
 
 CONNECTIONS = 128
 CONNECTIONS_BY_ADDRESS = 64
@@ -36,13 +36,13 @@ DATABASE = {
     "damaged": "it is damaged, and replaced by a copy from the leader",
     "foreign": "its data is not the zone's, and is replaced by a copy once the server is a member",
 }
-"""What a probe is told of each trouble that ``/status`` has a word for."""
+"""The explanation that a probe gets for each value of ``database`` in ``/status``."""
 
 _log = structlog.get_logger()
 
 
 def readiness(status: Mapping[str, Any]) -> str | None:
-    """Why a server is not ready, or None when it answers calls usefully."""
+    """Return why a server is not ready, or None if it is."""
     state = status["state"]
     if state == "fenced":
         return "the server is fenced: it takes no part in its zone"
@@ -65,11 +65,11 @@ class AdminServer:
     """Serves the admin port until stopped.
 
     Args:
-        host: address to listen on.
-        port: 0 for any; ``port()`` tells which.
-        status: what ``/status`` shows; must be quick and not block.
-        metrics: brought up to date from ``status`` at each scrape.
-        healthy: whether the process and its database are well; False makes ``/healthz`` fail.
+        host: the address to listen on.
+        port: 0 for any free port, which ``port()`` returns.
+        status: returns ``/status``; must be fast and must not block.
+        metrics: updated from ``status`` at each scrape.
+        healthy: whether the process and its database work; False makes ``/healthz`` fail.
     """
 
     def __init__(
@@ -90,7 +90,7 @@ class AdminServer:
         self._pulse = Pulse(metrics.late)
 
     async def start(self) -> None:
-        """Listen.
+        """Start listening.
 
         Raises:
             ConfigError: the address cannot be listened on.
@@ -128,7 +128,7 @@ class AdminServer:
         self._pulse.start()
 
     async def stop(self) -> None:
-        """Stop listening; harmless when not started."""
+        """Stop listening. Safe to call without ``start``."""
         self._pulse.stop()
         runner, self._runner = self._runner, None
         if runner is not None:
@@ -137,13 +137,13 @@ class AdminServer:
             await runner.cleanup()
 
     def port(self) -> int:
-        """The port listened on."""
+        """Return the bound port."""
         if self._runner is None or self._listener is None:
             raise RuntimeError("the admin port is not open")
         return self._listener.port
 
     async def _get_livez(self, _request: web.Request) -> web.Response:
-        """That it answers is all that counts: a restart repairs no disk."""
+        """Always succeed, because a restart would not repair a disk."""
         return web.json_response({"live": True})
 
     async def _get_healthz(self, _request: web.Request) -> web.Response:
@@ -186,7 +186,7 @@ def _refusal(what: str, reason: str, **facts: object) -> web.Response:
 async def _explain(
     request: web.Request, handler: Callable[[web.Request], Any]
 ) -> web.StreamResponse:
-    """Turn every failure into a JSON body; what it was goes to the log, not to the caller."""
+    """Turn every failure into a JSON body. An internal error's details go only to the log."""
     try:
         response: web.StreamResponse = await handler(request)
     except web.HTTPException as error:

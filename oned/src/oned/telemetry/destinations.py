@@ -15,33 +15,33 @@ from oned.errors import ConfigError
 from oned.telemetry.lines import Lines
 
 FILE_BYTES = 32 * 2**20
-"""A log file that has grown so large is renamed to ``oned.log.1``."""
+"""A log file of this size is rotated to ``oned.log.1``."""
 
 FILES_KEPT = 9
 
 
 class Stream(Protocol):
-    """What logs are written to."""
+    """A destination of log records."""
 
     def write(self, text: str, /) -> object:
-        """Take a record, which ends in a newline."""
+        """Write a record, which ends in a newline."""
         ...
 
     def flush(self) -> object:
-        """Let it be read."""
+        """Make the written records visible."""
         ...
 
 
 def choose(
     system: str, zone_id: int, file: Path, environ: Mapping[str, str], error: TextIO | None = None
 ) -> tuple[Stream, Lines | None]:
-    """The stream for ``LOG/SYSTEM``, and the form of its lines: JSON if None.
+    """Return the stream for ``LOG/SYSTEM``, and its formatter; None means JSON.
 
     Args:
         system: file, syslog or std.
-        zone_id: stands in each line.
-        file: where the log is, when it is one.
-        environ: ``JOURNAL_STREAM``, by which systemd names its own.
+        zone_id: appears in each line.
+        file: the log's path, if ``system`` is file.
+        environ: has ``JOURNAL_STREAM`` if systemd captures the output.
         error: standard error.
 
     Raises:
@@ -66,7 +66,7 @@ def _is_journal(stream: TextIO, environ: Mapping[str, str]) -> bool:
 
 
 class LogFile:
-    """A file that is renamed when it is large, and made again when somebody else renamed it."""
+    """A log file that is rotated by size, and reopened if something else renames it."""
 
     def __init__(self, path: Path, size: int = FILE_BYTES, kept: int = FILES_KEPT) -> None:
         try:
@@ -81,14 +81,13 @@ class LogFile:
             ) from None
 
     def write(self, text: str, /) -> None:
-        """Append a record; the server goes on if that fails."""
+        """Append a record. A failure does not stop the server."""
         self._handler.handle(makeLogRecord({"msg": text.removesuffix("\n")}))
 
     def flush(self) -> None:
-        """Nothing: each record is flushed."""
+        """Do nothing: each record is flushed when it is written."""
 
     def close(self) -> None:
-        """Close the file."""
         self._handler.close()
 
 
@@ -109,23 +108,22 @@ class _Handler(RotatingFileHandler):
             return False
 
     def handleError(self, record: LogRecord) -> None:  # noqa: ARG002, N802 (logging's own name)
-        """Say once that the log is not written: on standard error, which may be read."""
+        """Report once, on standard error, that the log cannot be written."""
         if not self._is_told:
             self._is_told = True
             print(f"{self.baseFilename} is not written: {sys.exc_info()[1]}", file=sys.stderr)  # noqa: T201
 
 
 class Syslog:
-    """The system's log, with the priority that each line begins with."""
+    """Writes to syslog, with the priority at the start of each line."""
 
     def __init__(self) -> None:
         syslog.openlog("oned", syslog.LOG_PID, syslog.LOG_DAEMON)
 
     def write(self, text: str, /) -> None:
-        """Log each line."""
         for line in text.splitlines():
             rank, _, rest = line.removeprefix("<").partition(">")
             syslog.syslog(int(rank), rest)
 
     def flush(self) -> None:
-        """Nothing is held back."""
+        """Do nothing: there is no buffer."""

@@ -1,6 +1,6 @@
-"""Records as OpenNebula writes them: ``Thu Dec 17 14:48:42 2026 [Z0][RCM][I]: text``.
+"""Formats log records as OpenNebula does: ``Thu Dec 17 14:48:42 2026 [Z0][RCM][I]: text``.
 
-Tools and habits look for ``[E]`` and for the module. Facts follow the text as ``name=value``.
+Existing tools search for ``[E]`` and for the module. Fields follow the text as ``name=value``.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ if TYPE_CHECKING:
 _SOURCE = CallsiteParameter.PATHNAME
 
 GATHER: list[Processor] = [CallsiteParameterAdder({_SOURCE})]
-"""What must have looked at a record before it can be a line."""
+"""The processors that must run before ``Lines``."""
 
 _LEVELS = {"error": ("E", 3), "warning": ("W", 4), "info": ("I", 6), "debug": ("D", 7)}
-"""Letter, and priority in syslog, of which ``critical`` and whatever else may come are errors."""
+"""Each level's letter and syslog priority. Any other level, such as ``critical``, is an error."""
 
 _MODULES = {
     "raft": "RCM",
@@ -31,18 +31,19 @@ _MODULES = {
     "transactions": "ReM",
     "failover": "HKM",
 }
-"""OpenNebula's names for what our rooms do; ``ONE`` is the daemon itself."""
+"""OpenNebula's module name for each package. All others are ``ONE``, the daemon itself."""
 
 _ROOM = re.compile(r".*/oned/(\w+)/")
 _PLAIN = re.compile(r"""[^\s"'=\\]+""")
 
 
 class Lines:
-    """Makes a text of a record, a line or more.
+    """Formats a record as one or more lines.
 
     Args:
-        zone_id: the number behind the Z.
-        ranked: begin with the priority, ``<3>``, instead of the time: for those who keep both.
+        zone_id: the number after the Z.
+        ranked: start with the priority, such as ``<3>``, instead of the time. For syslog and the
+            journal, which add the time themselves.
     """
 
     def __init__(self, zone_id: int, *, ranked: bool = False) -> None:
@@ -59,7 +60,7 @@ class Lines:
         )
         begin = f"<{rank}>" if self._ranked else f"{time.ctime()} "
         begin += f"[Z{self._zone_id}][{module}][{letter}]: "
-        # Each line has its own beginning: a text that somebody sent cannot pass for a record.
+        # Prefix every line, so that a client's text cannot forge a record.
         whole = "\n".join(begin + line for line in "\n".join([text, *more]).splitlines())
         return whole.replace("\0", "\\0").encode("utf-8", "backslashreplace").decode()
 

@@ -1,8 +1,7 @@
-"""Log set-up: JSON, or OpenNebula's lines (``lines``), to where ``destinations`` says.
+"""Configures logging, as JSON or OpenNebula's ``lines``, to one of the ``destinations``.
 
-Every room logs through ``structlog.get_logger()``: a lower-case phrase, facts as fields. The
-libraries' records (``logging``) come out in the same form. ``setup`` is the only place that knows
-levels and forms.
+Every module logs through ``structlog.get_logger()``, with a lower-case phrase and facts as fields.
+Libraries' records (``logging``) get the same format. Only ``setup`` knows levels and formats.
 """
 
 from __future__ import annotations
@@ -27,7 +26,10 @@ if TYPE_CHECKING:
 __all__ = ["SECRET_FIELDS", "identify", "setup"]
 
 LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG, logging.DEBUG, logging.DEBUG)
-"""OpenNebula's ``LOG/DEBUG_LEVEL`` 0 to 5. It has three degrees of debugging, we have one."""
+"""The level for each ``LOG/DEBUG_LEVEL`` from 0 to 5.
+
+OpenNebula's three debug levels map to one.
+"""
 
 LIBRARY_LEVELS = (
     logging.ERROR,
@@ -37,18 +39,18 @@ LIBRARY_LEVELS = (
     logging.INFO,
     logging.DEBUG,
 )
-"""What the libraries below us may say at each level: their chatter is what 4 and 5 add."""
+"""The libraries' level for each ``DEBUG_LEVEL``. Levels 4 and 5 add only their output."""
 
 SECRET_FIELDS = frozenset(
     {"auth", "authorization", "password", "secret", "session", "token", "token_password"}
 )
-"""Fields that never come out, whoever passes them by mistake."""
+"""Fields that are always redacted, in case one is logged by mistake."""
 
 
 class _Malformed(logging.Filter):
-    """Says of a request that is no HTTP that it came, and not what it held: that may be a password.
+    """Logs a malformed HTTP request without its content, which may include a password.
 
-    One line a second is enough to know it.
+    At most one line is logged per second.
     """
 
     def __init__(self) -> None:
@@ -74,7 +76,7 @@ _malformed = _Malformed()
 
 
 class _Origin:
-    """Adds to each record what ``identify`` was given, unless the record says it itself."""
+    """Adds the fields from ``identify`` to each record that does not have them."""
 
     tell: Callable[[], Mapping[str, object]] = staticmethod(dict)
 
@@ -88,26 +90,26 @@ _origin = _Origin()
 
 
 def identify(tell: Callable[[], Mapping[str, object]]) -> None:
-    """Have every record from now on say whose it is.
+    """Add the server's identity to every JSON record from now on.
 
     Args:
-        tell: the fields, asked for at each record and from any thread: zone, server and term.
+        tell: returns the fields zone, server and term. Called for each record, from any thread.
     """
     _origin.tell = tell
 
 
 def setup(level: int, stream: Stream | None = None, lines: Lines | None = None) -> None:
-    """Send logs to ``stream`` (standard error) from the given ``DEBUG_LEVEL`` on.
+    """Send logs at the given ``DEBUG_LEVEL`` to ``stream``, by default standard error.
 
     May be called again, with another level or stream.
 
     Args:
-        level: 0 errors, 1 warnings, 2 what happened, 3 traffic, 4 and 5 the libraries' too.
-        stream: where to.
-        lines: OpenNebula's form; JSON if None.
+        level: 0 errors, 1 warnings, 2 events, 3 traffic, 4 and 5 also the libraries' records.
+        stream: the destination.
+        lines: OpenNebula's format; JSON if None.
 
     Raises:
-        ValueError: the level is none of these; configuration checks it before.
+        ValueError: the level is out of range. The configuration has already checked it.
     """
     if not 0 <= level < len(LEVELS):
         raise ValueError(f"DEBUG_LEVEL is 0 to {len(LEVELS) - 1}, not {level}")
@@ -115,7 +117,7 @@ def setup(level: int, stream: Stream | None = None, lines: Lines | None = None) 
     shared: list[Processor] = [
         structlog.contextvars.merge_contextvars,
         structlog.processors.add_log_level,
-        # Whose file it is, is known: lines say it only where it is a record's own matter.
+        # A text log belongs to one server, so its lines omit the identity.
         *(
             [_origin, structlog.processors.TimeStamper(fmt="iso", utc=True)]
             if not lines

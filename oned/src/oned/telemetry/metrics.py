@@ -1,10 +1,9 @@
-"""Prometheus metrics of one server, in a registry of its own: what ``/status`` says.
+"""One server's Prometheus registry, and the gauges that mirror ``/status``.
 
-Packages that measure more have a class for it over the same registry: see ``oned.node.metrics``.
+Other packages add their metrics to the same registry: see ``oned.node.metrics``.
 
-The names that OpenNebula's exporter uses are kept beside ours, so that dashboards and alerts
-written for it go on working.
-The shape of a status is the one of ``/status``, in docs/reference/admin-api.md.
+The names of OpenNebula's exporter are exported, too, so that its dashboards and alerts keep
+working. docs/reference/admin-api.md describes ``/status``.
 """
 
 from __future__ import annotations
@@ -30,11 +29,11 @@ __all__ = ["Metrics"]
 LATE_SECONDS = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0)
 
 ERROR_AFTER_SECONDS = 5.0
-"""Silence after which the leader counts a member as in error."""
+"""After this much silence, the leader counts a member as unreachable."""
 
 STATES = ("solo", "candidate", "follower", "leader", "fenced")
 DATABASE = ("ok", "stuck", "full", "failed", "damaged", "foreign")
-"""What ``/status`` calls the database."""
+"""The values of ``database`` in ``/status``."""
 
 
 class Metrics:
@@ -45,7 +44,7 @@ class Metrics:
         process: also export CPU, memory and descriptors of this process.
 
     Attributes:
-        route_seconds: asked for how long the route to this server is unconfirmed, if it leads.
+        route_seconds: returns how long the route to this server has been unconfirmed, if it leads.
     """
 
     def __init__(self, server: str = "", *, process: bool = True) -> None:
@@ -183,7 +182,7 @@ class Metrics:
         )
 
     def observe_status(self, status: Mapping[str, Any]) -> None:
-        """Take over the gauges from what ``/status`` shows."""
+        """Update the gauges from ``/status``."""
         state = status["state"]
         leads = state == "leader"
         members = status["members"]
@@ -231,7 +230,7 @@ class Metrics:
         self._received.set(snapshots["received_bytes"])
 
     def _observe_members(self, status: Mapping[str, Any], *, leads: bool) -> None:
-        # A member that left, or what only a leader knows, must not linger as a last value.
+        # Clear first, so that no stale value remains for a former member, or after stepping down.
         known_to_leaders = (self._lag, self._contact, self._reachable, self._one_errors)
         counts = (self._voters_reachable, self._voters_needed)
         for gauge in (*known_to_leaders, *counts, self._refused):
@@ -261,11 +260,11 @@ class Metrics:
         self._one_errors.labels(self._server).set(errors)
 
     def late(self, seconds: float) -> None:
-        """The event loop was late by so much."""
+        """Record the event loop's lag."""
         self._late.observe(seconds)
 
     def exposition(self) -> tuple[bytes, str]:
-        """The text for a scraper, and its content type."""
+        """Return the text for a scrape, and its content type."""
         return generate_latest(self.registry), CONTENT_TYPE_PLAIN_1_0_0
 
     def _gauge(self, name: str, text: str, *labels: str) -> Gauge:

@@ -1,4 +1,4 @@
-"""How late the event loop runs what is due: a leader that is late by seconds is replaced."""
+"""Measures the event loop's lag. A leader that lags by seconds is replaced."""
 
 from __future__ import annotations
 
@@ -10,11 +10,7 @@ INTERVAL_SECONDS = 0.1
 
 
 class Pulse:
-    """Looks ten times a second.
-
-    Args:
-        late: told by how many seconds the loop was late.
-    """
+    """Measures ten times a second, and calls ``late`` with the lag in seconds."""
 
     def __init__(self, late: Callable[[float], object]) -> None:
         self._late = late

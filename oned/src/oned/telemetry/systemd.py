@@ -1,7 +1,7 @@
-"""Tells systemd, where it runs this process, that the server has started and that it is alive.
+"""Notifies systemd that the server is ready, and feeds its watchdog.
 
-Alive means that the event loop turns. A disk that hangs is no reason for a restart, which mends
-none.
+The watchdog only checks that the event loop runs. A hanging disk is no reason for a restart, which
+would not repair it.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
 
 BEATS = 4
-"""Signs of life in the time after which systemd would restart the process."""
+"""Notifications per watchdog period."""
 
 
 def notify(state: str, environ: Mapping[str, str] = os.environ) -> None:
-    """Send a line of sd_notify(3); nothing where nobody wants to know."""
+    """Send a line of sd_notify(3). Does nothing without ``NOTIFY_SOCKET``."""
     place = environ.get("NOTIFY_SOCKET", "")
     if place:
         address = f"\0{place[1:]}" if place.startswith("@") else place
@@ -29,7 +29,7 @@ def notify(state: str, environ: Mapping[str, str] = os.environ) -> None:
 
 @asynccontextmanager
 async def watched(environ: Mapping[str, str] = os.environ) -> AsyncIterator[None]:
-    """Show signs of life for as long as this lasts, if the unit has WatchdogSec."""
+    """Feed the watchdog during the block, if the unit has WatchdogSec."""
     microseconds = environ.get("WATCHDOG_USEC", "")
     is_meant = environ.get("WATCHDOG_PID", str(os.getpid())) == str(os.getpid())
     if not microseconds.isdecimal() or not is_meant:

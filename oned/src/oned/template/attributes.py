@@ -1,4 +1,4 @@
-"""Attributes and what may stand in them."""
+"""Attributes and vectors, and the validation of their names and values."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from oned.errors import TemplateError
 NAME = re.compile(r"[A-Za-z0-9_]+")
 
 NAMES_MAX = 4096
-"""Attributes of a template, and items of its vectors, together.
+"""The most attributes of a template, including the items of its vectors.
 
-Each costs a few microseconds whenever its object is read or changed, and nobody else is answered
-meanwhile. The largest that OpenNebula's own programs write have some hundred.
+Each costs a few microseconds of the event loop whenever its object is read or changed. The largest
+templates that OpenNebula's own programs write have a few hundred.
 """
 
 NAME_LENGTH_MAX = 256
-"""Characters of one name; XML readers have limits, too."""
+"""The longest name. XML parsers have limits, too."""
 
 _LONG_VALUE = 1024
-"""From this length on it pays to look at a value's bytes first."""
+"""From this length on, the check of a value's bytes is faster."""
 
 _MAPPINGS = (dict, Mapping)
-"""The check for the abstract class is slow."""
+"""``dict`` comes first, because the check for the abstract class is slow."""
 
 _CONTROLS = bytes(set(range(0x20)) - set(b"\t\n\r"))
 _UNREPRESENTABLE = re.compile(r"[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
@@ -56,7 +56,7 @@ class Vector(Mapping[str, str]):
 
     @classmethod
     def stored(cls, values: dict[str, str]) -> Vector:
-        """The vector with items that were checked when they were stored."""
+        """Build a vector from stored items, without validating them again."""
         vector = cls.__new__(cls)
         vector._values, vector._lines, vector._xml = values, {}, ""  # noqa: SLF001 - its own class
         return vector
@@ -104,7 +104,7 @@ class Vector(Mapping[str, str]):
         return self._xml
 
     def line(self, name: str) -> int:
-        """Line of the parsed text where ``name`` stands, 0 when it is not known."""
+        """Return the line of ``name`` in the parsed text, or 0 if it is unknown."""
         return self._lines.get(name.upper(), 0)
 
 
@@ -112,7 +112,7 @@ Value: TypeAlias = str | Vector
 
 
 class Attribute(NamedTuple):
-    """One attribute as it stands in a template.
+    """One attribute of a template.
 
     Attributes:
         name: upper-cased name.
@@ -171,7 +171,7 @@ def check_value(value: str) -> None:
 
 
 def _is_surely_representable(value: str) -> bool:
-    """Whether XML can hold ``value``: ten times as fast as to search it, for megabytes."""
+    """Whether XML can hold ``value``. On megabytes, this is ten times as fast as a regex search."""
     try:
         data = value.encode()
     except UnicodeEncodeError:  # a surrogate

@@ -1,7 +1,7 @@
-"""Bounds on XML from outside, checked before a parser builds anything of it.
+"""Limits the size of untrusted XML before a parser builds a tree from it.
 
-An element costs a parser some hundred bytes and its reader a few microseconds, but whoever sends
-it four: what is allowed is bounded by the number of elements, not only by bytes.
+An element costs the parser a few hundred bytes and its reader a few microseconds, but the sender
+only four bytes. The number of elements is therefore limited, not only the size.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 
 _SECTIONS = {b"<![CDATA[": b"]]>", b"<!--": b"-->", b"<?": b"?>"}
-"""What may hold ``<`` that opens nothing, and how it ends."""
+"""The sections in which ``<`` does not open a tag, each with its terminator."""
 
 _OPENING = re.compile(b"|".join(map(re.escape, _SECTIONS)))
 
@@ -17,8 +17,8 @@ _OPENING = re.compile(b"|".join(map(re.escape, _SECTIONS)))
 def has_more_tags(data: bytes, most: int) -> bool:
     """Whether XML in UTF-8 has more than ``most`` tags, comments, instructions and CDATA sections.
 
-    It takes time by the length of ``data``, and steps by ``most``. What follows something
-    unterminated is not counted: no parser gets there.
+    This takes time linear in ``data``, and at most ``most`` steps in Python. Nothing after an
+    unterminated section is counted, because no parser gets there.
     """
     if data.count(b"<") <= most:
         return False

@@ -60,7 +60,7 @@ class Template:
         return template
 
     def read(self, text: str, *, literal: bool = False) -> Iterator[None]:
-        """Add what ``parse`` finds, an attribute a step, so that others can go on in between."""
+        """Parse ``text`` into this template. Yields after each attribute, for pauses."""
         self.notes = notes = list[str]()
         if stripped(text).startswith("<"):
             for name, value, line in parse_xml(text, notes):
@@ -74,7 +74,7 @@ class Template:
 
     @classmethod
     def stored(cls, attributes: Iterable[Attribute]) -> Template:
-        """The template with attributes that were checked when they were stored."""
+        """Build a template from stored attributes, without validating them again."""
         if isinstance(attributes, Template):
             return attributes.copy()
         by_name: dict[str, list[Attribute]] = {}
@@ -98,7 +98,7 @@ class Template:
 
     @cached_property
     def _unshared(self) -> MutableSet[str]:
-        """The names whose lists may grow in place. A copy may have any other list too."""
+        """The names whose lists may grow in place. The other lists may be shared with a copy."""
         return set()
 
     def _named(self, name: str) -> Sequence[Attribute]:
@@ -163,7 +163,7 @@ class Template:
         return [value for _, value, _ in found if not isinstance(value, str)] if found else []
 
     def line(self, name: str) -> int:
-        """Line where ``name`` first stands in the parsed text, 0 when it is not known."""
+        """Return the line of the first ``name`` in the parsed text, or 0 if it is unknown."""
         attributes = self.attributes(name)
         return attributes[0].line if attributes else 0
 
@@ -188,7 +188,7 @@ class Template:
         self._xml = None
 
     def set(self, name: str, value: Value) -> None:
-        """Put ``value`` in place of everything that ``name`` had."""
+        """Replace all values of ``name`` with ``value``."""
         if isinstance(value, str):
             check_value(value)
         name = normal_name(name)
@@ -208,10 +208,10 @@ class Template:
         return copy
 
     def merge(self, other: Template) -> None:
-        """Take over ``other`` as ``update`` with append=1 does.
+        """Merge ``other`` into this template, as ``update`` with append=1 does.
 
-        Each name in ``other`` loses all that it had here and gets what it has there; an empty
-        vector only removes.
+        Each name in ``other`` replaces all values of that name here. An empty vector only removes
+        them.
 
         Raises:
             TemplateError: there are too many names now, and more than before.
@@ -229,7 +229,7 @@ class Template:
             raise too_many_names()
 
     def count(self) -> int:
-        """Attributes, and items of vectors."""
+        """Count the attributes and the items of vectors."""
         return sum([1 if isinstance(value, str) else 1 + len(value) for _, value, _ in self])
 
     def to_xml(self, root: str = "TEMPLATE") -> str:

@@ -1,9 +1,9 @@
-"""The declared attributes of a template or vector, and what becomes of input.
+"""Declares the attributes of a template or vector, and validates input against them.
 
 An attribute is applied, kept with a warning, or refused. Only what a call adds or changes can be
-refused, so objects that an older release stored can still be updated. Values are stored as they
-were sent, since clients compare them; ``Schema.tidy`` makes the few exceptions. Readers therefore
-take the first value of an attribute, through ``Type.read`` or ``canonical``.
+refused, so objects with invalid stored values can still be updated. Values are stored as they were
+sent, since clients compare them; ``Schema.tidy`` makes the few exceptions. Readers therefore take
+the first value of an attribute, through ``Type.read`` or ``canonical``.
 """
 
 from __future__ import annotations
@@ -34,11 +34,11 @@ class InvalidAttribute(TemplateError):
 
 
 class UnsupportedAttribute(InvalidAttribute):
-    """An attribute asks for a feature that this release lacks."""
+    """An attribute asks for an unsupported feature."""
 
 
 def refusal(name: str, error: BadValue) -> InvalidAttribute:
-    """Turn a type's complaint into a sentence about the attribute ``name``."""
+    """Turn a type's error into a sentence about the attribute ``name``."""
     if not isinstance(error, NotSupported):
         return InvalidAttribute(f"{name} must be {error}")
     other = f" other than {' and '.join(error.supported)}" if error.supported else ""
@@ -69,7 +69,7 @@ class Fault(Flag):
 
 
 class _Finding(NamedTuple):
-    """A fault, or without one a warning. ``is_stored`` if the call has not brought it."""
+    """A fault, or else a warning. ``is_stored`` if the object already had the value."""
 
     text: str
     fault: Fault = Fault.NONE
@@ -93,7 +93,7 @@ class Schema:
             lose data or leave something unprotected.
         hinted: names whose misspellings get a warning.
         once: names that may not have different values, as in OpenNebula.
-        rewritten: names that ``tidy`` makes canonical, because hosts or older releases read them.
+        rewritten: names that ``tidy`` makes canonical, because hosts or older servers read them.
         is_idle: whether nothing applies a vector now. Its bad values are then ignored, with a
             warning.
     """
@@ -186,7 +186,10 @@ class Schema:
         return kind.read(text, None) is None and kind.fallback(text) is None
 
     def _by_name(self, sources: Iterable[Values]) -> _Stored:
-        """The values that count. Another one was never checked, so it excuses nothing."""
+        """Look up the stored values that readers use.
+
+        Others were never checked, so they excuse nothing.
+        """
         sources, found = tuple(sources), dict[str, Counter[Value]]()
 
         def values_of(name: str) -> Counter[Value]:

@@ -1,8 +1,8 @@
 r"""The text form: ``NAME = VALUE`` and ``NAME = [ NAME = VALUE, … ]``.
 
 OpenNebula's only escape is ``\"``, so it cannot quote a value that ends in a backslash. Such
-values, and those with control characters, are written as ``NAME := "JSON string"``. Earlier
-releases refuse that form rather than misread it.
+values, and those with control characters, are written as ``NAME := "JSON string"``. A parser
+without that form refuses it rather than misreading it.
 """
 
 from __future__ import annotations
@@ -109,7 +109,7 @@ def parse_text(
 
 
 def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
-    """``text`` with the attributes ``names`` as they stand in ``source``, comments inside included.
+    """Return ``text`` with the attributes ``names`` copied from ``source``, with their comments.
 
     One that ``source`` does not have is left out.
 
@@ -151,10 +151,10 @@ class _TextParser:
         self._names = 0
 
     def attributes(self) -> Iterator[tuple[Attribute, int, int]]:
-        """Each with where it begins and ends."""
+        """Yield each attribute with its start and end offsets."""
         self._skip_blanks()
         while self._at < len(self._text):
-            # Before the value moves on: lines are counted forward, once.
+            # Take the line now, because lines are counted forward only once.
             start, line = self._at, self._line(self._at)
             value: Value
             if simple := self._simple():
@@ -312,7 +312,7 @@ class _TextParser:
         return self._error(message, self._at, end, _hint(self._text[self._last_value]))
 
     def _token(self) -> tuple[str, int]:
-        """Name and end of what stands where something else was expected."""
+        """Return the name and the end of the unexpected token."""
         if self._at >= len(self._text):
             return "end of file", self._at
         names = {"=": "EQUAL", ",": "COMMA", "[": "OBRACKET", "]": "CBRACKET", "\n": "end of line"}

@@ -35,7 +35,7 @@ class BadValue(ValueError):
 
 
 class NotSupported(BadValue):
-    """The value asks for a feature of OpenNebula that this release lacks.
+    """The value asks for a feature of OpenNebula that is not supported.
 
     Attributes:
         supported: the values that work, if any.
@@ -79,7 +79,7 @@ class Type(ABC, Generic[T]):
         """
 
     def format(self, value: T) -> str:
-        """Write a value in the form that OpenNebula, guests and older releases read."""
+        """Write a value in the form that OpenNebula, guests and older servers read."""
         return str(value)
 
     def is_empty(self, text: str) -> bool:
@@ -87,7 +87,7 @@ class Type(ABC, Generic[T]):
         return not bare(text)
 
     def read(self, text: str, default: D) -> T | D:
-        """Read a stored value. Older releases checked less: a bad one gives ``default``."""
+        """Read a stored value. It may never have been validated, so a bad one gives ``default``."""
         try:
             return default if self.is_empty(text) else self.parse(text)
         except BadValue:
@@ -249,7 +249,7 @@ class Choice(Type[str]):
 
     Args:
         words: the words that work.
-        later: words that OpenNebula knows and this release does not support.
+        later: words that OpenNebula knows but that are not supported.
     """
 
     def __init__(self, *words: str, later: tuple[str, ...] = ()) -> None:
@@ -267,7 +267,7 @@ class Choice(Type[str]):
 
 
 class Unsupported(Type[str]):
-    """A feature that this release lacks. Values that do not ask for it are accepted.
+    """An unsupported feature. Values that do not ask for it are accepted.
 
     Args:
         neutral: those values, in any case. Without any, every spelling of NO is neutral.
@@ -383,7 +383,7 @@ BOOLEAN = Boolean()
 UNSUPPORTED = Unsupported()
 NEVER = Never()
 HINT = UNSUPPORTED.tolerating(TEXT)
-"""A feature that this release lacks, and that an object does well without."""
+"""An unsupported feature that an object can do without."""
 IP = Ip()
 IP4 = Ip(4)
 IP6 = Ip(6)

@@ -1,1 +1,1 @@
-"""How a leader reaches hosts: ``interface`` is all that the rest of the server knows of it."""
+"""Drivers that reach hosts. The rest of the server depends only on ``interface``."""

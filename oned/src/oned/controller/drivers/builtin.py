@@ -1,4 +1,4 @@
-"""The drivers that come with the server."""
+"""The built-in drivers."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from oned.controller.drivers.ssh.driver import SshDriver
 
 
 def drivers(ssh_directory: Path, private: Sequence[Path] = ()) -> dict[str, Driver]:
-    """Drivers by the name that an order's target has.
+    """Return the drivers, keyed by the name in an order's target.
 
     Args:
         ssh_directory: has the key and the known hosts.

@@ -56,7 +56,7 @@ INVENTORY = Inventory(
 
 class DummyDriver:
     async def prepare(self) -> None:
-        """There is nothing to load."""
+        """Do nothing: there is nothing to load."""
 
     async def connect(self, host: str, token: Token) -> DummyConnection:
         del token
@@ -118,4 +118,4 @@ class DummyConnection:
             await asyncio.sleep(interval_seconds)
 
     def close(self) -> None:
-        """There is nothing to close."""
+        """Do nothing: there is nothing to close."""

@@ -24,7 +24,7 @@ _REPLY_BYTES_MAX = 2 * 2**20
 
 
 class HookExecutor:
-    """Runs commands whose relative programs are in ``directory``."""
+    """Runs hook commands. Relative program names are looked up in ``directory``."""
 
     def __init__(self, directory: Path, streams: Streams) -> None:
         self._directory, self._streams = directory, streams
@@ -32,7 +32,7 @@ class HookExecutor:
         self._threads = ThreadPoolExecutor(CONCURRENCY, "hook")
 
     async def execute(self, command: Invocation, target: Target | None) -> Outcome:
-        """Return the outcome, also of a command that cannot run. Cancellation kills it."""
+        """Run a command and return its outcome, even if it cannot start. Cancellation kills it."""
         async with self._slots:
             if target is None:
                 return await self._run_here(command)

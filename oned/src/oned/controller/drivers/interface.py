@@ -1,4 +1,4 @@
-"""The one interface between the server and whatever acts on hosts."""
+"""The interface between the server and the drivers that act on hosts."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from oned.errors import OnedError
 
 
 class Unreachable(OnedError):
-    """The host does not answer: what it did is unknown. The text says what to check."""
+    """The host does not answer, so the outcome is unknown. The message says what to check."""
 
 
 class Silent(Unreachable):
@@ -18,7 +18,7 @@ class Silent(Unreachable):
 
 
 class Fenced(Unreachable):
-    """The host obeys a later leader, or another zone."""
+    """The host rejected the leader token: it obeys a later leader, or another zone."""
 
 
 class LoginRefused(Unreachable):
@@ -37,20 +37,20 @@ class Connection(Protocol):
     """
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
-        """The result of an order, the same each time; ``progress`` gets lines of its output."""
+        """Run an order idempotently, and return its result. ``progress`` gets lines of output."""
         ...
 
     async def ask(self, query: Query) -> Result:
-        """The answer to a query."""
+        """Run a query, and return its result."""
         ...
 
     def reports(
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncIterator[Report]:
-        """A report at once, then at each interval, and within two seconds when domains change.
+        """Yield a report now, at each interval, and within two seconds of a domain's change.
 
         Args:
-            hypervisor: the host's VM_MAD: what it is checked for.
+            hypervisor: the host's VM_MAD, which selects the checks.
             datastores: the directory that has its datastores.
             interval_seconds: between two reports when nothing changes.
         """
@@ -67,9 +67,9 @@ class Driver(Protocol):
         ...
 
     async def connect(self, host: str, token: Token) -> Connection:
-        """A connection to a host that has stored ``token``, and rejects lower ones from now on.
+        """Connect to a host. It stores the leader token, and rejects lower ones from then on.
 
         Raises:
-            Unreachable: also after ten seconds without an answer.
+            Unreachable: the connection failed, or took more than ten seconds.
         """
         ...

@@ -1,1 +1,1 @@
-"""Between the servers of a zone: a port of their own, mutual TLS, frames and snapshots."""
+"""The peer port, which connects a zone's servers: mutual TLS, frames and snapshot streams."""

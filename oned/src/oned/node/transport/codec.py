@@ -1,7 +1,7 @@
-"""Frames between peers: one byte of kind, then MessagePack of a fixed shape.
+"""Encodes frames between peers: one byte for the type, then MessagePack with a fixed schema.
 
-Nothing is decoded that is not one of these shapes, so a frame can carry no code and no
-surprise; its length is bounded before it is read.
+Only these schemas are decoded, so a frame cannot carry code or unexpected types. Its length is
+limited before it is read.
 """
 
 from __future__ import annotations
@@ -25,43 +25,43 @@ from oned.raft.messages import (
 from oned.raft.types import NO_SERVER, Index, ServerId, Term
 
 PROTOCOL = 1
-"""Version of the frames; a peer that speaks another one is refused in its greeting."""
+"""The protocol version. A peer with another version is refused in the handshake."""
 
 DIGESTS = "digests"
-"""Answers with digests of its tables, and hears what they came to."""
+"""The peer takes part in the corruption check."""
 
 SAMPLES = "samples"
-"""Exchanges monitoring samples."""
+"""The peer exchanges monitoring samples."""
 
 SUPPORTS: tuple[str, ...] = (DIGESTS, SAMPLES)
-"""What this release can do that a former one of the same protocol cannot, by name.
+"""The optional features of the protocol that this server supports.
 
-A former release closes the connection on a frame that it does not know, and passes over fields of
-a known one. So a new kind of frame, or a promise that changes what an old one means, gets a name
-here, and is used with the peers that say it (``Link.supports``). Names are never reused.
+A server closes the connection on an unknown frame, and ignores unknown fields of a known one. A new
+type of frame, or a new meaning of an existing one, therefore gets a name here, and is used only
+with peers that announce it (``Link.supports``). Names are never reused.
 """
 
 NUMBER_MAX = 2**62
-"""Largest term, index or other number in a frame: what is added to it still fits everywhere.
+"""The largest term, index or other number in a frame. It leaves room for increments.
 
-A server keeps the highest term that it hears. One at the end of the range would leave no term for
-another election, here and after each restart.
+A server keeps the highest term that it sees, even across restarts. A term at the end of the range
+would leave none for another election.
 """
 
 LEASE_SECONDS_MAX = 600.0
-"""Longest lease that a leader may count on: its voters elect nobody else for so long."""
+"""The longest lease that a leader may request. Its voters elect no other leader during it."""
 
 FRAME_BYTES = 64 << 20
-"""Longest frame: a batch of entries, or one entry as long as the longest XML-RPC message."""
+"""The largest frame: a batch of entries, or one entry as large as the largest XML-RPC message."""
 
 
 Position: TypeAlias = tuple[Term, Index]
-"""A term, and an index of the log."""
+"""A term and a log index."""
 
 
 @dataclass(frozen=True, slots=True)
 class AppliedEntry:
-    """The last entry that a server has applied; ``checksum`` is of its data, None if compacted."""
+    """A server's last applied entry. ``checksum`` covers its data, and is None if compacted."""
 
     index: Index
     term: Term
@@ -70,13 +70,13 @@ class AppliedEntry:
 
 @dataclass(frozen=True, slots=True)
 class Holdings:
-    """What a server's disk holds.
+    """The state of a server's disk.
 
     Attributes:
-        run: a random name for the time since the database was opened.
-        opened: its term and its last entry at that time.
-        promised: its term, and the last entry that is durable here and committed: whoever opens
-            this disk later finds no less.
+        run: a random ID that changes whenever the database is opened.
+        opened: the term and the last index when it was opened.
+        promised: the term, and the last index that is both durable here and committed. The disk
+            must never have less later.
     """
 
     run: str
@@ -87,7 +87,7 @@ class Holdings:
 
 @dataclass(frozen=True, slots=True)
 class Remembered:
-    """The most that a peer is known to have promised, with which disk and in which run."""
+    """The highest position that a peer is known to have promised, with its disk and run."""
 
     disk: str
     run: str
@@ -96,15 +96,15 @@ class Remembered:
 
 @dataclass(frozen=True, slots=True)
 class Hello:
-    """First frame of both ends, and again whenever it changes: who is here, with which disk.
+    """The handshake: the sender's identity and disk. Both ends send it first, and on changes.
 
     Attributes:
-        history: see ``oned.model.tables.zone_history``; empty without a zone, and from a former
-            release.
-        holds: None from a former release.
-        remembers: what the sender remembers of the receiver.
-        proofs: that the sender is a member, for a receiver that has not heard of it: see
-            ``oned.model.tables.recognition``. None from a former release.
+        history: see ``oned.model.tables.zone_history``. Empty if the sender has no zone, or does
+            not report histories.
+        holds: None if the sender does not report its disk's state.
+        remembers: the sender's record of the receiver.
+        proofs: proofs of the sender's membership, for a receiver that does not list it: see
+            ``oned.model.tables.recognition``. May be empty.
     """
 
     protocol: int
@@ -121,11 +121,11 @@ class Hello:
 
 @dataclass(frozen=True, slots=True)
 class Adopt:
-    """The leader of ``term`` tells a server that the zone knows its name as ``server_id``.
+    """The leader of ``term`` assigns ``server_id`` to the receiver.
 
     Attributes:
-        history: the zone's.
-        discard: the disk whose content is not the zone's: the server is to begin with another one.
+        history: the zone's history.
+        discard: the ID of a disk with foreign data, which the receiver must replace.
     """
 
     zone_uuid: str
@@ -138,7 +138,7 @@ class Adopt:
 
 @dataclass(frozen=True, slots=True)
 class DigestRequest:
-    """The leader asks what a range of a table holds at one index: see ``node.corruption``."""
+    """The leader asks for the digest of a table's range at one index: see ``node.corruption``."""
 
     term: Term
     number: int
@@ -150,7 +150,7 @@ class DigestRequest:
 
 @dataclass(frozen=True, slots=True)
 class DigestReply:
-    """The answer; empty when the index had gone by."""
+    """A digest, which is empty if the server was already past the index."""
 
     number: int
     digest: str
@@ -158,7 +158,10 @@ class DigestReply:
 
 @dataclass(frozen=True, slots=True)
 class DigestVerdict:
-    """What the comparison came to: a server whose database is to be replaced, or nobody's."""
+    """The result of a comparison.
+
+    ``replace`` is the server that must replace its database, if any.
+    """
 
     term: Term
     replace: ServerId
@@ -204,19 +207,18 @@ _INTEGERS = {
     )
     for kind in _KINDS
 }
-"""The fields of each frame that hold a number."""
+"""The integer fields of each type of frame."""
 
 
 def encode(frame: Frame) -> bytes:
-    """The bytes of a frame."""
     return _NUMBERS[type(frame)] + _ENCODER.encode(frame)
 
 
 def decode(data: bytes) -> Frame:
-    """The frame in ``data``.
+    """Decode and validate a frame.
 
     Raises:
-        PeerError: it is none that this release knows.
+        PeerError: the frame is unknown or malformed.
     """
     if not data or data[0] >= len(_DECODERS):
         raise PeerError("a frame of an unknown kind")
@@ -229,10 +231,10 @@ def decode(data: bytes) -> Frame:
 
 
 def _check(frame: Frame) -> None:
-    """Refuse what no server that follows the protocol says: the core relies on it.
+    """Reject values that no correct server sends, since the Raft core trusts its input.
 
     Raises:
-        PeerError: a number out of range, or entries that do not follow each other.
+        PeerError: a number is out of range, or entries are not consecutive.
     """
     for name in _INTEGERS[type(frame)]:
         if not NO_SERVER <= getattr(frame, name) <= NUMBER_MAX:

@@ -14,13 +14,13 @@ from oned.node.transport import codec
 from oned.node.transport.codec import Frame, Hello, Remembered
 
 QUEUE_FRAMES = 1024
-"""Frames that may wait for a slow connection; beyond that they are lost, which Raft expects."""
+"""The most frames queued for a slow peer. Further ones are dropped, which Raft tolerates."""
 
 QUEUE_BYTES = 128 << 20
 
 REFUSED = aiohttp.WSCloseCode.POLICY_VIOLATION
 REASON_BYTES = 123
-"""The longest reason for which a WebSocket has room."""
+"""The longest reason that fits into a WebSocket close frame."""
 
 WebSocket = aiohttp.ClientWebSocketResponse | web.WebSocketResponse
 
@@ -30,10 +30,10 @@ class Link:
 
     Attributes:
         name: the peer's name, from its certificate.
-        hello: what the peer last said of itself; None until its first frame.
-        remembered: the most that the peer is known to have promised before it sent what arrives
-            next: before this connection was opened, or on it. Other connections may be ahead.
-        refused: why its word does not count, see ``oned.node.lineage``; empty when it does.
+        hello: the peer's latest handshake; None until its first frame.
+        remembered: the highest position that the peer promised before sending the next frame, that
+            is, on this connection or before it was opened. Other connections may be ahead.
+        refused: why the peer's messages are ignored (see ``oned.node.lineage``), or "".
     """
 
     def __init__(self, name: str, socket: WebSocket, remembered: Remembered | None = None) -> None:
@@ -53,7 +53,7 @@ class Link:
         return self._queued_bytes
 
     def supports(self, name: str) -> bool:
-        """Whether the peer said that it can do this: see ``codec.SUPPORTS``."""
+        """Whether the peer has announced this feature: see ``codec.SUPPORTS``."""
         return self.hello is not None and name in self.hello.supports
 
     def was_closed_for(self, refusal: str) -> bool:
@@ -61,12 +61,12 @@ class Link:
         return self._close_reason.encode() == refusal.encode()[:REASON_BYTES]
 
     def send(self, frame: Frame) -> bool:
-        """Queue a frame; False when it was dropped because the peer is too slow."""
+        """Queue a frame. Return False if it was dropped because the peer is too slow."""
         data = codec.encode(frame)
         if len(self._queue) >= QUEUE_FRAMES or self._queued_bytes + len(data) > QUEUE_BYTES:
             if not isinstance(frame, Hello):
                 return False
-            # Without the greeting, later frames would count for the former disk or run.
+            # Never drop a handshake, or later frames would count for the previous disk or run.
             self._queue.clear()
             self._queued_bytes = 0
         self._queue.append(data)
@@ -75,10 +75,10 @@ class Link:
         return True
 
     async def receive(self) -> Frame | None:
-        """The next frame; None when the connection has ended.
+        """Return the next frame, or None if the connection has closed.
 
         Raises:
-            PeerError: the peer sent something that is no frame.
+            PeerError: the peer sent an invalid frame, or refused this server.
         """
         message = await self._socket.receive()
         if message.type is aiohttp.WSMsgType.BINARY:
@@ -91,9 +91,9 @@ class Link:
         return None
 
     async def close(self, refusal: str = "", farewell: Frame | None = None) -> None:
-        """Close the connection; a peer that is refused learns why, after a last frame if any."""
+        """Close the connection, after sending ``farewell``, with ``refusal`` as the reason."""
         self._writer.cancel()
-        # Not awaited itself: its being cancelled must not hide that whoever closes is, too.
+        # Awaiting the task directly would confuse its cancellation with the caller's.
         await asyncio.wait([self._writer])
         with contextlib.suppress(ConnectionError, TimeoutError, aiohttp.ClientError):
             if farewell is not None:
@@ -104,8 +104,9 @@ class Link:
                 await self._socket.close()
 
     async def _write(self) -> None:
-        # Only ``close`` cancels it. A cancelled task would keep its traceback, and that this link
-        # and the buffers below it, until Python's collector looks: days in a quiet process.
+        # Only ``close`` cancels this. Suppress that, because a cancelled task keeps its traceback,
+        # and with it this link and its buffers, until the next garbage collection: days in a quiet
+        # process.
         with contextlib.suppress(ConnectionError, aiohttp.ClientError, asyncio.CancelledError):
             while True:
                 await self._wake.wait()

@@ -1,7 +1,7 @@
-"""The peers' port, and connections to all members: who is there, and frames to and from them.
+"""Listens on the peer port, keeps connections to all members, and exchanges frames.
 
-Losing a frame is normal and raises nothing into the node. A peer is known by the name in
-its certificate; which server id that is, and whether it may speak for it, the node decides.
+Losing a frame is normal, and raises no error in the node. A peer is identified by the name in its
+certificate. The node decides which server ID that name may use.
 """
 
 from __future__ import annotations
@@ -28,22 +28,24 @@ from oned.node.transport.sockets import AcceptedSocket, PeerConnector, authentic
 
 CONNECT_SECONDS = 2.0
 REDIAL_SECONDS = (0.05, 1.0)
-"""First and longest pause between attempts to reach a member; it doubles in between."""
+"""The first and the longest pause between attempts to connect to a member. It doubles each time."""
 
 IDLE_SECONDS = 10.0
-"""A connection on which nothing at all was heard for so long is dead (WebSocket ping)."""
+"""After this much silence, a WebSocket ping checks whether the connection is dead."""
 
 LINKS_A_PEER = 4
-"""Each end keeps one to the other; more are left over from a peer that lost its own. The oldest is
-closed for a newer one."""
+"""The most connections per peer. Beyond this, the oldest is closed.
+
+Each end opens one. Others are stale ones that the peer has lost.
+"""
 
 CONNECTIONS = 512
 CONNECTIONS_BY_ADDRESS = 128
-"""A whole zone may be behind one address. Who has shown no certificate makes way for the next."""
+"""High, because a whole zone may share one address. Unauthenticated connections are evicted."""
 
 REFUSALS_KNOWN = 100
 REFUSED_AGAIN_SECONDS = 600.0
-"""A refusal is logged again after that long; as many peers' are remembered."""
+"""The interval before a refusal is logged again. ``REFUSALS_KNOWN`` peers are tracked."""
 
 _log = structlog.get_logger()
 
@@ -53,32 +55,32 @@ class Untold(PeerError):
 
 
 class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
-    """What happens at the port; all are called on the event loop."""
+    """Callbacks of the peer port. All are called on the event loop."""
 
     def hello(self, name: str) -> Hello:
-        """What this server says of itself to the peer of this name."""
+        """Return this server's handshake for a peer."""
         ...
 
     def remembers(self, name: str) -> Remembered | None:
-        """The most that the peer of this name is known to have promised."""
+        """Return the highest position that a peer is known to have promised."""
         ...
 
     def is_listed(self, name: str) -> bool:
-        """Whether a peer of this name is greeted before it has shown that it is a member."""
+        """Whether to send this peer a handshake before it has proved its membership."""
         ...
 
     def link_opened(self, link: Link) -> None:
-        """A peer has greeted, maybe again.
+        """Handle a peer's first or updated handshake.
 
         Raises:
-            PeerError: it is refused.
+            PeerError: the peer is refused.
         """
         ...
 
     def link_closed(self, link: Link) -> None: ...
 
     def peer_gone(self, name: str) -> None:
-        """There is no connection to this peer, and its machine says that nobody listens."""
+        """Handle a peer that has no connection, and whose machine refuses new ones."""
         ...
 
     def frame_received(self, link: Link, frame: Frame) -> None: ...
@@ -126,7 +128,7 @@ class Peers:
         self._listener: Listener | None = None
 
     async def start(self) -> None:
-        """Listen.
+        """Start listening.
 
         Raises:
             PeerError: the address cannot be listened on.
@@ -155,9 +157,9 @@ class Peers:
         self.certificates.start()
 
     async def stop(self) -> None:
-        """Close everything."""
-        # Peers dial again at once, and a handshake that has begun outlasts the port: a server that
-        # is fenced would seem to be there for as long as its process.
+        """Close all connections and the port."""
+        # Peers redial immediately, and a connection that is being accepted outlives the listener.
+        # Refuse it, or a fenced server would look reachable for as long as its process runs.
         self._stopping = True
         for task in self._dialers.values():
             task.cancel()
@@ -180,9 +182,9 @@ class Peers:
             self._dialers[key] = asyncio.create_task(self._dial(*key), name=f"dial {key[0]}")
 
     def link(self, name: str) -> Link | None:
-        """The newest connection on which a peer has greeted.
+        """Return the newest connection on which a peer has sent its handshake.
 
-        An older one may belong to a machine that is gone, which only a missed ping tells.
+        An older one may lead to a dead machine, which only a missed ping reveals.
         """
         for link in reversed(self._links.get(name, ())):
             if link.hello is not None:
@@ -190,11 +192,11 @@ class Peers:
         return None
 
     def greeted(self) -> list[Link]:
-        """All connections on which a peer has greeted."""
+        """Return all connections on which the peer has sent its handshake."""
         return [link for links in self._links.values() for link in links if link.hello is not None]
 
     def greet_again(self) -> None:
-        """Tell all peers what has changed about this server."""
+        """Send all peers an updated handshake."""
         for name, links in self._links.items():
             hello = self._events.hello(name)
             for link in links:
@@ -202,14 +204,14 @@ class Peers:
                     link.send(hello)
 
     def refuse(self, link: Link, reason: str) -> None:
-        """Close a connection, since the peer is no member any more."""
+        """Close the connection of a peer that is no longer a member."""
         self._say(link.name, reason)
         self._close_soon(link, reason)
 
     async def send_snapshot(
         self, name: str, address: str, path: Path, checksum: str, headers: Mapping[str, str]
     ) -> int:
-        """Stream a snapshot to a peer, from where an earlier stream broke off.
+        """Stream a snapshot to a peer, resuming an interrupted stream.
 
         Returns:
             The index that the peer holds now.
@@ -252,7 +254,10 @@ class Peers:
             pause = min(pause * 2, longest)
 
     async def _connect(self, name: str, address: str) -> bool:
-        """Connect and stay until the connection ends; whether the peer has greeted."""
+        """Connect, and serve the connection until it ends.
+
+        Return whether the handshake succeeded.
+        """
         remembered = self._events.remembers(name)
         async with self._session(name) as session:
             async with asyncio.timeout(CONNECT_SECONDS):
@@ -264,7 +269,7 @@ class Peers:
             return await self._converse(Link(name, socket, remembered))
 
     def _session(self, name: str) -> aiohttp.ClientSession:
-        """What reaches this peer and nobody else."""
+        """Create a session that connects only to this peer."""
         return aiohttp.ClientSession(
             connector=PeerConnector(name, self.zone_uuid, self.certificates)
         )
@@ -279,7 +284,7 @@ class Peers:
         return socket
 
     async def _converse(self, link: Link) -> bool:
-        """Greet, then hand frames to the node until the connection ends."""
+        """Send the handshake, then pass frames to the node until the connection ends."""
         links = self._links.setdefault(link.name, [])
         links.append(link)
         if len(links) > LINKS_A_PEER:
@@ -298,11 +303,11 @@ class Peers:
             refusal = str(error)
             self._say(link.name, refusal)
             if link.hello is not None and link.hello.history and not isinstance(error, Untold):
-                # A former member may learn from it what became of the zone. A former release would
-                # come back at once, since it was greeted.
+                # The handshake tells a former member what became of the zone. A peer that reports
+                # no history would take it for acceptance, and redial immediately.
                 farewell = self._events.hello(link.name)
         except ConnectionError:
-            pass  # a broken connection is normal; the dialer makes another
+            pass  # a broken connection is normal; the dialer reconnects
         finally:
             links.remove(link)
             if not links:
@@ -316,7 +321,7 @@ class Peers:
     def _redial(self, opened_at: float) -> None:
         """After a lost connection, dial all peers now: if a process died, an election needs them.
 
-        Connections that end as soon as they are made cause this only once in a longest pause.
+        Connections that fail immediately trigger this at most once per longest pause.
         """
         now = self._now()
         if now - min(opened_at, self._redialed_at) > REDIAL_SECONDS[-1]:
@@ -325,7 +330,7 @@ class Peers:
                 lost.set()
 
     def _say(self, name: str, refusal: str) -> None:
-        """Log a refusal, once for as many attempts as a peer makes."""
+        """Log a refusal once, however often the peer retries."""
         now = self._now()
         said, at = self._refusals.get(name, ("", 0.0))
         if refusal != said or now > at + REFUSED_AGAIN_SECONDS:
@@ -350,7 +355,7 @@ class Peers:
     # --- checking ------------------------------------------------------------------
 
     def _peer(self, request: web.Request) -> str:
-        """The name of the peer at the other end, which showed a certificate of our zone."""
+        """Authenticate a request by its certificate, and return the peer's name."""
         try:
             name = authenticate(request.transport, self.certificates, self.zone_uuid)
         except PeerError as error:

@@ -15,21 +15,24 @@ from oned.errors import PeerError
 
 BLOCK = 128 << 10
 BYTES_A_SECOND = 48 << 20
-"""A stream takes no more than this of the leader's time, network and disk."""
+"""The rate limit of a stream, which protects the leader's CPU, network and disk."""
 
 STALL_SECONDS = 10.0
-"""A stream that moves nothing for so long is aborted. A frozen or disconnected peer closes no
-connection, and would block every later stream to the same server."""
+"""A stream without progress for this long is aborted.
+
+A frozen or disconnected peer does not close the connection, which would block all later streams to
+it.
+"""
 
 ANSWER_SECONDS = 300.0
-"""How long the sender waits for an answer: the receiver installs the snapshot first."""
+"""How long the sender waits for the answer, which comes after the snapshot is installed."""
 
 
 class SnapshotEvents(Protocol):
-    """What the receiver does with a snapshot."""
+    """The receiver's callbacks."""
 
     def snapshot_offset(self, name: str, checksum: str) -> int:
-        """How many bytes of this snapshot are here already.
+        """Return how many bytes of this snapshot were already received.
 
         Raises:
             PeerError: it is refused.
@@ -39,7 +42,7 @@ class SnapshotEvents(Protocol):
     async def snapshot_received(
         self, name: str, headers: Mapping[str, str], offset: int, blocks: AsyncIterator[bytes]
     ) -> int:
-        """Store and install a streamed snapshot; the index it ends with.
+        """Store and install a streamed snapshot, and return its last index.
 
         Raises:
             PeerError: it is refused or damaged.
@@ -48,7 +51,10 @@ class SnapshotEvents(Protocol):
 
 
 def routes(events: SnapshotEvents, peer: Callable[[web.Request], str]) -> list[web.RouteDef]:
-    """The receiving end; ``peer`` authenticates a request and returns the sender's name."""
+    """Return the receiver's routes.
+
+    ``peer`` authenticates a request and returns the sender's name.
+    """
 
     async def tell_offset(request: web.Request) -> web.Response:
         name = peer(request)
@@ -80,10 +86,10 @@ async def send(
     *,
     connect_seconds: float,
 ) -> int:
-    """Send what the receiver lacks of a file; returns the index that it holds then.
+    """Send the part of a file that the receiver lacks, and return the receiver's new index.
 
     Raises:
-        PeerError: it refuses.
+        PeerError: the receiver refused it.
         TimeoutError: the stream has stalled.
     """
     timeout = aiohttp.ClientTimeout(total=None, sock_connect=connect_seconds)
@@ -102,10 +108,10 @@ async def send(
 
 
 async def _answer(response: aiohttp.ClientResponse, name: str) -> int:
-    """A number in a peer's answer.
+    """Return a number from a peer's JSON answer.
 
     Raises:
-        PeerError: it refuses.
+        PeerError: the peer refused the request.
     """
     answer = await response.json()
     if response.status != 200:  # noqa: PLR2004
@@ -131,7 +137,7 @@ async def _received(request: web.Request) -> AsyncIterator[bytes]:
 
 
 async def _blocks(path: Path, offset: int, deadline: asyncio.Timeout) -> AsyncIterator[bytes]:
-    """The rest of a file, no faster than a stream may be; each block extends the deadline."""
+    """Yield the rest of a file at the rate limit. Each block extends the deadline."""
     loop = asyncio.get_running_loop()
     started, sent = loop.time(), 0
     with path.open("rb") as file:

@@ -1,4 +1,4 @@
-"""aiohttp's connections, as the peers' port needs them."""
+"""Adapts aiohttp's connections to the peer port: authentication, and freeing memory early."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ def authenticate(
     zone_uuid: str,
     name: str | None = None,
 ) -> str:
-    """The name of the server at the other end. The connection lasts while its CA is trusted.
+    """Verify the peer, and return its name. The connection is closed if its CA is removed.
 
     Raises:
-        PeerError: it is no server of this zone, or not the one of this ``name``.
+        PeerError: the peer is not a server of this zone, or not the server ``name``.
     """
     if transport is None or transport.is_closing():
         raise PeerError("the connection was closed")
@@ -58,10 +58,10 @@ class PeerConnector(aiohttp.TCPConnector):
 
 
 class AcceptedSocket(web.WebSocketResponse):
-    """A WebSocket whose memory is free as soon as it is closed.
+    """A WebSocket that frees its memory as soon as it is closed.
 
-    With a heartbeat, aiohttp's socket and the connection below it refer to each other for ever: 50
-    KiB of TLS buffers, of which Python's collector sees a few objects. It may take days to look.
+    With a heartbeat, aiohttp's socket and its connection form a reference cycle that holds 50 KiB
+    of TLS buffers. These are few objects, so the garbage collector may not run for days.
     """
 
     def __init__(self, request: web.Request, **options: Any) -> None:
@@ -69,6 +69,6 @@ class AcceptedSocket(web.WebSocketResponse):
         self._connection = request.protocol
 
     async def close(self, **options: Any) -> bool:
-        with contextlib.suppress(AttributeError):  # a name inside aiohttp
+        with contextlib.suppress(AttributeError):  # private to aiohttp
             self._connection._data_received_cb = None  # noqa: SLF001
         return await super().close(**options)

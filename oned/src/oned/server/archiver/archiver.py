@@ -77,7 +77,7 @@ class Archiver:
             self._task = asyncio.create_task(self._run())
 
     def note_leadership(self) -> None:
-        """Call this before transferring leadership at shutdown, so that the archive reaches to now."""
+        """Call this before the leadership transfer at shutdown, to archive up to this moment."""
         now = moments.now()
         self._last_confirmed_us = now if self._leads(is_confirmed=True) else None
 

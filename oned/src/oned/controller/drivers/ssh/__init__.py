@@ -1,10 +1,11 @@
-"""Hosts that are reached over SSH, where ``oned.agent`` does the work.
+"""The SSH driver, which runs ``oned.agent`` on hosts.
 
-driver       loads the rest when a zone has hosts
-login        key, known hosts and the SSH handshake
-launch       installs the agent and starts it
-connection   calls to the agent, and whether it still answers
-replies      checks what the agent says
-uploads      sends a user's file from the leader to a host
-advice       what to do about each failure
+- ``driver``: imports the rest once a zone has hosts
+- ``login``: the key, known hosts and the SSH handshake
+- ``launch``: installs and starts the agent
+- ``connection``: calls to the agent, and liveness checks
+- ``replies``: validates the agent's replies
+- ``streams``: byte streams to programs on a host
+- ``uploads``: sends a user's file from the leader to a host
+- ``advice``: error messages with remedies
 """

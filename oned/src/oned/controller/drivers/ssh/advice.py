@@ -1,4 +1,4 @@
-"""Why a host cannot be reached, each time with the command that fixes it."""
+"""Error messages for an unreachable host, each with the command that fixes the problem."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ DEFAULT_USER = "oneadmin"
 
 @dataclass(frozen=True, slots=True)
 class Advice:
-    """Messages about one host; ``host``, ``port`` and ``user`` are what ``config`` makes of it."""
+    """Messages about one host.
+
+    ``host``, ``port`` and ``user`` are as SSH's ``config`` resolves them.
+    """
 
     directory: Path
     host: str

@@ -18,7 +18,7 @@ from oned.controller.drivers.ssh.uploads import Uploads
 
 PING_SECONDS = 3.0
 UNANSWERED_MAX = 2
-"""Pings are counted, not seconds: a leader that was paused itself does not blame its hosts."""
+"""Count pings rather than seconds, so that a leader that was paused does not blame its hosts."""
 UNSENT_BYTES_MAX = 2 * wire.REQUEST_BYTES_MAX
 _READ_BYTES_PER_SECOND = 2 * wire.REPLY_BYTES_MAX
 _READ_PAUSE_SECONDS = 0.001
@@ -59,7 +59,7 @@ class AgentConnection:
         self._pinger = asyncio.create_task(self._ping())
 
     async def accept(self, token: Token) -> None:
-        """Have the host store the token; the connection is closed if it does not."""
+        """Send the leader token. The connection is closed if the host rejects it."""
         try:
             await self._result("accept", token=token)
         except BaseException:
@@ -159,7 +159,7 @@ class AgentConnection:
                     self._receive(replies.parse(line))
                 else:
                     is_greeted = line.endswith(wire.GREETING)
-                # A host that never stops talking gets only a share of the event loop.
+                # Throttle, so that a host that floods its output cannot monopolise the event loop.
                 await asyncio.sleep(_READ_PAUSE_SECONDS + len(line) / _READ_BYTES_PER_SECOND)
             await self._process.wait_closed()
             if (status := self._process.returncode) is not None:
@@ -193,7 +193,7 @@ class AgentConnection:
         self._fail(lambda: Unreachable(self._lost(reason)))
 
     def _fail(self, failure: Callable[[], Unreachable]) -> None:
-        """End all calls, each with an exception of its own; the first reason stays."""
+        """Fail all calls, each with its own exception object. The first reason wins."""
         if self._failure:
             return
         self._failure = failure

@@ -1,7 +1,7 @@
 """Starts the agent on a host, and installs it first if the host lacks this version.
 
-A version's directory is named by the hash of its sources. So each server talks to its own version
-during an upgrade, and a new leader needs one command to start it.
+Each version's directory is named after the hash of its sources. Each server therefore talks to its
+own version during an upgrade, and a new leader needs one command to start it.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from oned.controller.drivers.ssh.uploads import Uploads
 T = TypeVar("T")
 
 VERSIONS = ".oned/agents"
-"""In the home directory on a host."""
+"""The directory of the installed versions, relative to the home directory on a host."""
 START_SECONDS = 9.0
 STREAM_START_SECONDS = 30.0
 _KEEPALIVE_SECONDS = 10
@@ -42,7 +42,7 @@ _COMMAND_NOT_FOUND = 127
 
 
 def agent_sources() -> dict[str, str]:
-    """The text of the agent's files by path."""
+    """Return the agent's source files by path."""
     package = Path(oned.agent.__file__).parent
     return {"oned/__init__.py": ""} | {
         f"oned/agent/{path.relative_to(package)}": path.read_text("utf-8")
@@ -77,7 +77,7 @@ class Launcher:
     async def stream(
         self, host: str, program: str, request: Mapping[str, object]
     ) -> AsyncIterator[ProgramStream]:
-        """Run a program on a connection of its own, so that its data delays no order."""
+        """Run a program on a separate connection, so that its data cannot delay orders."""
 
         async def start() -> ProgramStream:
             command = f"{self._run_module} oned.agent.streams {shlex.quote(program)}"

@@ -23,12 +23,12 @@ from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
 
 LOGIN_SECONDS = 9.0
 SPACING_SECONDS = 0.005
-"""Between the starts of two handshakes: the event loop is free for other work in between."""
+"""The minimum time between the starts of two handshakes, which keeps the event loop responsive."""
 _RESOLVERS = 8
 _HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
 # Diffie-Hellman in large groups would block the event loop for longer than a heartbeat.
 _KEY_EXCHANGES = "mlkem*,curve25519-*,ecdh-sha2-nistp*"
-# AES-GCM is one call of OpenSSL for a packet, and much the cheapest.
+# AES-GCM needs one OpenSSL call per packet, and is by far the cheapest.
 _CIPHERS = "aes*-gcm@openssh.com,chacha20-poly1305@openssh.com,aes*-ctr"
 
 
@@ -41,7 +41,7 @@ class _Settings(NamedTuple):
 class _Dialer:
     """Opens TCP connections for the library, in the role of its tunnel.
 
-    It resolves names in threads of its own: slow DNS for hosts must not delay the lookup of a peer.
+    It resolves names in its own threads, so that slow DNS for hosts cannot delay lookups of peers.
     """
 
     def __init__(self) -> None:
@@ -69,11 +69,11 @@ class Login:
         self._dialer = _Dialer()
 
     async def connect(self, host: str) -> asyncssh.SSHClientConnection:
-        """An authenticated connection to a host whose key is known; else ``Unreachable``."""
+        """Log in to a host whose key is known, or raise ``Unreachable``."""
         if not _HOST.fullmatch(host):
             raise Unreachable(f"{host!r} is neither a host name nor an IP address.")
         # A new leader connects to all hosts at once. Spacing the handshakes leaves time for
-        # heartbeats, and unlike a pool of slots it gives a dead host nothing to hold on to.
+        # heartbeats, and unlike a pool of slots it cannot be blocked by dead hosts.
         async with self._turn:
             options, advice, is_known = await asyncio.to_thread(self._read_settings, host)
             await asyncio.sleep(SPACING_SECONDS)
@@ -136,7 +136,7 @@ def _read_key(path: Path) -> asyncssh.SSHKey:
 
 
 def _plain_config(path: Path, stack: ExitStack) -> Path:
-    """The file, or a temporary copy in plain UTF-8: the library reads only paths."""
+    """Return the file, or a temporary copy in plain UTF-8. The library accepts only paths."""
     if not path.exists():
         return path
     plain = textfiles.read_text(path).encode()
@@ -148,7 +148,7 @@ def _plain_config(path: Path, stack: ExitStack) -> Path:
 
 
 def _options(host: str, key: asyncssh.SSHKey, config: Path) -> asyncssh.SSHClientConnectionOptions:
-    """What is set here wins over ``config``, and keeps the library out of the home directory."""
+    """Build options that override ``config``, and keep the library out of the home directory."""
     return asyncssh.SSHClientConnectionOptions(
         host=host,
         config=[config] if config.exists() else None,

@@ -1,4 +1,7 @@
-"""Checks what a host says. A guest may have taken it over, and its words reach tables and XML."""
+"""Validates a host's replies.
+
+A guest may have compromised it, and its text reaches tables and XML.
+"""
 
 from __future__ import annotations
 
@@ -11,19 +14,19 @@ from oned.agent.protocol.wire import REPLY_BYTES_MAX, TEXT_MAX, Reply
 
 NUMBER_MAX = 2**53
 ITEMS_MAX = 10_000
-"""Domains or directories of a host."""
+"""The most domains or directories of a host."""
 STORED_MAX = 64
-"""Attributes, problems and warnings together: they go into the host's template."""
+"""The most attributes, problems and warnings in total. They are stored in the host's template."""
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 _ATTRIBUTE = re.compile(r"[A-Z][A-Z0-9_]{0,63}")
 _decoder = msgspec.json.Decoder(Reply)
 
 
 def parse(line: bytes) -> Reply:
-    """A reply with known keys only, and texts that are short and printable.
+    """Parse a reply, keeping only known keys, and making texts short and printable.
 
     Raises:
-        ValueError: no agent of ours would say this.
+        ValueError: a genuine agent would not send this.
     """
     if len(line) > REPLY_BYTES_MAX or not line.endswith(b"\n"):
         raise ValueError("it is too long or incomplete")

@@ -27,7 +27,10 @@ class ProgramStream:
         self._stderr = asyncio.create_task(last_line(process.stderr))
 
     async def begin(self, request: Mapping[str, object]) -> None:
-        """Send the request, and wait until the program is ready; else ``AgentEnded``."""
+        """Send the request, and wait until the program is ready.
+
+        Raises ``AgentEnded`` if it exits.
+        """
         with suppress(BrokenPipeError):
             self._process.stdin.write(wire.encode(request))
         try:

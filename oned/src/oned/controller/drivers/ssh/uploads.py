@@ -34,7 +34,7 @@ class Uploads:
 
     @asynccontextmanager
     async def offer(self, origin: Origin) -> AsyncIterator[Origin]:
-        """The origin, with a ``fallback`` if this server has the file and users may import it."""
+        """Yield the origin, with a ``fallback`` URL if users may import the file from here."""
         with ExitStack() as stack:
             if file := await asyncio.to_thread(open_permitted, origin, self._private):
                 upload = _Upload(stack.enter_context(file))
@@ -106,7 +106,7 @@ class _Upload:
         self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]
     ) -> None:
         expected, descriptor, sent = f"GET /{self.secret} ".encode(), self._file.fileno(), 0
-        # The host notices a file that ends early by its length.
+        # The host detects a truncated file by its Content-Length.
         with suppress(OSError, EOFError, asyncssh.Error):
             if not secrets.compare_digest(await reader.readexactly(len(expected)), expected):
                 return
