@@ -10,10 +10,12 @@ import subprocess
 import sys
 import threading
 import time
+from pathlib import Path
 
 import pytest
 import structlog
 
+import oned
 from oned.errors import ConfigError
 from oned.telemetry import destinations, logs
 from oned.telemetry.destinations import LogFile
@@ -36,11 +38,13 @@ class Terminal(io.StringIO):
         return True
 
 
-def log_from(room):
+def log_from(package):
     """A logger in a module of ``oned``, as far as the log can tell."""
     code = "def say(log, method, text, facts): getattr(log, method)(text, **facts)"
-    scope = {"__name__": f"oned.{room}"}
-    exec(compile(code, f"/lib/oned/{room}/any.py", "exec"), scope)
+    scope = {"__name__": f"oned.{package}"}
+    folder = Path(oned.__file__).parent / package
+    assert folder.is_dir(), f"{package} was renamed, and so must be its key in telemetry.lines"
+    exec(compile(code, str(folder / "any.py"), "exec"), scope)
     return lambda method, text, **facts: scope["say"](structlog.get_logger(), method, text, facts)
 
 
@@ -48,7 +52,7 @@ def test_lines_are_opennebulas():
     stream = io.StringIO()
     logs.setup(3, stream, Lines(0))
     log_from("node")("info", "role changed", role="leader", term=3)
-    log_from("failover")("error", "hook failed", error="exit code 1", told='"a"')
+    log_from("leader_hooks")("error", "hook failed", error="exit code 1", told='"a"')
     log_from("api")("debug", "call")
     logging.getLogger("aiohttp").warning("a library's")
     found = [LINE.fullmatch(line).groups() for line in stream.getvalue().splitlines()]

@@ -29,11 +29,11 @@ _MODULES = {
     "storage": "DBM",
     "api": "ReM",
     "transactions": "ReM",
-    "failover": "HKM",
+    "leader_hooks": "HKM",
 }
 """OpenNebula's module name for each package. All others are ``ONE``, the daemon itself."""
 
-_ROOM = re.compile(r".*/oned/(\w+)/")
+_PACKAGE = re.compile(r".*/oned/(\w+)/")
 _PLAIN = re.compile(r"""[^\s"'=\\]+""")
 
 
@@ -52,8 +52,8 @@ class Lines:
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> str:
         letter, rank = _LEVELS.get(event.pop("level", ""), _LEVELS["error"])
-        room = _ROOM.match(event.pop(_SOURCE.value, ""))
-        module = _MODULES.get(room[1] if room else "", "ONE")
+        package = _PACKAGE.match(event.pop(_SOURCE.value, ""))
+        module = _MODULES.get(package[1] if package else "", "ONE")
         more = [event.pop(name) for name in ("exception", "stack") if event.get(name)]
         text = " ".join(
             [str(event.pop("event", "")), *(f"{name}={_shown(v)}" for name, v in event.items())]
