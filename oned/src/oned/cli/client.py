@@ -1,7 +1,7 @@
 """A small, synchronous client of OpenNebula's XML-RPC API.
 
-Values go out with their Python type: ``int`` as i4, ``bool`` as boolean, ``str`` as string, and
-answers come back the same way. One call, one connection: a command makes few of them.
+Values keep their Python type in both directions: ``int`` is i4, ``bool`` is boolean, and ``str`` is
+string. Each call opens its own connection, because a command makes only a few.
 """
 
 from __future__ import annotations
@@ -29,25 +29,25 @@ from oned.errors import OnedError
 from oned.printable import printable
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
-"""Longer than the longest wait inside the front-end, so that its own answer is what is seen."""
+"""Longer than any wait inside the front-end, so that its own answer arrives first."""
 
 CERTIFICATES_MAX = 1000
-"""Files of ONE_CERT_DIR that are looked at."""
+"""The most files that are read from ONE_CERT_DIR."""
 
 CERTIFICATE_BYTES = 2**20
 
 LISTINGS_MAX = 5
-"""Looks at a directory whose files are changed while they are read."""
+"""The most attempts to read a directory whose files are being replaced."""
 
 MAXIMUM_ANSWER = 2**30
-"""Bytes of one answer."""
+"""The largest answer, in bytes."""
 
 BACKUP_SECONDS = 1800.0
 """How long a server may take to write a backup before it sends the first byte."""
 
 _REACH_TIMEOUT_SECONDS = 2.0
 _REACH_PAUSE_SECONDS = 0.5
-"""Nobody tells when a network has learnt of a pod."""
+"""The polling interval while the network learns of a new pod."""
 
 _BLOCK = 2**20
 _SAID_BYTES = 1000
@@ -60,7 +60,7 @@ _NOT_IN_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
 
 class ClientError(OnedError):
-    """The call was not answered, or not in a way that can be understood."""
+    """The call got no answer, or an invalid one."""
 
 
 class UnreachableError(ClientError):
@@ -75,7 +75,7 @@ class ApiError(ClientError):
     """The front-end refused.
 
     Attributes:
-        message: its text, ``[one.zone.info] Error getting zone [7].``
+        message: its message, such as ``[one.zone.info] Error getting zone [7].``
         code: OpenNebula's error code, 0x400 for example.
     """
 
@@ -87,10 +87,10 @@ class ApiError(ClientError):
 
 @dataclass(frozen=True, slots=True)
 class FetchedBackup:
-    """A backup that arrived whole.
+    """A completely downloaded backup.
 
     Attributes:
-        index: the log entry up to which it holds everything.
+        index: the last log entry that it includes.
         checksum: SHA-256 in hexadecimal.
         size: in bytes.
     """
@@ -105,9 +105,9 @@ class Client:
     """Calls one endpoint as one user.
 
     Attributes:
-        endpoint: URL, with the path ``/RPC2`` as a rule.
+        endpoint: the URL, usually with the path ``/RPC2``.
         session: ``user:password``; never printed.
-        timeout_seconds: bound on connecting, and on each wait for an answer.
+        timeout_seconds: the timeout of connecting, and of each read.
         context: TLS settings for https, or None for the system's.
     """
 
@@ -120,7 +120,7 @@ class Client:
         return f"Client({self.endpoint!r})"
 
     def at(self, endpoint: str, *, timeout_seconds: float) -> Client:
-        """The same user at another endpoint."""
+        """Return a client for the same user at another endpoint."""
         return Client(endpoint, self.session, timeout_seconds, self.context)
 
     def call(self, method: str, *parameters: str | int | bool) -> Any:
@@ -128,7 +128,7 @@ class Client:
 
         Raises:
             ApiError: the front-end refused.
-            ClientError: no answer in time, or one that is no OpenNebula answer.
+            ClientError: the answer was late or invalid.
         """
         body = self._post(_request(method, self.session, *parameters))
         try:
@@ -146,12 +146,14 @@ class Client:
         raise ApiError(str(answer[1]), code)
 
     def wait_until_reachable(self, seconds: float) -> None:
-        """Wait until a connection is made, but no longer: the next call tells why there is none.
+        """Wait up to ``seconds`` for the port to accept a connection.
 
-        A network that enforces policies takes a moment to let a new pod through.
+        The next call reports a failure.
+
+        A network that enforces policies takes a moment to admit a new pod.
 
         Raises:
-            ClientError: the endpoint is no URL.
+            ClientError: the endpoint is not a URL.
         """
         end = time.monotonic() + seconds
         connection, _ = self._connection()
@@ -165,10 +167,10 @@ class Client:
                 return
 
     def fetch_backup(self, path: Path) -> FetchedBackup:
-        """Have the server write a backup of what it holds, and bring it to the file ``path``.
+        """Download a new backup from the server to ``path``.
 
         Raises:
-            ClientError: it refused, or the file did not arrive whole.
+            ClientError: the server refused, or the download is incomplete.
         """
         token = base64.b64encode(self.session.encode()).decode()
         digest, size = hashlib.sha256(), 0
@@ -213,7 +215,9 @@ class Client:
         body: bytes | Iterable[bytes] | None,
         headers: dict[str, str],
     ) -> Iterator[http.client.HTTPResponse]:
-        """The answer to one request, whatever its status; ``path`` is the endpoint's if None.
+        """Send one request, and yield its response with any status.
+
+        ``path`` defaults to the endpoint's.
 
         Raises:
             UnreachableError: nothing was sent.
@@ -284,10 +288,10 @@ def _request(method: str, *parameters: str | int | bool) -> bytes:
 
 
 def client_from_environment(environ: Mapping[str, str], endpoint: str, session: str) -> Client:
-    """A client with OpenNebula's variables for timeout and TLS taken into account.
+    """Build a client that honours OpenNebula's variables for the timeout and TLS.
 
     Raises:
-        ClientError: ``ONE_XMLRPC_TIMEOUT`` is no number of seconds.
+        ClientError: ``ONE_XMLRPC_TIMEOUT`` is not a number of seconds.
     """
     text = environ.get("ONE_XMLRPC_TIMEOUT") or str(DEFAULT_TIMEOUT_SECONDS)
     try:
@@ -335,16 +339,16 @@ def load_authorities(context: ssl.SSLContext, directory: Path) -> None:
     except OSError as error:
         raise ClientError(f"{directory}: {_reason(error)}") from None
     for text in texts:
-        # Beside certificates there may be anything: what is none is left out.
+        # Skip files that are not certificates.
         with contextlib.suppress(ssl.SSLError, ValueError, textfiles.NotText):
             context.load_verify_locations(cadata=textfiles.decode(text))
 
 
 def _read_files(directory: Path) -> list[bytes]:
-    """What the files hold; whoever changes them meanwhile is met by looking again.
+    """Read a directory's files, and retry if they change meanwhile.
 
-    Files are replaced by renaming (ours) or by a link that changes (Kubernetes' volumes): in both
-    cases a name that was listed may be gone when it is read, and another is there for it.
+    Files are replaced by renaming, or on Kubernetes by changing a link. In both cases, a listed
+    name may be gone by the time it is read.
 
     Raises:
         OSError: the directory or a file cannot be read.

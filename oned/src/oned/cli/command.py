@@ -1,7 +1,7 @@
 """What OpenNebula's command lines have in common: usage texts, messages and exit codes.
 
-Success is 0. Everything that went wrong is 255 (-1): what the front-end refused, what could not
-be reached and what was mistyped. Errors go to standard error.
+The exit code is 0 for success, and 255 (-1) for every error: a refused call, an unreachable server
+or wrong usage. Errors go to standard error.
 """
 
 from __future__ import annotations
@@ -54,10 +54,10 @@ class ArityError(click.UsageError):
 
 
 class ResourceCommand(click.Command):
-    """One subcommand, with OpenNebula's usage text and complaint about missing arguments."""
+    """One subcommand, with OpenNebula's usage text and its message for missing arguments."""
 
     later: Sequence[str] = ()
-    """Options that OpenNebula has, and this release does not."""
+    """OpenNebula's options that are not supported yet."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -66,11 +66,10 @@ class ResourceCommand(click.Command):
 
     @property
     def arguments(self) -> list[click.Argument]:
-        """The positional parameters."""
         return [param for param in self.params if isinstance(param, click.Argument)]
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse; a missing or superfluous argument is told in OpenNebula's words."""
+        """Parse, and report a missing or extra argument in OpenNebula's words."""
         try:
             rest = super().parse_args(ctx, args)
         except click.MissingParameter as error:
@@ -94,7 +93,7 @@ class ResourceCommand(click.Command):
 
     @property
     def usage(self) -> str:
-        """Its name and arguments."""
+        """The command's name and arguments."""
         return " ".join([self.name or "", *map(_metavar, self.arguments)])
 
     def get_help(self, ctx: click.Context) -> str:
@@ -117,7 +116,7 @@ class ResourceGroup(click.Group):
         self.context_settings.setdefault("help_option_names", ["-h", "--help"])
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """The command of that name."""
+        """Return the command, or report one of OpenNebula's as unsupported."""
         if cmd_name in self.later and cmd_name not in self.commands and not ctx.resilient_parsing:
             raise _unsupported(ctx, cmd_name)
         return super().get_command(ctx, cmd_name)
@@ -193,7 +192,7 @@ def exit_code(
     *,
     failure: int = EXIT_ERROR,
 ) -> int:
-    """Run a program; whatever is expected to go wrong is printed, and becomes ``failure``."""
+    """Run a program and return its exit code. Expected errors are printed, and give ``failure``."""
     prepare_streams()
     try:
         result = command.main(arguments, prog_name=program, standalone_mode=False)

@@ -1,4 +1,4 @@
-"""Who is calling and which front-end is called, looked up in OpenNebula's order."""
+"""Finds the caller's credentials and the front-end's URL, in OpenNebula's lookup order."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ DEFAULT_ENDPOINT = f"http://localhost:{RPC_PORT}/RPC2"
 
 
 class CredentialsError(OnedError):
-    """No usable credentials were found; the text names the places, never their contents."""
+    """No usable credentials were found. The message names the files, never their contents."""
 
 
 def find_session(
@@ -24,11 +24,11 @@ def find_session(
 
     Args:
         environ: ``ONE_AUTH`` names a file; ``HOME`` has ``.one/one_auth``.
-        user: given on the command line, with ``password``; nothing else is looked at then.
+        user: given on the command line, with ``password``; overrides the files.
         password: see ``user``.
 
     Raises:
-        CredentialsError: no file is there, or it holds no ``user:password``.
+        CredentialsError: no file exists, or it holds no ``user:password``.
     """
     if user is not None:
         return f"{user}:{password or ''}"

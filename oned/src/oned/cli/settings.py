@@ -9,7 +9,7 @@ from oned.config import DEFAULT_PATH, Config, Environment, load_config, load_env
 
 
 def default_path() -> Path:
-    """Where oned.conf is unless something else is said."""
+    """Return the default path of oned.conf."""
     location = os.environ.get("ONE_LOCATION")
     return Path(location) / "etc" / "oned.conf" if location else DEFAULT_PATH
 

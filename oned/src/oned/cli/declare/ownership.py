@@ -23,7 +23,7 @@ LOCK_FACT = (
 
 _FILTERS = {"a": -2, "all": -2, "m": -3, "mine": -3, "g": -1, "group": -1, "G": -4}
 POOL_PARAMETERS = (Argument("filterflag", of="user", default=-2, words=_FILTERS), -1, -1)
-"""Whose objects are listed, and the range of ids: all."""
+"""The ownership filter, and the ID range, which is unlimited."""
 
 CHGRP = Command(
     "chgrp",

@@ -14,7 +14,7 @@ Given: TypeAlias = Mapping[str, Any]
 """Values of the options and arguments that were typed, by ``--long`` form or name."""
 
 Convert: TypeAlias = Callable[[str], Scalar | tuple[Scalar, ...]]
-"""Makes one or several parameters of a word. Its ``ValueError`` says what is expected."""
+"""Converts a word into one or several parameters. Its ``ValueError`` says what is expected."""
 
 
 class Argument(NamedTuple):
@@ -43,7 +43,7 @@ class Option(NamedTuple):
         name: ``--cluster``.
         value: what follows it, in the usage.
         description: for ``--help``.
-        is_file: the value names a file, and stands for its content.
+        is_file: the value names a file, whose content is passed instead.
         bare: what the option means without a value; None if it needs one.
     """
 

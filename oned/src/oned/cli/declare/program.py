@@ -1,4 +1,4 @@
-"""A program of a resource: what it lists, shows and does."""
+"""Declares a resource's command-line program: its columns, sections and commands."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ class Section(NamedTuple):
         rows: path of the elements that the table shows, or what finds them.
         columns: of the table.
         template: path of the element that is shown as a template.
-        beside: a resource whose list is put into the object, since facts or columns look at it.
+        beside: a resource whose list is put into the object, for facts or columns that need it.
         optional: left out when ``rows`` finds nothing.
         apart: how many empty lines are before it.
         each: path of elements; the section is repeated for each, and is about that element.
@@ -116,7 +116,7 @@ def id_list(title: str, path: str) -> Section:
 
 
 class On(Enum):
-    """What a command is given first."""
+    """The first argument of a command."""
 
     EACH = "a list of objects"
     ONE = "an object"
@@ -141,12 +141,12 @@ class Command(NamedTuple):
         description: for ``--help``; ``{one}`` becomes "a host", and ``{plural}`` "hosts".
         done: what ``-v`` says of each object.
         on: what comes first.
-        method: behind ``one.<noun>.``; the command's name unless given.
+        method: after ``one.<noun>.``; the command's name unless given.
         parameters: of the method after the id: typed ones, and constants.
         prints: the label of the id that the method answers, if it is printed.
         repeats: it has ``--multiple``.
         schedules: it has ``--schedule``. Its name, or the parameter of ``action``, is the ACTION.
-        later: options that OpenNebula has here, and this release does not.
+        later: OpenNebula's options that are not supported yet.
     """
 
     name: str
@@ -172,7 +172,7 @@ class Edit(NamedTuple):
         help: comment above them.
         on: the objects; None when it is about all of them.
         info: method that has the elements; ``info`` of the resource unless given.
-        method: full name of the method; the command's name behind ``one.<noun>.`` unless given.
+        method: full name of the method; the command's name after ``one.<noun>.`` unless given.
         appends: it has ``--append``, and passes it to the method.
         shows_vectors: ``shown`` names vectors, not the templates that hold them.
         part: a number that follows the id, also for the method. It fills ``{}`` in ``shown``.
@@ -215,20 +215,20 @@ class Program(NamedTuple):
         noun: in its name, ``onehost``, and in the methods', ``one.host.info``.
         plural: in texts.
         columns: of ``list``.
-        sections: of ``show``, which is missing without.
-        commands: beside these two.
+        sections: of ``show``, which exists only if there are any.
+        commands: the commands besides these two.
         own: the id that ``show`` asks for without an argument; None when it needs one.
         lists: elements of which there may be several, so that ``-j`` has a list in any case:
             ``SERVER`` or ``GROUPS/ID``.
         pool: method that lists all.
-        has_top: has ``top``, which lists them again and again.
+        has_top: has ``top``, which repeats the list.
         api: the noun in the methods' names, if it differs: ``vn``.
         root: its XML element, if that is not the noun.
         pool_parameters: of the method that lists.
         extended_pool: the method of ``list --extended``.
         extended_columns: the columns that need that method.
         info_parameters: of ``info``, between the id and ``decrypt``.
-        beside: a resource whose list is put into this one's, since columns look at it.
+        beside: a resource whose list is put into this one's, for columns that need it.
         device: the vector and the attribute by which VM templates use one; it has ``orphans``.
         filters: options of ``list`` that each stand for a ``--filter``, which is their value.
         later: commands of OpenNebula that are reported as unsupported unless it has them.

@@ -1,4 +1,4 @@
-"""What users and groups use and may use: columns, sections and commands."""
+"""Columns, sections and commands for the quotas of users and groups."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def _megabytes(amount: str) -> str:
 
 
 def _limit(quota: _Element, name: str) -> str:
-    """The limit that holds: the default one when there is none of its own."""
+    """Return the effective limit: the quota's own, or else the default."""
     limit = quota.findtext(name) or _DEFAULT
     if limit != _DEFAULT:
         return limit
@@ -56,7 +56,7 @@ def _limit(quota: _Element, name: str) -> str:
 
 @functools.lru_cache(maxsize=1)
 def _defaults(root: _Element) -> dict[tuple[str, str | None], _Element]:
-    """The default limits in an answer, by kind and id: asked for in each cell of a list."""
+    """Index the default limits in an answer by kind and ID. Cached, since every cell needs them."""
     return {
         (str(each.tag), each.findtext("ID")): each
         for defaults in root
@@ -78,10 +78,10 @@ def _used_of(name: str, width: int, show: _Show) -> Value:
 
 
 def _vm_quotas(owner: _Element) -> Iterator[_Element]:
-    """Of a user or group, in a list of them or alone."""
+    """Yield the VM quotas of a user or group, which may be in a list or alone."""
     quotas = owner.find("VM_QUOTA")
     if quotas is None:
-        # In a list they follow their owner.
+        # In a list, the quotas are the sibling after their owner.
         beside = owner.getnext()
         quotas = beside.find("VM_QUOTA") if beside is not None and beside.tag == "QUOTAS" else None
     if quotas is None:
@@ -92,7 +92,7 @@ def _vm_quotas(owner: _Element) -> Iterator[_Element]:
 
 
 def _in_list(value: Value) -> Value:
-    """Of the quota that is for all clusters, or else the first."""
+    """Apply ``value`` to the quota for all clusters, or else to the first."""
 
     def shown(owner: _Element) -> str:
         quotas = list(_vm_quotas(owner))
@@ -105,7 +105,7 @@ def _in_list(value: Value) -> Value:
 
 
 def columns(*, cpu: int) -> tuple[Column, ...]:
-    """Columns of a list; ``cpu`` is the size of one."""
+    """Return the quota columns of a list. ``cpu`` is the width of the CPU column."""
     return tuple(
         Column(name, description, size, _in_list(_used_of(tag, width, show)))
         for name, description, size, tag, width, show in (

@@ -1,4 +1,4 @@
-"""What cells and facts show of an object's XML."""
+"""Functions that format values from an object's XML for table cells and facts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What cells and facts show of a VM's XML."""
+"""Functions that format values from a VM's XML for table cells and facts."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def metrics(vm: _Element) -> list[_Element]:
 
 
 def metric(found: _Element) -> str:
-    """One of them."""
+    """Format one value of a monitoring report."""
     return size(".")(found) if found.tag == "MEMORY" else found.text or ""
 
 
@@ -97,7 +97,7 @@ def disk_size(disk: _Element) -> str:
 
 
 def unless_negative(path: str) -> Value:
-    """An id, where -1 stands for none."""
+    """Show an ID, or ``-`` for -1."""
     return lambda record: "-" if number(record, path) < 0 else text(path)(record)
 
 

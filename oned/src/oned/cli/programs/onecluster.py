@@ -39,7 +39,7 @@ _ACTION = (
 
 
 def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_Element], str | None]:
-    """Of all hosts of the cluster, from what they have and what of it is used."""
+    """Show a figure from the total and used capacity of the cluster's hosts."""
 
     def value(cluster: _Element) -> str | None:
         inside = [

@@ -30,7 +30,7 @@ _TYPE = numbered("TYPE", "IMAGE SYSTEM FILE BACKUP")
 
 
 def _if_shared(value: Value) -> Value:
-    """A system datastore that is not shared has another size on each host."""
+    """Show ``-`` for a system datastore that is not shared, since its size differs by host."""
 
     def shown(datastore: _Element) -> str:
         is_local = (datastore.findtext("TEMPLATE/SHARED") or "").upper() == "NO"

@@ -1,4 +1,4 @@
-"""``oned drain``: a server waits until its zone can do without it, and gives leadership away."""
+"""``oned drain``: waits until the zone can spare this server, and transfers leadership."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ASK_SECONDS = 1.0
 
 
 def drain(config: Config, environment: Environment, seconds: float) -> bool:
-    """Wait for this server's turn to stop; False when it did not come in time.
+    """Wait for this server's turn to stop. Return False on a timeout.
 
     A server that does not run, or is alone, need not wait.
     """
@@ -52,13 +52,13 @@ def drain(config: Config, environment: Environment, seconds: float) -> bool:
 
 
 def _host(address: str) -> str:
-    """Where this machine reaches a port of its own that listens at ``address``."""
+    """Return the host at which this machine reaches its own port that listens on ``address``."""
     host = "localhost" if address in ("0.0.0.0", "::") else address  # noqa: S104
     return f"[{host}]" if ":" in host else host
 
 
 def local_status(admin: AdminSettings) -> dict[str, Any]:
-    """What the server on this machine says of itself; empty when it does not run."""
+    """Return ``/status`` of the server on this machine; empty if it is not running."""
     try:
         url = f"http://{_host(admin.listen_address)}:{admin.port}/status"
         with urllib.request.urlopen(url, timeout=5) as answer:
@@ -73,7 +73,7 @@ def _client(config: Config, environment: Environment) -> Client:
     if config.api_tls is not None:
         authority = config.api_tls.authority
         context = ssl.create_default_context(cafile=str(authority) if authority else None)
-        context.check_hostname = False  # this machine has a name that no certificate needs to have
+        context.check_hostname = False  # the certificate need not name localhost
     session = ":".join(read_credentials(environment.auth_file))
     place = f"{_host(config.listen_address)}:{config.port}"
     return Client(f"{config.api_scheme}://{place}/RPC2", session, context=context)

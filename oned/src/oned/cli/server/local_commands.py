@@ -35,7 +35,7 @@ def up(
     election_timeout_ms: int | None,
     tls: bool = False,
 ) -> None:
-    """Make or complete a local zone, and start what is down.
+    """Create or complete a local zone, and start its stopped servers.
 
     Raises:
         CommandError: what is asked for cannot be done.
@@ -79,7 +79,7 @@ def start_all(zone: LocalZone) -> None:
 
 
 def _check_ports(zone: LocalZone) -> None:
-    """Start nothing if a port was taken meanwhile: the zone knows its servers by their ports."""
+    """Refuse to start if a port was taken meanwhile, since the servers' endpoints are fixed."""
     for name, server in zone.servers.items():
         entry = zone.entries.get(name)
         if not (entry and server.is_running(entry.pid)) and (port := server.busy_port()):
@@ -91,13 +91,13 @@ def _check_ports(zone: LocalZone) -> None:
 
 
 def _found(zone: LocalZone) -> None:
-    """Let the first server make the zone's database. Never twice: that would be another zone."""
+    """Let the first server create the zone's database. Doing so twice would create another zone."""
     seed = next(iter(zone.servers))
     zone.start(seed, bootstrap=True)
     try:
         status = zone.wait(seed, "serving as leader", leads)
     except BaseException:
-        # zone.json is written once the zone is there, so that nobody would find the process.
+        # zone.json is not written yet, so nothing else would find this process.
         stop([(zone.servers[seed], zone.entries[seed].pid)], grace_seconds=GRACE_SECONDS)
         raise
     zone.founded = True
@@ -155,7 +155,7 @@ def down(directory: Path) -> None:
 
 
 def show(directory: Path) -> bool:
-    """Print what each server says of itself; False when no leader serves or one is down.
+    """Print each server's status. Return False if no leader serves, or a server is down.
 
     Raises:
         CommandError: there is no zone.

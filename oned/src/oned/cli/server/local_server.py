@@ -47,14 +47,13 @@ LOG_LINES = 20
 
 PORTS_PER_SERVER = 10
 _FREE_PORTS = (20_000, 32_000)
-"""Below the range from which the kernel takes ports for outgoing connections, so that a server
-that is down does not lose its port to one of them."""
+"""Below the kernel's ephemeral ports, so that no outgoing connection takes a stopped server's."""
 _SHARED_PORT = 4
-"""What the port that all servers share is above the first one of the zone."""
+"""The offset of the shared port from the zone's first port."""
 
 _ATTEMPTS = 200
 _ENDED = (b"Z", b"X")
-"""States in /proc of a process that has ended, collected or not."""
+"""The states in /proc of a zombie or dead process."""
 
 _KERNEL_THREAD = 0x00200000
 """PF_KTHREAD. After a reboot, a kernel thread may have the process ID that a server had."""
@@ -109,11 +108,11 @@ class LocalServer:
 
     @property
     def log(self) -> Path:
-        """What the server says."""
+        """The path of its log."""
         return self.directory / "oned.log"
 
     def environment(self, *, auth_file: Path, zone_endpoint: str, bootstrap: str) -> dict[str, str]:
-        """Variables of the process; nothing that is set for another front-end leaks in."""
+        """Return the process's environment, without variables for another front-end."""
         inherited = {k: v for k, v in os.environ.items() if not k.startswith(_INHERITED_NOT)}
         own = {
             "ONED_SERVER_NAME": self.name,
@@ -144,14 +143,14 @@ class LocalServer:
         return process.pid
 
     def is_running(self, pid: int) -> bool:
-        """Whether process ``pid`` is this server, not dead, and not another one's by now."""
+        """Whether process ``pid`` is alive, and still this server rather than a reused ID."""
         if pid <= 0:
             return False
         process = Path(f"/proc/{pid}")
         try:
             stat = (process / "stat").read_bytes().rpartition(b")")[2].split()
             command = (process / "cmdline").read_bytes()
-            # Killed, it has its ports and files until the last thread's sync has returned.
+            # A killed process keeps its ports and files until its last thread's sync has returned.
             threads = [*(process / "task").iterdir()]
         except OSError:
             return False
@@ -168,7 +167,7 @@ class LocalServer:
         return os.path.realpath(self.config.path) in map(os.path.realpath, paths)
 
     def busy_port(self) -> int | None:
-        """One of its ports that it could not listen on now."""
+        """Return one of its ports that is in use, if any."""
         config = self.config
         if config.shared_port and not _is_free(config.shared_port, is_shared=True):
             return config.shared_port
@@ -195,7 +194,7 @@ class LocalServer:
 
 
 def read_status(port: int) -> dict[str, Any] | None:
-    """``/status`` of a local admin port; None when nobody answers or the answer is no status."""
+    """Return ``/status`` of a local admin port, or None if there is no valid answer."""
     connection = http.client.HTTPConnection(ADDRESS, port, timeout=STATUS_TIMEOUT_SECONDS)
     try:
         connection.request("GET", "/status")
@@ -215,7 +214,7 @@ def ssh_directory(zone_directory: Path) -> Path:
 
 
 def load_server(directory: Path) -> LocalServer:
-    """A server whose directory is there.
+    """Load a server from its existing directory.
 
     Raises:
         ConfigError: its oned.conf is missing or wrong.
@@ -231,7 +230,7 @@ def create_server(
     election_timeout_ms: int | None,
     tls: bool = False,
 ) -> LocalServer:
-    """Make a server's directory, configuration and certificate; what is there is kept.
+    """Create a server's directory, configuration and certificate, keeping what exists.
 
     Raises:
         CommandError: the directory cannot be made.
@@ -274,7 +273,7 @@ def _configuration(ports: Ports, peers: Path, election_timeout_ms: int | None) -
     template.set("ADMIN", Vector({"LISTEN_ADDRESS": ADDRESS, "PORT": str(ports.admin)}))
     if election_timeout_ms is not None:
         default = Config().raft
-        # The same proportion as the defaults have, so that a lost heartbeat is no election.
+        # Keep the ratio of the defaults, so that a lost heartbeat causes no election.
         broadcast = (
             election_timeout_ms * default.broadcast_timeout_ms // default.election_timeout_ms
         )
@@ -354,7 +353,7 @@ def stop(servers: Iterable[tuple[LocalServer, int]], *, grace_seconds: float) ->
 
 
 class ServerFailed(OnedError):
-    """A server of the local zone did not come up; the text ends with its log."""
+    """A server of the local zone did not start. The message ends with its log."""
 
     def __init__(self, server: LocalServer, reason: str) -> None:
         super().__init__(f"{server.name}: {reason}. The end of {server.log}:\n{server.log_tail()}")

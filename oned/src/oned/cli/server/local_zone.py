@@ -8,8 +8,8 @@
     D/trusted/     ca.crt, for clients of a zone that speaks https
     D/<name>/      one server, see ``local_server``
 
-The first server makes the zone's database, once; the others are registered with it one at a
-time, and each is waited for until it is a voter. A second ``up`` starts what is down.
+The first server creates the zone's database, once. The others are added one at a time, each after
+the previous one has become a voter. A second ``up`` starts the stopped servers.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ from oned.net.pki import ssh
 from oned.template import Template, Vector
 
 WAIT_SECONDS = 60.0
-"""For each step of a server: to answer, to find a leader, to become a voter."""
+"""The timeout of each step of a server: answering, finding a leader, and becoming a voter."""
 
 POLL_SECONDS = 0.1
 GRACE_SECONDS = 10.0
@@ -64,7 +64,7 @@ def follows(status: Status) -> bool:
 
 
 def members(status: Status) -> dict[str, Status]:
-    """What a server says of each member, by name."""
+    """Return the members in a server's status, by name."""
     return {member["name"]: member for member in status.get("members", ())}
 
 
@@ -96,7 +96,7 @@ class LocalZone:
 
     @property
     def trusted(self) -> Path:
-        """What clients hold certificates against, where the zone speaks https."""
+        """The directory with the CA that clients trust, if the zone serves HTTPS."""
         return self.directory / "trusted"
 
     def client(self, endpoint: str) -> Client:
@@ -132,7 +132,7 @@ class LocalZone:
         return True
 
     def save(self) -> None:
-        """Write zone.json, in one step."""
+        """Write zone.json atomically."""
         content = {
             "zone_uuid": self.zone_uuid,
             "servers": [asdict(entry) for entry in self.entries.values()],
@@ -151,7 +151,7 @@ class LocalZone:
         election_timeout_ms: int | None,
         tls: bool = False,
     ) -> None:
-        """Make what is missing: CA, credentials, and directories of ``count`` servers."""
+        """Create what is missing: the CA, credentials, and directories for ``count`` servers."""
         authority_directory = self.directory / "authority"
         if (authority_directory / pki.AUTHORITY_KEY).exists():
             authority = pki.load_authority(authority_directory)
@@ -175,7 +175,7 @@ class LocalZone:
             if (directory / "oned.conf").exists():
                 self.servers[name] = load_server(directory)
                 continue
-            # A zone of an earlier release has none.
+            # An existing zone may have no shared port.
             known = [server.config.shared_port for server in self.servers.values()]
             taken = {
                 port
@@ -203,7 +203,7 @@ class LocalZone:
     # Processes
 
     def start(self, name: str, *, bootstrap: bool = False) -> None:
-        """Start a server that is down; zone.json knows its process at once."""
+        """Start a stopped server, and record its process in zone.json immediately."""
         server, entry = self.servers[name], self.entries.get(name)
         if entry and server.is_running(entry.pid):
             return

@@ -53,7 +53,7 @@ def serve(config_path: Path) -> int:
     config, environment = settings(config_path)
     # structlog loads rich where it is installed, for tracebacks that we never print: 5 MB.
     sys.modules.setdefault("rich", None)  # type: ignore[arg-type]
-    # Imported late: the other commands need no server, and a wrong file is told at once.
+    # Imported late, so that other commands are fast, and an invalid file is reported at once.
     from oned.server import daemon  # noqa: PLC0415
 
     return daemon.run(config, environment)
@@ -262,10 +262,10 @@ def serve_ca(config_path: Path, port: int) -> None:
     help="The server that has the zone's CA (default: this one, or the one that answers for it)",
 )
 def renew(config_path: Path, address: str | None) -> None:
-    """Renew this server's certificates if they are due. To be run once a day.
+    """Renew this server's certificates if they are due. Run this once a day.
 
-    They are due in the last third of their life, and after each stage of "rotate". A running server
-    takes the new ones without a restart.
+    They are due in the last third of their validity, and after each stage of "rotate". A running
+    server loads the new ones without a restart.
     """
     from oned.cli.server import servers  # noqa: PLC0415
 

@@ -1,6 +1,6 @@
-"""What ``onedb`` of an OpenNebula with MySQL is given: its options, and its dumps.
+"""Compatibility with ``onedb`` of an OpenNebula on MySQL: its options and its dumps.
 
-Scripts and habits go on working: the options are accepted, and what they asked for is answered.
+The options are accepted, so that existing scripts keep working.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _DUMPS = (
     (b"DROP TABLE IF EXISTS", "an SQL dump of OpenNebula's own onedb"),
     (b"CREATE TABLE", "an SQL dump"),
 )
-"""What stands near the beginning of a file that is often taken for a backup."""
+"""Text near the start of the files that are often mistaken for a backup."""
 
 
 def mysql_options(function: F) -> F:
@@ -53,7 +53,7 @@ def mysql_options(function: F) -> F:
     )
     @functools.wraps(function)
     def wrapper(*args: Any, verbose: bool, federated: bool, kind: str | None, **kwargs: Any) -> Any:
-        del verbose  # what there is to say is said
+        del verbose  # there is no further output
         if federated:
             raise click.UsageError("A backup always holds all tables: leave --federated out")
         given = ["-t mysql"] if kind == "mysql" else []
@@ -79,14 +79,14 @@ def _parameter(names: tuple[str, ...]) -> str:
 
 
 def refuse_dump(location: str, path: Path) -> None:
-    """Say what a file is when it is a dump, and no backup of ours.
+    """Refuse a dump or a database that was given as a backup, and say what it is.
 
     Args:
-        location: what the user calls it.
+        location: its name, for the message.
         path: where it can be read.
 
     Raises:
-        StorageError: it is one.
+        StorageError: it is not a backup.
     """
     with path.open("rb") as file:
         head = file.read(_HEAD_BYTES)
@@ -95,7 +95,7 @@ def refuse_dump(location: str, path: Path) -> None:
             with gzip.open(path) as packed:
                 head = packed.read(_HEAD_BYTES)
         except (OSError, EOFError, zlib.error):
-            return  # a backup that is cut off, as its reader will say
+            return  # a truncated backup, which its reader will report
     if head.startswith(b"SQLite format 3\0"):
         raise StorageError(
             f"{location} is a database, not a backup: make one with 'onedb backup -s {location}'"

@@ -1,4 +1,4 @@
-"""A server that is started on a backup to see whether it works, and thrown away."""
+"""Verifies a backup by starting a temporary server on it."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from oned.storage.store import Store
 from oned.template import Template, Vector
 
 START_SECONDS = 300.0
-"""How long the server may take to answer: it looks through the whole database first."""
+"""The server's startup timeout. It checks the whole database first."""
 
 STOP_SECONDS = 10.0
 _POLL_SECONDS = 0.05
@@ -45,16 +45,16 @@ _INHERITED_NOT = ("ONED_", "ONE_", "AWS_")
 
 
 class BackupUnusable(OnedError):
-    """No server works with the backup."""
+    """A server cannot run on the backup."""
 
 
 @dataclass(frozen=True, slots=True)
 class Examined:
-    """What a server showed that was started on a backup.
+    """The findings of a server that was started on a backup.
 
     Attributes:
         header: the first line of the backup.
-        users: how many there are.
+        users: the number of users.
     """
 
     header: Header
@@ -62,15 +62,15 @@ class Examined:
 
 
 def examine(path: Path, directory: Path) -> Examined:
-    """Start a server of its own on the backup ``path``, and ask it for its zone and users.
+    """Start a temporary server on the backup ``path``, and query its zone and users.
 
     Args:
         path: the backup; it is only read.
         directory: where there is space for the database.
 
     Raises:
-        StorageError: it is no backup, or not a whole one.
-        BackupUnusable: no server starts with it, or it does not answer as one does.
+        StorageError: the file is not a backup, or is incomplete.
+        BackupUnusable: the server does not start, or gives wrong answers.
     """
     with tempfile.TemporaryDirectory(prefix="scratch-", dir=directory) as made:
         home = Path(made)
@@ -79,7 +79,7 @@ def examine(path: Path, directory: Path) -> Examined:
             calls = Session(lambda: client)
             zone = calls.document("one.zone.info", LOCAL_ZONE, False)
             users = calls.document("one.userpool.info")
-            # A solo server has no log to speak of in OpenNebula's answers.
+            # OpenNebula's API reports no log for a solo server, so ask the admin port.
             status = read_status(load_config(home / "oned.conf").admin.port) or {}
         answers = {
             "zone": (zone.findtext("ID"), str(LOCAL_ZONE)),
@@ -93,7 +93,7 @@ def examine(path: Path, directory: Path) -> Examined:
 
 
 def _restore(path: Path, home: Path) -> Examined:
-    """Make the database of a solo server, whose administrator's password is known here alone."""
+    """Create a solo server's database, with a random administrator's password."""
     ports = choose_ports(0, base=None, taken=())
     template = Template()
     template.set("PORT", str(ports.api))
@@ -153,7 +153,7 @@ def _stop(process: subprocess.Popen[bytes]) -> None:
 
 
 def _wait(process: subprocess.Popen[bytes], config: Config, log: Path) -> None:
-    """Until the server says that it is ready, and listens: it opens its ports one by one."""
+    """Wait until the server is ready and its API port is open. It opens its ports one by one."""
     end = time.monotonic() + START_SECONDS
     ready = f"http://{ADDRESS}:{config.admin.port}/readyz"
     while time.monotonic() < end and process.poll() is None:
@@ -172,7 +172,7 @@ def _wait(process: subprocess.Popen[bytes], config: Config, log: Path) -> None:
 
 @contextmanager
 def ends_in_order() -> Iterator[None]:
-    """Until it is left, a SIGTERM ends this process by way of all that cleans up behind it."""
+    """Turn SIGTERM into SystemExit during the block, so that cleanup handlers run."""
 
     def end(number: int, _frame: FrameType | None) -> None:
         sys.exit(_BY_SIGNAL + number)
@@ -186,9 +186,7 @@ def ends_in_order() -> Iterator[None]:
 
 @contextmanager
 def _ends_afterwards() -> Iterator[None]:
-    """Keep a SIGTERM until it is left: a process that was only just started has nobody who would
-    stop it.
-    """
+    """Defer SIGTERM until the block ends, so that a newly started process cannot be orphaned."""
     kept: list[int] = []
     before = signal.signal(signal.SIGTERM, lambda number, _: kept.append(number))
     try:

@@ -28,7 +28,7 @@ from oned.telemetry import logs
 
 UNIT = "opennebula.service"
 CAUGHT_UP_SECONDS = 120.0
-"""How long to watch a new server catch up: a large database takes longer, and goes on."""
+"""How long to wait for a new server to catch up. A large database continues afterwards."""
 
 _POLL_SECONDS = 0.5
 _PORT_MAX = 65535
@@ -79,7 +79,7 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
 
 
 def setup(config: Config, environment: Environment, authority: Path) -> None:
-    """Make what the first server of a zone lacks; nothing on any other machine."""
+    """Create what the first server of a zone lacks. Does nothing on any other machine."""
     if not environment.is_located:
         environment = located(environment, config)
         if "ONED_ZONE_ENDPOINT" not in os.environ:
@@ -117,7 +117,7 @@ def renew(config: Config, environment: Environment, authority: Path, place: str 
 
 
 def _systemctl(verb: str, unit: str) -> bool:
-    """Whether systemd runs this machine, has the unit, and did it."""
+    """Run ``systemctl`` on a unit. Return False without systemd, or if it fails."""
     program = shutil.which("systemctl")
     if program is None or not Path("/run/systemd/system").exists():
         return False

@@ -34,7 +34,7 @@ _DRY = Flag("", "--dry", "Print the template and change nothing")
 _FILTER_HELP = "Filter: a (all), m (mine), g (my groups), G (my primary group), or a user"
 
 Prepare: TypeAlias = "Callable[[Session, list[_Element]], None]"
-"""Puts into objects what their columns and sections show, and the API does not answer."""
+"""Adds to objects the data that their columns and sections need, but the API does not return."""
 
 
 def _nothing(_session: Session, _objects: list[_Element]) -> None:
@@ -89,7 +89,7 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
         if form is None:
             wanted.show(lambda: rows(session.document(method, *parameters)), options)
             return
-        # Loaded late, as all that knows XML: a help text needs none of it.
+        # Imported late: help needs no XML parser.
         from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
 
         options.refuse_for_documents()
@@ -119,7 +119,7 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
 
 
 def _keep_only(pool: _Element, word: str, ids: set[str | None]) -> None:
-    """Drop the other objects, and the quotas that stand beside them."""
+    """Drop the other objects, and their QUOTAS siblings."""
     for each in list(pool):
         if each.tag in {word, "QUOTAS"} and each.findtext("ID") not in ids:
             pool.remove(each)
@@ -129,7 +129,7 @@ def _add_orphans(group: click.Group, program: Program, vector: str, attribute: s
     def command(session: Session) -> None:
         devices = session.pool(Resource("template")).findall(f"*/TEMPLATE/{vector}")
         ids = {each.findtext(f"{attribute}_ID") for each in devices}
-        # Whose object a name means depends on who instantiates, so it counts for all owners.
+        # A name resolves by who instantiates the template, so it counts for all owners.
         used = {each.findtext(attribute) for each in devices}
         for each in session.pool(Resource(program.noun)):
             if each.findtext("ID") not in ids and each.findtext("NAME") not in used:
@@ -300,6 +300,6 @@ def _register(
     own = list(getattr(function, "__click_params__", ()))
     command: ResourceCommand = click.command(name, ResourceCommand, help=about)(connected(function))
     group.add_command(command)
-    # What all commands have stands behind a command's own.
+    # List a command's own options before the common ones.
     command.params.sort(key=lambda each: each not in own)
     return command

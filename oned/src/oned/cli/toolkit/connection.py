@@ -38,7 +38,7 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
         endpoint: str | None,
         **kwargs: Any,
     ) -> Any:
-        # Loaded late: it takes longer than to print a help text.
+        # Imported late: it takes longer than printing the help.
         from oned.cli.client import client_from_environment  # noqa: PLC0415
         from oned.cli.toolkit.session import Session  # noqa: PLC0415
 

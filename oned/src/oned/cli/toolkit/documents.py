@@ -67,7 +67,7 @@ def as_data(element: etree._Element, *, lists: frozenset[str] = frozenset()) -> 
 
 
 def shown_as_template(found: etree._Element, path: str, hidden: Collection[str] = ()) -> str:
-    """What an element holds, but for the ``hidden`` attributes, as text that can be edited."""
+    """Return an element's content as an editable template, without the ``hidden`` attributes."""
     template = found.find(path)
     if template is None:
         return ""

@@ -1,4 +1,4 @@
-"""How a user wants tables laid out: OpenNebula's files for its command lines.
+"""Reads users' table layouts from OpenNebula's configuration files for its command lines.
 
 ``~/.one/cli/onehost.yaml``, else ``/etc/one/cli/onehost.yaml``, change columns, and name those that
 are shown. Names are Ruby's symbols: ``:NAME:``. The first colon and the case do not matter.
@@ -85,7 +85,7 @@ def _table(
     ignored += [key.upper() for key in shown if key not in known]
     for given, settings in content.items():
         key = aliases.get(given, given)
-        # OpenNebula's own files describe columns that this release lacks.
+        # OpenNebula's stock files describe columns that do not exist here.
         is_stock = isinstance(settings, dict) and ":desc" in settings
         if key in known:
             known[key] = _changed(known[key], mapping(settings, key.upper()), ignored)
@@ -98,7 +98,7 @@ def _shown(content: dict[str, object], name: str | None) -> list[str]:
     lists = mapping(content.get("default_conf"), ":default_conf")
     if name and _word(name) not in lists:
         raise ValueError(f"there is no list {name} in :default_conf")
-    # A shell's usual list: not every program needs to have it.
+    # ONE_LISTCONF applies to all programs, so a program may lack that list.
     wanted = _word(name or os.environ.get("ONE_LISTCONF", ""))
     shown = lists.get(wanted, content.get("default")) or []
     if not isinstance(shown, list):

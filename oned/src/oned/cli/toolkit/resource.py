@@ -1,4 +1,4 @@
-"""What the resource commands share: their options, and texts that are given to them."""
+"""The resource commands' shared options, and reading their templates."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class CommandError(OnedError):
-    """What the user asked for cannot be done; the text says why."""
+    """A command failed. The message says why."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class Resource:
 
     @property
     def prefix(self) -> str:
-        """Of its methods."""
+        """The prefix of its methods."""
         return f"one.{self.program.api or self.noun}"
 
     @property

@@ -80,7 +80,7 @@ def _print_content(section: Section, subject: _Element, rows: list[_Element]) ->
         if shown is not None:
             indented = shown.rstrip("\n").replace("\n", "\n  " + " " * section.width)
             echo(f"{name:<{section.width}}: {indented.ljust(section.padding)}")
-    # A table without a title is one of those whose header is the title.
+    # Without a title, the table's header serves as one, even if there are no rows.
     if section.columns and (rows or not section.title):
         echo("\n" * bool(section.facts) + Table(section.columns).render(rows))
     if section.template:

@@ -18,7 +18,7 @@ from oned.cli.toolkit.resource import CommandError, Resource
 RANGE = re.compile(r"(\d{1,18})\.\.(\d{1,18})")
 
 MAXIMUM_IDS = 100_000
-"""Ids in one list: a mistyped range must not run for hours."""
+"""The most IDs in one list, so that a mistyped range cannot run for hours."""
 
 
 class Session:
@@ -33,7 +33,7 @@ class Session:
 
     @functools.cached_property
     def client(self) -> Client:
-        """The client, made when it is first asked for."""
+        """The client, created on first use."""
         return self._connect()
 
     def of(self, name: str, password: str) -> Session:
@@ -97,7 +97,7 @@ class Session:
         """Ids that a list means: ids, ranges and names, separated by commas.
 
         Raises:
-            CommandError: an object has no such name: then nothing is done to the others either.
+            CommandError: a name is unknown. No object is then processed.
         """
         if not many:
             return [self.identify(resource, text)]

@@ -67,7 +67,7 @@ class ListOptions:
     delay_seconds: float | None = None
 
     def refuse_for_documents(self) -> None:
-        """Say so when XML, JSON or YAML is asked for, and something that only tables have."""
+        """Refuse options that only tables have, when XML, JSON or YAML is requested."""
         for name, option in _FOR_TABLES.items():
             if getattr(self, name):
                 raise CommandError(f"{option} is about tables: leave it out with -x, -j and -y.")
@@ -102,7 +102,7 @@ class Table:
         raise CommandError(f"Column {name} is not one of {', '.join(self.columns)}.")
 
     def show(self, rows: Callable[[], Iterable[Any]], options: ListOptions) -> None:
-        """Print the rows, again and again when a delay is asked for (until interrupted)."""
+        """Print the rows. With a delay, repeat until interrupted."""
         if options.describe:
             for column in self.columns.values():
                 click.echo(f"{column.name:<20}: {column.description}")
@@ -124,7 +124,7 @@ class Table:
         Args:
             rows: objects that the columns' ``value`` understand.
             options: columns, filters and form.
-            width: columns of the terminal; 0 when it is none.
+            width: columns of the terminal; 0 without a terminal.
         """
         columns = self.chosen(options.columns or self.default)
         if options.numeric:
@@ -178,7 +178,7 @@ class Table:
         options: ListOptions,
         width: int,
     ) -> list[int]:
-        """Sizes of the columns: as wide as the content where it must be, then what is left."""
+        """Compute the columns' widths: fit the content where required, then share the rest."""
         adjusted = {column.name for column in self.chosen(options.adjust)}
         given = {}
         for word in options.sizes:
@@ -197,13 +197,13 @@ class Table:
             shares = self._shares(columns, options)
             for at, share in enumerate(shares):
                 if share:
-                    # What was rounded away is the last one's, whose share is all that is left.
+                    # The last column gets the rounding remainder.
                     part = round(left * share / sum(shares[at:]))
                     sizes[at], left = sizes[at] + part, left - part
         return sizes
 
     def _shares(self, columns: Sequence[Column], options: ListOptions) -> list[float]:
-        """In which proportion columns get the width that is left."""
+        """Return each column's share of the remaining width."""
         if options.expand == ["*"]:
             return [column.size for column in columns]
         asked = {}
@@ -327,7 +327,7 @@ def _holds(value: str, sign: str, wanted: str) -> bool:
 
 
 def _cell(column: Column, text: str, size: int) -> str:
-    """``text`` in a column."""
+    """Cut and pad ``text`` to a column's width."""
     return text[:size].ljust(size) if column.left else text[:size].rjust(size)
 
 

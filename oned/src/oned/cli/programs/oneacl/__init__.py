@@ -37,7 +37,7 @@ RIGHTS = {"USE": "u", "MANAGE": "m", "ADMIN": "a", "CREATE": "c"}
 
 
 def _words(rule: _Element) -> list[str]:
-    """Words of the rule's text form, four in any case."""
+    """Split the rule's text form into exactly four words."""
     return [*(rule.findtext("STRING") or "").split(), "", "", "", ""][:4]
 
 

@@ -1,4 +1,4 @@
-"""``onegroup create``: a group whose members can work at once; the rest is declared."""
+"""``onegroup create``, which also grants the members their rights; the rest is declared."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
 
 CREATED = "VM+IMAGE+TEMPLATE+DOCUMENT+SECGROUP+VROUTER+VMGROUP+BACKUPJOB"
-"""What members may create unless said otherwise."""
+"""The resources that members may create by default."""
 
 _VIEWS = (
     'FIREEDGE=[VIEWS="cloud", DEFAULT_VIEW="cloud", GROUP_ADMIN_VIEWS="groupadmin",'
@@ -77,7 +77,7 @@ def create(
             session.call("one.group.addadmin", group, user)
         session.call("one.group.update", group, _VIEWS, 1)
     except ApiError:
-        # Half a group would be in the way of the next attempt. Its rule goes with it.
+        # Roll back, or the partial group would block the next attempt. Its rule is deleted with it.
         for noun, number in reversed(made):
             session.call(f"one.{noun}.delete", number)
         raise

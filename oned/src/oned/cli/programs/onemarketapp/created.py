@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 class Created:
-    """A context manager."""
+    """A context manager that deletes the created objects if its block fails."""
 
     def __init__(self, session: Session) -> None:
         self._session = session

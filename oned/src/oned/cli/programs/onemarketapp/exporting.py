@@ -109,7 +109,10 @@ class Export:
         self.created.call("one.template.allocate", template.to_text(), number(app, "ID"))
 
     def _check_restricted(self, app: _Element, template: Template) -> None:
-        """A leader of release 0.3 ignores the app's ID, and trusts the administrator's export."""
+        """Check restricted attributes here.
+
+        Below ``Level.SAFEGUARDS``, the leader may trust the caller.
+        """
         if _ONEADMIN in {app.findtext("UID"), app.findtext("GID")}:
             return
         restricted = self._session.document("one.system.config").iterfind("VM_RESTRICTED_ATTR")
@@ -123,7 +126,10 @@ class Export:
                 )
 
     def _with_usable_groups(self, nic: Vector) -> Vector:
-        """A NIC passes less without a group, but would not start with one that is out of reach."""
+        """Drop the security groups that the user cannot use, with which the VM would not start.
+
+        Without a group, the NIC only passes less traffic.
+        """
         if not (named := nic.get(_GROUPS, "").replace(",", " ").split()):
             return nic
         usable = {each.findtext("ID") for each in self._session.pool(Resource("secgroup"))}

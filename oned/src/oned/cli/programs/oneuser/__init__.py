@@ -33,7 +33,7 @@ def _groups(user: _Element) -> str | None:
 
 
 def _group_of(token: _Element) -> tuple[str, str]:
-    """Id of the group that a token is restricted to, and that of its user if it is to none."""
+    """Return the ID of the group that a token is restricted to, or "", and its user's group ID."""
     user = token.getroottree().getroot()
     restricted = token.findtext("EGID") or _NO_EGID
     return ("" if restricted == _NO_EGID else restricted), user.findtext("GID") or ""

@@ -84,7 +84,7 @@ def passwd(
     sha256: bool,
 ) -> None:
     """Change a user's password; without one it is asked for."""
-    del driver  # taken, as OpenNebula's command does, and of no meaning here
+    del driver  # accepted as in OpenNebula, and ignored
     number = session.identify(USER, userid)
     secret = _password(password, read_file=read_file, sha256=sha256)
     session.act(
@@ -127,9 +127,9 @@ def chauth(
 @argument("mask", required=False)
 @connected
 def umask(session: Session, identities: str, mask: str | None) -> None:
-    """Change the rights that new objects of users do not have.
+    """Change the permissions that users' new objects do not get.
 
-    Three octal digits, for owner, group and others. Without them the default holds again:
+    Three octal digits, for owner, group and others. Without them, the default applies again:
         oneuser umask ann 137
     """
 
@@ -137,7 +137,7 @@ def umask(session: Session, identities: str, mask: str | None) -> None:
         if mask:
             session.call("one.user.update", user, template_text(("UMASK", mask)), 1)
             return
-        # Imported late: as in ``programs``.
+        # Imported late: help needs no XML parser.
         from oned.cli.toolkit.documents import shown_as_template  # noqa: PLC0415
 
         found = session.document("one.user.info", user)
@@ -151,7 +151,7 @@ def umask(session: Session, identities: str, mask: str | None) -> None:
 @argument("password", required=False)
 @connected
 def encode(_session: Session, username: str, password: str | None) -> None:
-    """Print name and password as they stand in one_auth with special characters."""
+    """Print a name and password with special characters escaped, as one_auth needs them."""
     echo(":".join(_escape([username, *([password] if password else [])])))
 
 

@@ -1,4 +1,4 @@
-"""Login tokens of ``oneuser``: they stand for a password, and commands read them from files."""
+"""The login tokens of ``oneuser``, which replace a password, and which commands read from files."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ TOKEN_SECONDS = 36_000
 
 
 def _as(session: Session, username: str | None, *, from_pipe: bool) -> Session:
-    """The session of the user whose tokens are meant: the caller's without a name.
+    """Return the session of the tokens' user, which is the caller if there is no name.
 
     Raises:
-        CommandError: an id stands for the name.
+        CommandError: an ID was given instead of a name.
     """
     if username is None:
         return session
@@ -160,7 +160,7 @@ def token_set(
 def token_delete(
     session: Session, username_or_token: str, token: str | None, *, from_pipe: bool
 ) -> None:
-    """Delete a token, which is named by how it begins, and its file."""
+    """Delete a token and its file. The token is identified by a prefix."""
     username, hint = (username_or_token, token) if token else (None, username_or_token)
     caller = _as(session, username, from_pipe=from_pipe)
     user = _own(caller)
@@ -181,7 +181,7 @@ def token_delete(
 @argument("username")
 @connected
 def token_delete_all(session: Session, username: str) -> None:
-    """Delete all tokens of a user: for who may manage that user."""
+    """Delete all tokens of a user. This needs the right to manage that user."""
     if username.isdecimal():
         raise CommandError("The argument should be the username, not the ID.")
     session.act(
@@ -210,7 +210,7 @@ def _has_expired(token: _Element) -> bool:
 
 
 def _file_of(user: _Element, token: _Element) -> tuple[Path, str]:
-    """Where a token is kept, with the name that OpenNebula's commands give it; and the content."""
+    """Return the path of a token's file, named as by OpenNebula's commands, and its content."""
     import hashlib  # noqa: PLC0415 (a command starts for each call: what few need is loaded late)
 
     content = f"{user.findtext('NAME')}:{token.findtext('TOKEN')}"

@@ -42,7 +42,7 @@ PROGRAM = Program(
     noun="zone",
     plural="zones",
     columns=(
-        # CURRENT and FEDLOG_INDEX are put into the zones by the command line.
+        # The command line adds CURRENT and FEDLOG_INDEX to each zone.
         Column("CURRENT", "The zone that commands go to", 1, text("CURRENT")),
         identity(),
         name(),

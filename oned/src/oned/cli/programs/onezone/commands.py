@@ -33,7 +33,7 @@ STATUS_CALLS_AT_ONCE = 16
 UNKNOWN = "-"
 
 BEST_SERVER = -1
-"""In ``one.zone.transferleader``: whoever would take over soonest."""
+"""The ID with which ``one.zone.transferleader`` picks the most up-to-date server."""
 
 _SECRETS = """\
 Server {server} is no longer a member: the others refuse its certificate. Its disk still holds
@@ -58,7 +58,7 @@ _STATUS_FIELDS = ("STATE", "TERM", "VOTEDFOR", "COMMIT", "LOG_INDEX", "FEDLOG_IN
 
 
 def _say_of_zones(session: Session, zones: Sequence[_Element]) -> None:
-    """Put into zones the federation index that their endpoint reports, and which one is used."""
+    """Add to each zone the federation index that it reports, and whether it is the current one."""
     endpoints = [zone.findtext("TEMPLATE/ENDPOINT") or "" for zone in zones]
     statuses = _statuses(session.client, endpoints)
     for zone, endpoint, status in zip(zones, endpoints, statuses, strict=True):
@@ -67,7 +67,7 @@ def _say_of_zones(session: Session, zones: Sequence[_Element]) -> None:
 
 
 def _say_of_servers(session: Session, zones: Sequence[_Element]) -> None:
-    """Put into a zone what each of its servers says of itself."""
+    """Add to each zone the status of its servers."""
     for zone in zones:
         add_status(session.client, zone.findall("SERVER_POOL/SERVER"))
         status = raft_status(session.client, session.client.endpoint)
@@ -153,8 +153,8 @@ def server_add(
 def server_invite(session: Session, zoneid: str, serverid: str) -> None:
     """Print the command that makes a machine a server of this zone.
 
-    As root on the server that has the zone's CA. The server has to be added before. The command
-    works once, within an hour.
+    Run this as root on the server that has the zone's CA, after adding the server. The printed
+    command works once, within an hour.
     """
     # Imported late: it loads the database's package, which no other command here needs.
     from oned.cli.programs.onezone import invitations  # noqa: PLC0415
@@ -222,8 +222,8 @@ def server_promote(session: Session, zoneid: str, serverid: str | None) -> None:
 def level(session: Session, zoneid: str, held: bool | None) -> None:
     """Show the level of this zone, or keep it while its servers are upgraded.
 
-    The level rises automatically when the last server runs a new release: then there is what that
-    release brought, and no way back to the former one. To be able to go back, hold it before.
+    The level rises automatically once all servers are upgraded. That enables the new features, and
+    rules out a downgrade. To be able to downgrade, hold the level first.
     """
     zone = session.identify(ZONE, zoneid)
     if held is None:
@@ -308,7 +308,7 @@ def _statuses(client: Client, endpoints: Sequence[str]) -> list[dict[str, str]]:
 
 
 def add_status(client: Client, servers: Sequence[_Element]) -> None:
-    """Put what each server says of itself into its SERVER element."""
+    """Add each server's Raft status to its SERVER element."""
     statuses = _statuses(client, [server.findtext("ENDPOINT") or "" for server in servers])
     for server, status in zip(servers, statuses, strict=True):
         for name in _STATUS_FIELDS:

@@ -33,7 +33,7 @@ On the machine of {server}, as root, within an hour:
 
 
 def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
-    """After a server was added: say how its machine joins, if this is a machine of the zone."""
+    """Print how to join a newly added server's machine, if this machine is in the zone."""
     path = _config_path()
     if not path.exists():
         return
@@ -51,10 +51,10 @@ def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
 
 
 def invite(zone: etree._Element, server: str) -> str:
-    """Let the machine of a server join once, within an hour; what to type there.
+    """Create an invitation for one join within an hour, and return the command to type there.
 
     Raises:
-        OnedError: this machine has no CA of that zone, or the server is no member.
+        OnedError: this machine has no CA of that zone, or the server is not a member.
     """
     path = _config_path()
     key = path.with_name("ca") / pki.AUTHORITY_KEY

@@ -1,4 +1,4 @@
-"""``onezone serversync``: this front-end gets the configuration of another one, over ssh."""
+"""``onezone serversync``: copies another front-end's configuration to this one, over SSH."""
 
 from __future__ import annotations
 
@@ -37,10 +37,10 @@ from oned.cli.toolkit.session import Session
 from oned.errors import OnedError
 
 USERS = ("root", "oneadmin")
-"""Who may read the other server's files, in the order in which they are tried."""
+"""The users who can read the other server's files, in the order in which they are tried."""
 
 KEYS = Path("/var/lib/one/.ssh")
-"""Of oneadmin, whom OpenNebula's front-ends let in without a password."""
+"""The SSH keys of oneadmin, which OpenNebula's front-ends accept."""
 
 SSH = (
     *("ssh", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10"),
@@ -114,7 +114,7 @@ _SAME = "The configuration is the same on both servers."
 
 
 def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
-    """Take over what the other server logs in to hosts with; the number of files that differ."""
+    """Copy the other server's SSH files for hosts, and return how many differed."""
     from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
     from oned.net.pki import ssh  # noqa: PLC0415
 
@@ -149,7 +149,7 @@ def _fetch(server: str, directory: str, command: str) -> dict[str, File]:
     """The files of the archive that ``command`` writes on another front-end."""
     users = [""] if "@" in server else [f"{user}@" for user in USERS]
     logins = [["--", f"{user}{server}"] for user in users]
-    # In a login of their own: with -i, ssh no longer offers the keys of whoever runs it.
+    # Try these keys in a separate login: with -i, ssh no longer offers the caller's own keys.
     if keys := [f"-i{key}" for key in sorted(KEYS.glob("id_*")) if ".pub" not in key.suffixes]:
         logins.append([*keys, *logins[-1]])
     said = ""
@@ -198,7 +198,7 @@ def _unpack(server: str, content: bytes) -> dict[str, File]:
 
 
 def read(directory: Path, paths: Iterable[str]) -> dict[str, File]:
-    """Those of the files that are here."""
+    """Read those of the files that exist."""
     found = {}
     for path in paths:
         with suppress(FileNotFoundError):
@@ -208,10 +208,10 @@ def read(directory: Path, paths: Iterable[str]) -> dict[str, File]:
 
 
 def write(directory: Path, found: Iterable[Change]) -> Path:
-    """Put the files in place, one by one, each whole; where those are that were there.
+    """Replace each file atomically, and return the directory with the previous files.
 
     Raises:
-        CommandError: one cannot be written; those before it are.
+        CommandError: a file cannot be written. The earlier ones have been replaced.
     """
     kept = directory / _backup_name()
     kept.mkdir(mode=0o700, exist_ok=True)
@@ -237,7 +237,7 @@ def write(directory: Path, found: Iterable[Change]) -> Path:
 
 
 def restart(names: Iterable[str]) -> None:
-    """Restart those services that run, and say what is left to the user."""
+    """Restart the services that are running, and print what the user still has to do."""
     for name in names:
         command = ["systemctl", "try-restart", f"{name}.service"]
         try:
@@ -257,7 +257,7 @@ def _renew_database(session: Session) -> None:
     """Have the leader send its database to this server.
 
     Raises:
-        CommandError: this server is not one that gets it.
+        CommandError: this server cannot receive it.
     """
     from oned.cli.settings import default_path, settings  # noqa: PLC0415 (as above)
 
@@ -267,7 +267,7 @@ def _renew_database(session: Session) -> None:
             "The database stays: SERVER_ID is -1, and the leader sends it to members of its zone"
             " only. See 'onezone server-add --help'"
         )
-    with suppress(OnedError):  # told by the call
+    with suppress(OnedError):  # the next call reports it
         session.client.wait_until_reachable(REACH_SECONDS)
     zone = config.federation.zone_id
     try:

@@ -1,6 +1,6 @@
-"""The configuration that all front-ends of a zone share, and what makes one the same as another.
+"""Plans how to copy the shared configuration from one front-end of a zone to another.
 
-Only computes: ``serversync`` fetches, writes and restarts.
+There is no I/O here: ``serversync`` fetches, writes and restarts.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ FILES = {
     "oneks-server.conf": "opennebula-oneks",
     "fireedge-server.conf": "opennebula-fireedge",
 }
-"""Files below /etc/one, and the service that reads each: of all of OpenNebula's releases."""
+"""Files below /etc/one in any version of OpenNebula, and the service that reads each."""
 
 FOLDERS = {
     "auth": "opennebula",
@@ -45,10 +45,10 @@ FOLDERS = {
 }
 
 OWN = ("FEDERATION",)
-"""Sections of oned.conf that are about one server."""
+"""The sections of oned.conf that are specific to one server."""
 
 OWN_HA = ("RAFT", "RAFT_LEADER_HOOK", "RAFT_FOLLOWER_HOOK")
-"""Sections that may differ, for servers with other network cards or another weight."""
+"""Sections that may differ too, for example on servers with other network interfaces."""
 
 _SECRET = re.compile(r"(?i)(\w*(?:passw|secret|token|key)\w*[\"']?\s*[:=]\s*)\S.*")
 
@@ -63,11 +63,11 @@ class File:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A file that is to be written.
+    """A file to write.
 
     Attributes:
         path: below /etc/one.
-        old: what is there; None if nothing is.
+        old: the current file; None if there is none.
     """
 
     path: str
@@ -75,7 +75,7 @@ class Change:
     new: File
 
     def difference(self) -> Iterator[str]:
-        """Lines of a unified diff, without the values of what is called a password or the like."""
+        """Yield a unified diff, with the values of passwords and similar settings masked."""
         try:
             old, new = (
                 textfiles.decode(file.content).splitlines() if file else []
@@ -106,9 +106,9 @@ def service(path: str) -> str | None:
 def changes(
     local: Mapping[str, File], remote: Mapping[str, File], *, keep: Iterable[str] = OWN
 ) -> list[Change]:
-    """What is to be written here so that all is as there, by path.
+    """Return the files to write so that this server matches the other one, ordered by path.
 
-    What is here alone stays.
+    Files that exist only here are kept.
 
     Args:
         local: this server's files, by their path below /etc/one.
@@ -132,5 +132,5 @@ def changes(
 
 
 def services(found: Iterable[Change]) -> list[str]:
-    """Who has to be restarted for these changes."""
+    """Return the services that these changes require restarting."""
     return sorted({name for change in found if (name := service(change.path))})

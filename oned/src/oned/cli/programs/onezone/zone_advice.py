@@ -1,4 +1,4 @@
-"""What an administrator should know who adds a server to a zone; it only computes."""
+"""Warnings for an administrator who adds a server to a zone. No I/O."""
 
 from __future__ import annotations
 

@@ -146,7 +146,7 @@ def write_backup(  # noqa: PLR0917 - an option each
 
 
 def _reach_seconds(environ: Mapping[str, str]) -> float:
-    """ONE_REACH_SECONDS: how long a server that takes no connection is tried; 0 by default."""
+    """Return ONE_REACH_SECONDS: how long to retry refused connections; 0 by default."""
     text = environ.get("ONE_REACH_SECONDS", "0")
     try:
         seconds = float(text)
@@ -174,7 +174,7 @@ _ERROR_BYTES = 2000
 
 def _report(path: Path | None, content: dict[str, Any]) -> None:
     if path is not None:
-        # Not by renaming: Kubernetes gives one file to write into.
+        # Write in place, because Kubernetes mounts this single file.
         path.write_text(f"{json.dumps(content, ensure_ascii=False)}\n", encoding="utf-8")
 
 
@@ -219,7 +219,7 @@ def delete_backup(location: str) -> None:
 
 
 for _name, _command in (("list", list_backups), ("delete", delete_backup)):
-    # What a client wrote for one release is understood by the next.
+    # Hidden aliases, which existing clients use.
     _second = copy.copy(_command)
     _second.hidden = True
     onedb.add_command(_second, _name)

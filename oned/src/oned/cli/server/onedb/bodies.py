@@ -22,7 +22,7 @@ from oned.cli.terminal import echo
 from oned.model.tables import counters, repairs
 
 ATTEMPTS_MAX = 10
-"""An edit is made again if the object has changed since it was read."""
+"""An edit is retried if the object has changed since it was read."""
 
 _PARSER = etree.XMLParser(resolve_entities=False, strip_cdata=False, remove_blank_text=True)
 _EXPRESSION = re.compile(r"((?:[^\[=!<>]|\[[^\]]*\])+)(=|!=|>=|<=|>|<)(.*)", re.DOTALL)
@@ -57,7 +57,7 @@ def _text(root: Element, *, is_pretty: bool = False) -> str:
 
 
 def _shown(body: str) -> str:
-    """A body that is no XML is shown as it is, so that it can be corrected."""
+    """Format a body. Invalid XML is shown unchanged, so that it can be corrected."""
     try:
         return _text(_parse(body, ""), is_pretty=True)
     except click.ClickException:

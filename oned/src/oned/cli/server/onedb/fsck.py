@@ -152,7 +152,7 @@ def _copy(client: Client, scratch: Path) -> Iterator[tuple[Path, Path]]:
 
 
 def _leader(client: Client) -> Client:
-    """A follower's tables may be damaged on their own, and must not decide a repair."""
+    """Return a client of the leader. A follower's damaged tables must not decide a repair."""
 
     def leads(server: Client) -> bool:
         state = Session(lambda: server).document("one.zone.raftstatus").findtext("STATE")
@@ -169,7 +169,7 @@ def _leader(client: Client) -> Client:
 
 
 def _repair(client: Client, scratch: Path, location: str | None, *, force: bool) -> int:
-    client.call("one.zone.repair", "", "[]")  # A refusal should come at once.
+    client.call("one.zone.repair", "", "[]")  # Fail early if the caller may not repair.
 
     def check_leader() -> _Result:
         nonlocal location
@@ -199,7 +199,7 @@ def _repair(client: Client, scratch: Path, location: str | None, *, force: bool)
 
 
 class _Sender:
-    """Sends the repairs from one check. Those that it does not get to are found again."""
+    """Sends the repairs from one check. The next check finds any that were not sent."""
 
     def __init__(self, client: Client, token: str) -> None:
         self._client, self._token = client, token

@@ -62,7 +62,7 @@ scratch_option = click.option(
 
 
 def fetch_backup(location: str, directory: str) -> Path:
-    """Bring a backup here, under its own name: errors tell it."""
+    """Fetch a backup under its own file name, which error messages show."""
     path = Path(directory) / (Path(location).name or f"zone{locations.SUFFIX}")
     locations.place(location).fetch(path)
     refuse_dump(location, path)

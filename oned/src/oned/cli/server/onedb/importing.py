@@ -1,4 +1,4 @@
-"""``onedb import``: makes a zone of the database of an OpenNebula."""
+"""``onedb import``: creates a zone from a database of OpenNebula."""
 
 # ruff: noqa: PLC0415  # every onedb command imports this module, and few need the conversion
 
@@ -136,7 +136,7 @@ def _config(options: _Options) -> Config:
 
 
 def _check_place(options: _Options, key: str) -> None:
-    """Refuse before the conversion what could not be written after it."""
+    """Check before the conversion that its result can be written."""
     _, environment = settings(options.config_path)
     database = environment.var / "one.db"
     if _is_same(options.source, database):
@@ -209,7 +209,7 @@ def _write_reports(options: _Options, whole: str, short: str) -> None:
         if path is not None:
             path.write_text(
                 f"{text}\n"
-            )  # Not by renaming: Kubernetes gives one file to write into.
+            )  # Write in place, because Kubernetes mounts this single file.
 
 
 def _described(report: Report, options: _Options) -> str:

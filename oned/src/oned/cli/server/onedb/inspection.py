@@ -30,7 +30,7 @@ NOT_BOOTSTRAPPED, TOO_NEW = 1, 3
 
 _INDEX_MAX = 2**62
 _SHOWN = 200
-"""Characters of a value in the log, unless all are asked for."""
+"""The most characters of a value that the log shows without ``--full``."""
 
 
 class _Version(NamedTuple):

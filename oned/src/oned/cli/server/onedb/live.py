@@ -1,4 +1,4 @@
-"""What the commands share that work through a running zone."""
+"""Helpers for the commands that work through a running zone."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def connect(endpoint: str | None) -> Client:
 
 
 class Progress:
-    """Says on standard error how far a long task is. A short one stays silent."""
+    """Reports the progress of a long task on standard error. A short one prints nothing."""
 
     def __init__(self) -> None:
         self._due = time.monotonic() + PROGRESS_SECONDS

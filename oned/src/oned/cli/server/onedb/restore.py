@@ -230,7 +230,7 @@ def _nothing(_store: Store, _also: Change) -> None:
 
 
 def _what_next(header: Header, config: Config, environment: Environment | None) -> str:
-    """What is left to do on the machine of a restored database."""
+    """Return the next steps for the machine with the restored database."""
     members = header.configuration.members
     if environment is not None and not config.federation.solo:
         for member in members:
