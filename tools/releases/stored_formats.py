@@ -13,7 +13,7 @@ from dataclasses import fields
 from oned.agent.actions import declared as host_actions
 from oned.model.tables.levels import FIRST, LATEST
 from oned.model.vm_states import State
-from oned.resources.catalogue import MIGRATIONS, MODELS
+from oned.resources.catalogue import DATA_MIGRATIONS, MODELS
 from oned.resources.datastores import model as datastores
 from oned.resources.images import model as images
 from oned.resources.markets import model as markets
@@ -54,7 +54,7 @@ def _groups() -> Iterator[tuple[str, Iterable[str]]]:
         yield f"operation {name}", (f"level={kind.KIND.level}", *kind.STEPS)
         yield f"arguments of {name}", kind.__struct_fields__
     yield "orders", host_actions()
-    yield "data migrations", MIGRATIONS
+    yield "data migrations", DATA_MIGRATIONS
 
 
 def recorded(level: int) -> Formats:

@@ -12,7 +12,7 @@ from oned.controller.tasks import Tasks
 from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.tables.entry import Change
-from oned.resources.catalogue import MIGRATIONS
+from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.documents import Document
 from oned.template import Template
 from oned.transactions.changes import Changes
@@ -33,7 +33,7 @@ def changes(database, config, key):
     documents = [Document(oid=oid, name="d", type=0, template=template) for oid in range(COUNT)]
     database.apply(Change(tuple(each.insert() for each in documents)))
     for name in ("document-secrets", "user-secrets"):
-        database.apply(Change((PROGRESS.insert(MIGRATIONS[name].start(database)),)))
+        database.apply(Change((PROGRESS.insert(DATA_MIGRATIONS[name].start(database)),)))
     config = replace(config, encrypted_attributes=DEFAULT_ENCRYPTED)
     return Changes(Services(database, config, keys=[key]))
 

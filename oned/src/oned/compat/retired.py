@@ -8,18 +8,26 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias, TypeVar
 
 from oned.agent import network
+from oned.agent.protocol import Space
 from oned.cli.declare.program import Column
 from oned.cli.toolkit.tables import Table
 from oned.model.access import rules
 from oned.model.access.acl import Rule
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
+from oned.model.calls.slices import at_once
 from oned.model.common import checks
 from oned.model.tables import attributes, levels, orders, rows
 from oned.model.tables.entry import Reader, Statement
+from oned.resources.datastores import Datastore
 from oned.resources.images.attributes import SIZE
-from oned.resources.networks import Network, bridges
+from oned.resources.networks import Network, bridges, views
 from oned.resources.networks.attributes import LINK
 from oned.resources.networks.ranges import Overlaps, Range
+from oned.resources.secgroups import enforcement, vm_rules
+from oned.resources.secgroups.compiled import Compiler
+from oned.resources.vms.backups.queue_order import Turns
 from oned.storage import schema
 from oned.template import Template
 from oned.template.schema import Schema
@@ -125,3 +133,33 @@ def extents(of: Network) -> Extents:
 
 def overlapping(ranges: Iterable[Range], own: Range) -> Iterator[tuple[Range, int]]:
     return iter(Overlaps(ranges).of(own))
+
+
+def measured(draft: Draft, oid: int, space: Space) -> None:
+    if Datastore.load(draft.call.reader, oid):
+        draft.edit(Datastore, oid).set_space(space)
+
+
+def next_backup(call: Call) -> int | None:
+    return Turns().next_vm(call)
+
+
+def with_page_of_leases(call: Call, network: Network, offset: int, limit: int) -> tuple[str, int]:
+    return at_once(views.page_of_leases(call, network, offset, limit))
+
+
+def wanted_ruleset(call: Call, host_id: int) -> enforcement.Wanted:
+    return at_once(enforcement.build(call, host_id, Compiler(call)))
+
+
+def confirm_groups(call: Call, host_id: int, generations: dict[int, str]) -> None:
+    changed = enforcement.unconfirmed_groups(call, host_id, generations)
+    enforcement.confirm_generations(call, host_id, changed)
+
+
+def vm_states(call: Call, oid: int) -> dict[int, str]:
+    return at_once(enforcement.find_states(call, oid, Compiler(call)))
+
+
+def vm_rules_xml(reader: Reader, vm: int) -> str:
+    return at_once(vm_rules.render(reader, vm))

@@ -9,8 +9,8 @@ import structlog
 
 from oned.controller.tasks import Tasks
 from oned.model.calls.call import Call
-from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS, Migration
-from oned.resources.catalogue import MIGRATIONS
+from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS, DataMigration
+from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = 0.01
@@ -39,14 +39,14 @@ class Migrator:
                 self._tasks.start(task, partial(self._run, name))
 
     async def _run(self, name: str) -> None:
-        migration = MIGRATIONS[name]
+        migration = DATA_MIGRATIONS[name]
         while not self._changes.read(migration.is_done):
             async with self._turn:
                 await self._commit_batch(migration)
                 await asyncio.sleep(PAUSE_SECONDS)
         _log.info("a data migration is complete", migration=name)
 
-    async def _commit_batch(self, migration: Migration) -> None:
+    async def _commit_batch(self, migration: DataMigration) -> None:
         limit = 2 * BATCH_ROWS
 
         def migrate(call: Call) -> None:

@@ -36,7 +36,9 @@ async def run(changes: Changes) -> None:
     while any(days.values()):
         await asyncio.sleep(pause)
         pause = INTERVAL_SECONDS
-        is_ready = services.level >= Level.OPERATIONS and changes.read(tracking.MIGRATION.is_done)
+        is_ready = services.level >= Level.OPERATIONS and changes.read(
+            tracking.DATA_MIGRATION.is_done
+        )
         for kind in (kind for kind in days if days[kind] and is_ready):
             await _purge(changes, kind, Period(0, services.now() - days[kind] * _DAY_SECONDS))
 

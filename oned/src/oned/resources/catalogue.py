@@ -41,7 +41,7 @@ LATEST = levels.LATEST
 TABLES = tuple(sorted(table.DECLARED.values(), key=lambda each: (each.level, each.name)))
 """Every declared table that is no pool."""
 
-MIGRATIONS = dict(sorted(data_migrations.DECLARED.items()))
+DATA_MIGRATIONS = dict(sorted(data_migrations.DECLARED.items()))
 """Every data migration, by name."""
 
 

@@ -12,7 +12,7 @@ from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.registry import Registry, Where, integer, string
-from oned.model.common import joins, verbs
+from oned.model.common import verbs
 from oned.model.common.resource import Resource, system_stays
 from oned.model.pools.elements import ID, NAME, TEMPLATE, references
 from oned.model.pools.objects import Kind, PoolObject
@@ -110,8 +110,6 @@ RESOURCE: Resource[Cluster] = Resource(
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,
 )
-
-MIGRATION = joins.migration(Cluster)
 
 
 def register(registry: Registry) -> None:

@@ -24,7 +24,7 @@ from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Member, ServerId
 from oned.resources.accounts.acls import FIRST_RULES
 from oned.resources.accounts.vdcs import grants
-from oned.resources.catalogue import LATEST, MIGRATIONS, MODELS, TABLES
+from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, MODELS, TABLES
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
 from oned.template import Template, Vector
@@ -129,7 +129,7 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
         Cluster.load(reader, DEFAULT),
     )
     before = levels.of(reader)
-    due = [each.start(reader) for each in MIGRATIONS.values() if before < each.level <= level]
+    due = [each.start(reader) for each in DATA_MIGRATIONS.values() if before < each.level <= level]
     started = [PROGRESS.insert(progress) for progress in due if progress]
     return Change((*_gained(before, level, config, content), *started))
 

@@ -5,8 +5,9 @@ from contextlib import closing
 import pytest
 from lxml import etree
 
+from oned.model.calls.slices import at_once
 from oned.resources.networks.model import Network
-from oned.resources.networks.views import with_page_of_leases
+from oned.resources.networks.views import page_of_leases
 from tests.oned.resources.support.backup_zone import text
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
 
@@ -36,5 +37,5 @@ def test_pages_span_ranges_and_hide_the_leases_of_others(zone, caller, visible):
     call = new_call(zone, caller)
     assert len(whole) == visible
     for offset in range(9):
-        page, total = with_page_of_leases(call, call.load(Network, 0), offset, 3)
+        page, total = at_once(page_of_leases(call, call.load(Network, 0), offset, 3))
         assert (addresses(page), total) == (whole[offset : offset + 3], visible)

@@ -29,14 +29,15 @@ class Filtered(Zone):
         return self(ALICE, f"one.{method}", *given)
 
     def wanted(self):
-        return self.decide(enforcement.wanted, 0)
+        return self.decide(lambda call: at_once(enforcement.build(call, 0, Compiler(call))))
 
     def port(self):
         return self.wanted().ruleset["ports"]["one-0-0"]
 
     def confirm(self, wanted=None):
         wanted = wanted or self.wanted()
-        self.decide(enforcement.confirm_groups, 0, wanted.generations)
+        changed = self.decide(enforcement.unconfirmed_groups, 0, wanted.generations)
+        self.decide(enforcement.confirm_generations, 0, changed)
         for row in self.decide(closed_nics.changing, wanted.unconfirmed):
             self.decide(closed_nics.confirm, row)
         self.decide(enforcement.confirm_ports, wanted.unconfirmed)

@@ -11,7 +11,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.observed import Observed
-from oned.resources.catalogue import LATEST, MIGRATIONS, all_methods
+from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, all_methods
 from oned.storage import tables
 from oned.storage.bootstrap import bootstrap_change, raised
 
@@ -65,7 +65,7 @@ class Known:
     def migrate(self) -> None:
         """Run all data migrations to their end."""
         while unfinished := PROGRESS.find(self):
-            self.decide(MIGRATIONS[unfinished[0].name].advance)
+            self.decide(DATA_MIGRATIONS[unfinished[0].name].advance)
 
     def rows(self, sql, parameters=()):
         return self._connection.execute(sql, parameters).fetchall()

@@ -13,12 +13,12 @@ from oned.model.calls.failures import Failure
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.levels import Level
-from oned.resources.catalogue import MIGRATIONS
+from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.documents import Document
 from oned.template import Template
 from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
 
-DOCUMENTS = MIGRATIONS["document-secrets"]
+DOCUMENTS = DATA_MIGRATIONS["document-secrets"]
 KEY = AttributeCipher("k" * 32)
 
 
@@ -41,7 +41,7 @@ def in_clear_text(zone):
 
 
 def test_a_new_zone_has_nothing_to_migrate(known):
-    assert all(known.decide(each.is_done) for each in MIGRATIONS.values())
+    assert all(known.decide(each.is_done) for each in DATA_MIGRATIONS.values())
     assert known(ONEADMIN, "one.zone.migrations", 0) == "<MIGRATIONS></MIGRATIONS>"
 
 

@@ -6,7 +6,7 @@ from oned import fsck
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.failures import Failure
 from oned.model.tables import repairs
-from oned.resources.catalogue import MIGRATIONS
+from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.storage import tables
 from tests.oned.resources.support.busy_zone import DONE, HELD, WEB, Zone
 from tests.oned.resources.support.decisions import ONEADMIN, Known
@@ -184,7 +184,7 @@ def test_a_zone_of_the_former_release_has_none_while_it_is_migrated():
     known.raise_level()
     while unfinished := PROGRESS.find(known):
         assert fsck.check(known) == []
-        known.decide(MIGRATIONS[unfinished[0].name].advance, 1)
+        known.decide(DATA_MIGRATIONS[unfinished[0].name].advance, 1)
     assert fsck.check(known) == []
     known.close()
 

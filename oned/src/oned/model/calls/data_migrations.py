@@ -41,7 +41,7 @@ class Progress(NamedTuple):
 
 PROGRESS = Table("data_migrations", Progress, level=Level.OPERATIONS)
 
-DECLARED: dict[str, Migration] = {}
+DECLARED: dict[str, DataMigration] = {}
 """Every migration that was imported; ``oned.resources.catalogue`` imports all."""
 
 # Untracked, so that calls do not wait for batches: a finished migration never starts again.
@@ -49,7 +49,7 @@ _UNFINISHED = rows.loose(PROGRESS.name, "SELECT 1 FROM data_migrations WHERE nam
 
 
 @dataclass(frozen=True)
-class Migration:
+class DataMigration:
     """Visits each row of a table once the zone has reached a level.
 
     From that level on, calls must read both formats and never create the old one. Migrations run in

@@ -1,21 +1,14 @@
-"""Puts an object's reference rows into its XML, and migrates the ids of older bodies to rows."""
+"""Puts an object's reference rows into its XML."""
 
 from __future__ import annotations
 
 import re
-from functools import partial
 
-from oned.model.calls.data_migrations import Migration
-from oned.model.calls.draft import Draft
 from oned.model.pools import reference_sets
 from oned.model.pools.elements import TEMPLATE, Element
-from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.objects import Kind
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
-
-BATCH = 1000
-"""The members that one entry of a migration moves."""
 
 _ID = re.compile(r"<ID>(\d+)</ID>")
 
@@ -41,18 +34,3 @@ def _span(kind: Kind, element: Element, body: str) -> tuple[int, int]:
         found = re.finditer(rf"<!\[CDATA\[.*?\]\]>|{opening}", body, re.DOTALL)
         start = next(each.start() for each in found if each[0] == opening)
     return start, body.index(closing, start) + len(closing)
-
-
-def migration(model: type[PoolObject]) -> Migration:
-    """Declare the migration for a resource whose sets were in its body before level 4."""
-    name = f"{model.KIND.root.lower()}-references"
-    return Migration(name, Level.OPERATIONS, model.KIND.rows, partial(_move_to_rows, model))
-
-
-def _move_to_rows(model: type[PoolObject], draft: Draft, oid: int) -> bool:
-    sets = draft.edit(model, oid).reference_sets().values()
-    inline = [(each, member) for each in sets for member in sorted(each.inline)]
-    for each, member in inline[:BATCH]:
-        each.inline.remove(member)
-        each.added.add(member)
-    return len(inline) > BATCH

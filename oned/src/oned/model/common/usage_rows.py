@@ -1,27 +1,24 @@
 """Keeps the quota usage of each image and network in a row of its own.
 
 A group may use thousands of persistent images, and each new VM rewrites the group's quotas. Below
-level 4 all usage is in their body; an amount moves to a row when it changes or is migrated.
+level 4 all usage is in their body; an amount moves to a row when it changes, or by a
+data migration.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
-from functools import partial
 from typing import NamedTuple
 
-from oned.model.accounts.quotas import GROUPS, USERS, Holder, Quotas
-from oned.model.calls.data_migrations import Migration
+from oned.model.accounts.quotas import Holder, Quotas
 from oned.model.calls.draft import Draft
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
-BATCH = 1000
-"""The amounts that one entry of a migration moves."""
-
-_METRICS = {"IMAGE": "RVMS", "NETWORK": "LEASES"}
+METRICS = {"IMAGE": "RVMS", "NETWORK": "LEASES"}
+"""The one metric of each quota item that has rows."""
 
 
 class Used(NamedTuple):
@@ -43,7 +40,7 @@ def joined(reader: Reader, holder: Holder, oid: int, body: str | None) -> Quotas
         return Quotas()
     quotas = Quotas.parse(body)
     for row in USAGE.find(reader, holder=holder.table.name, owner_id=oid):
-        quotas.used[row.item, str(row.item_id), _METRICS[row.item]] = row.amount
+        quotas.used[row.item, str(row.item_id), METRICS[row.item]] = row.amount
     return quotas
 
 
@@ -55,7 +52,7 @@ def edit(draft: Draft, holder: Holder, oid: int, metrics: Iterable[tuple[str, st
         lambda edited: _write(draft, holder, oid, *edited),
     )
     for item, key, metric in metrics if draft.call.has(USAGE.level) else ():
-        if item in _METRICS and (item, key) not in in_rows:
+        if item in METRICS and (item, key) not in in_rows:
             in_rows.add((item, key))
             if row := draft.get(USAGE, holder.table.name, oid, item, int(key)):
                 quotas.used[item, key, metric] = row.amount
@@ -68,7 +65,7 @@ def _write(
     rest = dict(quotas.used)
     for item, item_id in sorted(in_rows):
         key = holder.table.name, oid, item, int(item_id)
-        if amount := rest.pop((item, item_id, _METRICS[item]), 0):
+        if amount := rest.pop((item, item_id, METRICS[item]), 0):
             draft.put(USAGE, Used(*key, int(amount)))
         else:
             draft.delete(USAGE, *key)
@@ -80,15 +77,3 @@ def remove(draft: Draft, holder: Holder, oid: int) -> None:
     draft.delete(holder.table, oid)
     if draft.call.has(USAGE.level):
         draft.clear(USAGE, holder.table.name, oid)
-
-
-def _move_to_rows(holder: Holder, draft: Draft, oid: int) -> bool:
-    inline = [metric for metric in edit(draft, holder, oid, ()).used if metric[0] in _METRICS]
-    edit(draft, holder, oid, inline[:BATCH])
-    return len(inline) > BATCH
-
-
-MIGRATIONS = [
-    Migration(name, Level.OPERATIONS, each.table, partial(_move_to_rows, each))
-    for name, each in (("user-usage", USERS), ("group-usage", GROUPS))
-]

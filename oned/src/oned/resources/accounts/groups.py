@@ -16,7 +16,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import joins, quotas, verbs
+from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, system_stays
 from oned.resources.accounts.vdcs import grants
@@ -60,8 +60,6 @@ RESOURCE: Resource[Group] = Resource(
     delete_blocker=_delete_blocker,
     side_table=_LimitsAndVlans(quota_state.GROUPS),
 )
-
-MIGRATION = joins.migration(Group)
 
 
 def register(registry: Registry) -> None:

@@ -6,7 +6,7 @@ from functools import partial
 
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
-from oned.model.calls.data_migrations import Migration
+from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft
 from oned.model.common import sealing
 from oned.model.pools import encryption
@@ -25,7 +25,7 @@ def _encrypt(model: type[PoolObject], draft: Draft, oid: int) -> None:
 
 
 MIGRATIONS = [
-    Migration(
+    DataMigration(
         f"{each.KIND.word}-secrets", Level.OPERATIONS, each.KIND.rows, partial(_encrypt, each)
     )
     for each in (User, Group, Document, Zone)

@@ -5,7 +5,6 @@ from oned.resources.datastores.model import Datastore, Type
 from oned.resources.datastores.space import (
     check_space,
     is_checked,
-    measured,
     required_target,
     target,
 )
@@ -16,7 +15,6 @@ __all__ = [
     "Type",
     "check_space",
     "is_checked",
-    "measured",
     "register",
     "required_target",
     "target",

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from oned.agent.protocol import Space
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.tables import rows
 from oned.model.tables.orders import DUMMY, SSH, Target
@@ -75,12 +73,6 @@ def required_target(call: Call, datastore: Datastore) -> Target:
         f' with "{update}". Or set TM_MAD=shared if every host mounts {datastore.base_path}, or'
         " DS_MAD=dummy for a trial with dummy hosts"
     )
-
-
-def measured(draft: Draft, oid: int, space: Space) -> None:
-    """Record the space of a datastore that still exists. Kept for callers of release 0.2."""
-    if found := Datastore.load(draft.call.reader, oid):
-        draft.edit(Datastore, found.oid).set_space(space)
 
 
 def is_checked(call: Call, datastore: Datastore) -> bool:

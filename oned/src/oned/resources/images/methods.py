@@ -11,12 +11,10 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, boolean, integer, string, template
 from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import footprint, joins, verbs
+from oned.model.common import footprint, verbs
 from oned.resources.datastores import Datastore
 from oned.resources.images import creation, files, progress, snapshots
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
-
-MIGRATIONS = joins.migration(Image), joins.migration(Datastore)
 
 
 def register(registry: Registry) -> None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.pools import objects
@@ -28,9 +27,6 @@ RANGES_MAX, ATTRIBUTES_MAX = 512, 4096
 
 PROBES_MAX = 2048
 """Lookups in one call. Only overlapping ranges with interleaved leases need more than a few."""
-
-BATCH = 1000
-"""The leases that one entry of the migration moves."""
 
 
 def take(draft: Draft, network: Network, holder: int, nic: Mapping[str, str]) -> Lease:
@@ -214,14 +210,3 @@ class _Search:
                     " too long. Ask for a specific IP, or remove address ranges that overlap"
                 )
             yield other, shift
-
-
-def _move_to_rows(draft: Draft, oid: int) -> bool:
-    network = draft.edit(Network, oid)
-    inline = [Lease(each, index) for each in network.ranges for index in sorted(each.inline)]
-    for each, index in inline[:BATCH]:
-        LeaseEditor.of(draft, oid, each).take(index, each.inline.pop(index))
-    return len(inline) > BATCH
-
-
-MIGRATION = Migration("leases", Level.OPERATIONS, Network.KIND.rows, _move_to_rows)

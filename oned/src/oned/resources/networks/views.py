@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from oned.model.access.acl import ObjectType
 from oned.model.calls import access
 from oned.model.calls.call import Call
-from oned.model.calls.slices import QUERY, UNPARSED, Steps, at_once
+from oned.model.calls.slices import QUERY, UNPARSED, Steps
 from oned.model.pools import xml
 from oned.model.pools.objects import MODELS
 from oned.resources.networks import holders, router_ports, updates
@@ -72,11 +72,6 @@ def with_leases(call: Call, oid: int, body: str) -> str:
         return (yield from _network(own, network, "".join(ranges), used, vms))
 
     return call.sliced(("leases", oid), render)
-
-
-def with_page_of_leases(call: Call, network: Network, offset: int, limit: int) -> tuple[str, int]:
-    """Like ``page_of_leases``, without pauses."""
-    return at_once(page_of_leases(call, network, offset, limit))
 
 
 def page_of_leases(call: Call, network: Network, offset: int, limit: int) -> Steps[tuple[str, int]]:

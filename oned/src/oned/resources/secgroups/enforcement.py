@@ -13,7 +13,7 @@ from typing import NamedTuple
 from oned.agent.protocol.rulesets import Port, Ruleset
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.slices import QUERY, Steps, at_once
+from oned.model.calls.slices import QUERY, Steps
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
@@ -74,11 +74,6 @@ class Wanted(NamedTuple):
 def hosts(reader: Reader) -> list[int]:
     """Return the hosts that have rules, or should have some."""
     return [int(oid or 0) for (oid,) in reader.rows(*_HOSTS())]
-
-
-def wanted(call: Call, host_id: int) -> Wanted:
-    """Build a host's rule set without pauses."""
-    return at_once(build(call, host_id, Compiler(call)))
 
 
 def build(call: Call, host_id: int, compiler: Compiler) -> Steps[Wanted]:
@@ -158,11 +153,6 @@ def confirm_generations(call: Call, host_id: int, loaded: Iterable[tuple[int, st
                 draft.put(GENERATIONS, Generation(host_id, oid, digest))
 
 
-def confirm_groups(call: Call, host_id: int, generations: dict[int, str]) -> None:
-    """Record in one entry that a host has loaded exactly these groups."""
-    confirm_generations(call, host_id, unconfirmed_groups(call, host_id, generations))
-
-
 def confirm_ports(call: Call, loaded: Iterable[Ports]) -> None:
     with Draft(call) as draft:
         for row in loaded:
@@ -188,11 +178,6 @@ def is_current(call: Call, row: Ports) -> bool:
         return True
 
     return row.is_confirmed == LOADED and call.sliced("is current", compare)
-
-
-def vm_states(call: Call, oid: int) -> dict[int, str]:
-    """Like ``find_states``, without pauses."""
-    return at_once(find_states(call, oid, Compiler(call)))
 
 
 def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str]]:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 
 from oned.model.calls.call import Call
-from oned.model.calls.slices import QUERY, UNPARSED, Steps, at_once
+from oned.model.calls.slices import QUERY, UNPARSED, Steps
 from oned.model.pools import objects
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
@@ -30,15 +30,10 @@ _GROUPS = rows.loose(
 
 
 def shown(call: Call, vm: int) -> str:
-    return call.sliced(("rules of", vm), lambda own: _render(own.reader, vm))
+    return call.sliced(("rules of", vm), lambda own: render(own.reader, vm))
 
 
-def to_xml(reader: Reader, vm: int) -> str:
-    """Like ``shown``, without pauses."""
-    return at_once(_render(reader, vm))
-
-
-def _render(reader: Reader, vm: int) -> Steps[str]:
+def render(reader: Reader, vm: int) -> Steps[str]:
     parts, room = [], REPEATED_MAX
     extents: dict[int, list[dict[str, str]]] = {}
     for (body,) in reader.rows(*_GROUPS(vm)):

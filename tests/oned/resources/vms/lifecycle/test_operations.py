@@ -13,6 +13,7 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.model.vm_states import State
+from oned.resources.compat import level4
 from oned.resources.datastores import Datastore
 from oned.resources.reactions import results
 from oned.resources.vms.lifecycle import Role, store
@@ -85,7 +86,7 @@ def test_every_situation_of_level_3_ends_alike_after_the_level_rises():
                 assert row["purpose"] in EVENTS_OF_0_2
             expected = ending()
             assert ending(known.raise_level) == expected, situation
-            migrated = ending(known.raise_level, lambda: known.decide(store.MIGRATION.advance))
+            migrated = ending(known.raise_level, lambda: known.decide(level4.PLACEMENTS.advance))
             assert migrated == expected, situation
 
 

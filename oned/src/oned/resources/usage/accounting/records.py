@@ -49,10 +49,9 @@ def register(registry: Registry) -> None:
 
 def require_complete(call: Call) -> None:
     """Refuse a call while records from before the upgrade are missing."""
-    if not tracking.MIGRATION.is_done(call):
-        raise action_error(
-            f"Accounting is available once the data migration {tracking.MIGRATION.name} is complete"
-        )
+    if not tracking.DATA_MIGRATION.is_done(call):
+        name = tracking.DATA_MIGRATION.name
+        raise action_error(f"Accounting is available once the data migration {name} is complete")
 
 
 def first_time(call: Call) -> int:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from oned.model.calls.data_migrations import Migration
+from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.tables import rows, series
 from oned.model.tables.levels import Level
@@ -63,4 +63,4 @@ def _add_old_records(draft: Draft, oid: int) -> bool:
     return len(found) == _RECORDS_PER_ENTRY
 
 
-MIGRATION = Migration("vm-accounting", Level.OPERATIONS, Vm.KIND.rows, _add_old_records)
+DATA_MIGRATION = DataMigration("vm-accounting", Level.OPERATIONS, Vm.KIND.rows, _add_old_records)

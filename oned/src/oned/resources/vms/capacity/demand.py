@@ -8,11 +8,8 @@ from contextlib import contextmanager
 from decimal import Decimal
 from math import ceil
 
-from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
 from oned.model.common.usage import Usage, charge, refund
-from oned.model.pools import objects
-from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Capacity
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms.capacity.dedicated import pci
@@ -91,14 +88,3 @@ def check_cluster_quota(draft: Draft, vm: Vm, cluster_id: int) -> None:
         record.cid = cluster_id
     with recounted(draft, vm, check=False):
         record.cid = own
-
-
-def _refund_unleased(draft: Draft, oid: int) -> None:
-    stored = objects.read_body(draft.call.reader, Vm.KIND, oid)
-    if stored and "<FLOATING_ONLY>" in stored[1]:
-        vm = draft.edit(Vm, oid)
-        with recounted(draft, vm, check=False):
-            interfaces.replace(vm.spec, list(map(interfaces.uncounted, vm.spec.vectors("NIC"))))
-
-
-MIGRATION = Migration("vm-leases", Level.SAFEGUARDS, Vm.KIND.rows, _refund_unleased)

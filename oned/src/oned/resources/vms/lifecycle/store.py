@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from oned.model.calls.data_migrations import Migration
 from oned.model.calls.draft import Draft
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
@@ -69,11 +68,3 @@ def _order_names(run: Run) -> dict[int, str]:
 def _named_orders(run: Run) -> dict[str, OpenOrder]:
     names = _order_names(run)
     return {names[host_id]: order for host_id, order in run.orders.items()}
-
-
-def _add_rows(draft: Draft, oid: int) -> None:
-    with editing(draft, draft.call.load(Vm, oid)):
-        pass
-
-
-MIGRATION = Migration("vm-placements", Level.OPERATIONS, Vm.KIND.rows, _add_rows)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
-from oned.model.calls.data_migrations import Migration
+from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft, derive
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.tables.levels import Level
@@ -34,7 +34,7 @@ def claim(draft: Draft, vm: Vm, uuid: str) -> None:
     """Give a VM the UUID that its owner chose, unless another VM has it."""
     call = draft.call
     call.require(Level.SAFEGUARDS, "OS/UUID")
-    if not MIGRATION.is_done(call):
+    if not DATA_MIGRATION.is_done(call):
         raise action_error("OS/UUID works once the zone has indexed its VMs: onezone level")
     for other in draft.find(UUIDS, uuid=uuid):
         if other.oid != vm.oid:
@@ -65,4 +65,4 @@ def _index(draft: Draft, oid: int) -> None:
 
 
 derive(Vm, UUIDS, _row)
-MIGRATION = Migration("vm-uuids", Level.SAFEGUARDS, Vm.KIND.rows, _index)
+DATA_MIGRATION = DataMigration("vm-uuids", Level.SAFEGUARDS, Vm.KIND.rows, _index)

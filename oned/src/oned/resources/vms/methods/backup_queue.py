@@ -13,7 +13,6 @@ from oned.resources.hosts import fences
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.backups import images, moves, rows, settings, transfer
-from oned.resources.vms.backups.queue_order import Turns
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import engine, store
@@ -55,11 +54,6 @@ def cancel(draft: Draft, backup: Backup, error: str | None = None) -> None:
         operation = engine.operation_of(run)
         assert isinstance(operation, BackUp)
         engine.conclude(run, operation.cancel(run, error))
-
-
-def next_vm(call: Call) -> int | None:
-    """Choose the VM to ``visit`` without regard to earlier ``Turns``, as release 0.3 did."""
-    return Turns().next_vm(call)
 
 
 def visit(call: Call, oid: int) -> None:

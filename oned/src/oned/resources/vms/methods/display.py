@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
-from oned.model.calls.data_migrations import Migration
+from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft, derive
 from oned.model.pools import xml
 from oned.model.tables.levels import Level
@@ -185,6 +185,6 @@ def _derive_rows(draft: Draft, oid: int) -> None:
 
 derive(Vm, SHORT_FORMS, lambda _call, vm: ShortForm(vm.oid, short(vm)))
 derive(Vm, SPELLINGS, _spelling)
-MIGRATION = Migration("vm-short-forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
+DATA_MIGRATION = DataMigration("vm-short-forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
 # The short forms gain aliases and PCI NICs, and volatile disks their datastore.
-Migration("vm-devices", Level.SAFEGUARDS, Vm.KIND.rows, _derive_rows)
+DataMigration("vm-devices", Level.SAFEGUARDS, Vm.KIND.rows, _derive_rows)

@@ -131,7 +131,7 @@ def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
 def _has_short_forms(call: Call) -> bool:
     # A value that was stored before oned.conf made it a secret is encrypted when it is shown.
     secrets = sealing.encrypted_paths(call, Vm.KIND)
-    return display.MIGRATION.is_done(call) and not display.short_has_any(secrets)
+    return display.DATA_MIGRATION.is_done(call) and not display.short_has_any(secrets)
 
 
 def _short(_call: Call, _oid: int, body: str) -> str:

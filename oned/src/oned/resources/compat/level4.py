@@ -1,0 +1,68 @@
+"""The data migrations that move parts of bodies, as release 0.2 stored them, to rows of level 4."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from oned.model.accounts.groups import Group
+from oned.model.accounts.quotas import GROUPS, USERS, Holder
+from oned.model.calls.data_migrations import DataMigration
+from oned.model.calls.draft import Draft
+from oned.model.common import usage_rows
+from oned.model.pools.objects import PoolObject
+from oned.model.tables.levels import Level
+from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image
+from oned.resources.networks import Network
+from oned.resources.networks.lease_rows import LeaseEditor
+from oned.resources.networks.ranges import Lease
+from oned.resources.vms.lifecycle import store
+from oned.resources.vms.model import Vm
+
+BATCH = 1000
+"""The references, amounts or leases of one object that one log entry moves."""
+
+
+def references(model: type[PoolObject]) -> DataMigration:
+    name = f"{model.KIND.root.lower()}-references"
+    return DataMigration(name, Level.OPERATIONS, model.KIND.rows, partial(_move_references, model))
+
+
+def _move_references(model: type[PoolObject], draft: Draft, oid: int) -> bool:
+    sets = draft.edit(model, oid).reference_sets().values()
+    inline = [(each, member) for each in sets for member in sorted(each.inline)]
+    for each, member in inline[:BATCH]:
+        each.inline.remove(member)
+        each.added.add(member)
+    return len(inline) > BATCH
+
+
+def _move_usage(holder: Holder, draft: Draft, oid: int) -> bool:
+    used = usage_rows.edit(draft, holder, oid, ()).used
+    inline = [metric for metric in used if metric[0] in usage_rows.METRICS]
+    usage_rows.edit(draft, holder, oid, inline[:BATCH])
+    return len(inline) > BATCH
+
+
+def _move_leases(draft: Draft, oid: int) -> bool:
+    network = draft.edit(Network, oid)
+    inline = [Lease(each, index) for each in network.ranges for index in sorted(each.inline)]
+    for each, index in inline[:BATCH]:
+        LeaseEditor.of(draft, oid, each).take(index, each.inline.pop(index))
+    return len(inline) > BATCH
+
+
+def _add_placements(draft: Draft, oid: int) -> None:
+    with store.editing(draft, draft.call.load(Vm, oid)):
+        pass
+
+
+GROUP, CLUSTER = references(Group), references(Cluster)
+IMAGES = references(Image), references(Datastore)
+USAGE = [
+    DataMigration(name, Level.OPERATIONS, each.table, partial(_move_usage, each))
+    for name, each in (("user-usage", USERS), ("group-usage", GROUPS))
+]
+LEASES = DataMigration("leases", Level.OPERATIONS, Network.KIND.rows, _move_leases)
+PLACEMENTS = DataMigration("vm-placements", Level.OPERATIONS, Vm.KIND.rows, _add_placements)

@@ -1,0 +1,22 @@
+"""The data migration that refunds the router NICs without a lease, which release 0.3 counted."""
+
+from __future__ import annotations
+
+from oned.model.calls.data_migrations import DataMigration
+from oned.model.calls.draft import Draft
+from oned.model.pools import objects
+from oned.model.tables.levels import Level
+from oned.resources.vm_sets.vrouters import interfaces
+from oned.resources.vms.capacity import demand
+from oned.resources.vms.model import Vm
+
+
+def _refund_unleased(draft: Draft, oid: int) -> None:
+    stored = objects.read_body(draft.call.reader, Vm.KIND, oid)
+    if stored and "<FLOATING_ONLY>" in stored[1]:
+        vm = draft.edit(Vm, oid)
+        with demand.recounted(draft, vm, check=False):
+            interfaces.replace(vm.spec, list(map(interfaces.uncounted, vm.spec.vectors("NIC"))))
+
+
+DATA_MIGRATION = DataMigration("vm-leases", Level.SAFEGUARDS, Vm.KIND.rows, _refund_unleased)
