@@ -68,7 +68,7 @@ class Content:
         self.is_complete = True
 
     def select(self, table: str, columns: str = "*", rest: str = "") -> list[Any]:
-        """Read a table. One that the database's release did not have is empty."""
+        """Read a table. One that the database lacks is empty."""
         if table not in self._columns:
             return []
         return self._reader.rows(f"SELECT {columns} FROM {table} {rest}")

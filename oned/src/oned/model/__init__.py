@@ -1,11 +1,16 @@
 """The building blocks of resources. Pure: no I/O, clock or randomness.
 
-Each package uses only those listed below it:
+Each entry imports only those above it:
 
-common    the methods that resources share: info, update, rename, chown, lists, quotas
-calls     what a method works with: ``Call``, ``Draft``, parameters and failures
-accounts  users, groups and their quotas, which every call needs
-pools     the base class of objects, and their XML bodies
-access    permissions and ACL rules
-tables    log entries, SQL statements, and the tables that hold no objects
+tables      log entries, SQL statements, zone levels, and the tables that hold no objects
+access      permissions and ACL rules
+pools       the base class of objects, and their XML bodies
+accounts    users, groups and their quotas, which every call needs
+zones       zones, and the servers registered in them
+vm_states   the states of a VM, and what it holds in each
+samples     monitoring samples, which stay outside the log
+observed    what the leader sees of its hosts, also outside the log
+calls       what a method works with: ``Call``, ``Draft``, parameters and failures
+activation  whether an imported or restored zone may act on its hosts yet
+common      the methods that resources share: info, update, rename, chown, lists, quotas
 """

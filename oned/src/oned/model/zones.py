@@ -62,11 +62,11 @@ class Zone(PoolObject):
     servers: dict[int, dict[str, str]] = field(default_factory=dict)
 
     def add_server(self, server_id: int, attributes: Mapping[str, str]) -> None:
-        """Register a server; clients look for both endpoints, and nothing here speaks gRPC."""
+        """Register a server; clients look for both endpoints, although no server offers gRPC."""
         self.servers[server_id] = {"ENDPOINT_GRPC": "", **attributes, "ID": str(server_id)}
 
     def normalize_template(self) -> None:
-        """After an update: servers have their own place, and ENDPOINT is never empty."""
+        """After an update, drop the SERVER vectors, and make sure that ENDPOINT is not empty."""
         self.template.remove("SERVER")
         if not self.template.get("ENDPOINT"):
             self.template.set("ENDPOINT", NO_ENDPOINT)

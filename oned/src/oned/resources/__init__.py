@@ -1,4 +1,28 @@
-"""The API's resources, a module each: what an object is, and what its methods decide.
+"""The API's resources: how each object is stored, and what its methods decide. Pure: no I/O.
 
-``catalogue`` discovers them: tables, counters and methods follow from a new module.
+``catalogue`` discovers them, so tables, counters and methods follow from a new module.
+Each entry imports only those above it:
+
+settings    attribute types that several resources share
+documents   free-form templates, for OneFlow and other clients
+vmgroups    roles, and the affinity rules between them
+clusters    groups of hosts, datastores and networks
+hosts       hypervisors, with their capacity and reports
+networks    virtual networks, address ranges and leases
+secgroups   security groups, and the rule set of each host
+datastores  where images, disks and backups are kept, and the storage backends
+accounts    users, groups, ACL rules and VDCs
+markets     marketplaces, and their apps as they are stored
+images      the sources of disks, and backups as images
+vm_sets     backup jobs and virtual routers as they are stored, which VMs update
+vms         virtual machines
+templates   templates of VMs and networks
+apps        the methods of marketplace apps
+backups     the methods that back up and restore VMs, and those of backup jobs
+vrouters    the methods of virtual routers
+hooks       commands that run after a call or a change of state
+usage       monitoring, accounting and showback
+reactions   what follows across resources when a host answers, fails or changes its cluster
+zone        the zone's servers and database, and its activation after an import or restore
+compat      data migrations from the formats of lower zone levels
 """

@@ -33,13 +33,13 @@ def _order(model: type[PoolObject]) -> tuple[int, int]:
 
 
 MODELS = tuple(sorted(objects.MODELS.values(), key=_order))
-"""Every kind of objects that has a table of its own, those of the first level first."""
+"""The model of every pool, in the order of their levels."""
 
 LATEST = levels.LATEST
-"""The level of a zone whose servers all run this release."""
+"""The highest zone level that this server supports."""
 
 TABLES = tuple(sorted(table.DECLARED.values(), key=lambda each: (each.level, each.name)))
-"""Every declared table that is no pool."""
+"""Every declared table other than the pools."""
 
 DATA_MIGRATIONS = dict(sorted(data_migrations.DECLARED.items()))
 """Every data migration, by name."""

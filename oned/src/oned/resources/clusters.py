@@ -32,7 +32,7 @@ def nothing_reserved() -> Template:
 
 @dataclass(slots=True, kw_only=True)
 class Cluster(PoolObject):
-    """A cluster; new ones reserve nothing of their hosts."""
+    """A cluster. A new one reserves no capacity of its hosts."""
 
     KIND: ClassVar[Kind] = Kind(
         type=ObjectType.CLUSTER,
@@ -133,7 +133,7 @@ def _allocate(call: Call, name: str) -> int:
 
 
 def authorize_creation(call: Call, kind: Kind, cluster_id: int) -> int:
-    """Check the rights to create an object in a cluster, -1 for the default one; its id."""
+    """Check the rights to create an object in a cluster (-1: the default), and return its ID."""
     if cluster_id < 0:
         call.authorize(create(kind))
         return DEFAULT

@@ -107,7 +107,7 @@ class Rule:
         return self.user == INDIVIDUAL | uid
 
     def names(self, kind: ObjectType, oid: int) -> bool:
-        """Whether the rule means nothing, or less, without this object: it goes with it."""
+        """Whether the rule names this object, and so must be deleted with it."""
         objects = self.resource & (KINDS | ID)
         match kind:
             case ObjectType.USER if self.names_user(oid):
@@ -133,7 +133,7 @@ def _selector(number: int, kinds: int) -> str:
 
 
 def parse_hex(text: str) -> int | None:
-    """The number in a hexadecimal parameter of ``addrule``, None when it is none."""
+    """Parse a hexadecimal parameter of ``one.acl.addrule``; None if it is malformed."""
     digits = text.strip().removeprefix("0x").removeprefix("0X")
     if not digits or "_" in digits:
         return None

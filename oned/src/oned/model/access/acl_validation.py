@@ -1,4 +1,4 @@
-"""What an access rule must not say, in OpenNebula's words (``src/acl/AclRule.cc``)."""
+"""Validates an access rule, with OpenNebula's messages (``src/acl/AclRule.cc``)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _FEDERATED = (
 
 
 def faults(rule: Rule) -> list[str]:
-    """What is wrong with a rule; empty when nothing is."""
+    """Describe the faults of a rule; empty if it is valid."""
     return [*_of_user(rule), *_of_resource(rule), *_of_rights(rule), *_of_zone(rule)]
 
 

@@ -1,4 +1,4 @@
-"""Who makes a call, as permissions and rules see it."""
+"""The identity of a caller, for permissions and ACL rules."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Caller:
         umask: octal, for new objects.
         list_order: API_LIST_ORDER of the user's template, or empty.
         restricted: the session is limited to one of the user's groups. It then has the rights of
-            that group and those that everybody has, not the user's own on what other groups have.
+            that group and of everybody, but no owner rights on the user's objects in other groups.
         token: the login token that a restricted session was opened with, or empty.
     """
 

@@ -34,7 +34,7 @@ class Permissions:
 
     @classmethod
     def from_umask(cls, umask: int, *, privileged: bool, other_enabled: bool = True) -> Permissions:
-        """What a new object gets.
+        """Return the permissions of a new object.
 
         Args:
             umask: the creator's, octal.
@@ -91,7 +91,7 @@ def _permissions_xml(mode: int) -> str:
 
 
 OWNER_MANAGES = Permissions(0o600)
-"""Of users and zones: the owner uses and manages, everything else is a matter of rules."""
+"""For users and zones: the owner has USE and MANAGE. All other rights come from ACL rules."""
 
 MEMBERS_USE = Permissions(0o640)
 """Of groups: their members may see them."""
@@ -108,11 +108,11 @@ LOCK_LEVELS = {1: 1, 2: 2, 3: 3, 4: 1}
 
 @dataclass(frozen=True, slots=True)
 class Lock:
-    """A lock on an object, laid by a user until it is taken off.
+    """A lock that a user has set on an object.
 
     Attributes:
         level: 1 blocks use, manage and admin, 2 manage and admin, 3 admin.
-        owner: uid of who laid it.
+        owner: the ID of that user.
         time: seconds since the epoch.
         request: id of the call, -1 when it is not known.
     """

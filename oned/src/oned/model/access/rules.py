@@ -1,4 +1,4 @@
-"""The access rules of a zone, ready to be asked; as ``AclManager::authorize`` does."""
+"""Evaluates the access rules of a zone, as OpenNebula's ``AclManager::authorize`` does."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ ROWS = Table(TABLE, RuleRow, level=Level.ACCOUNTS, unique={"acl_rule": RuleRow._
 
 @dataclass(frozen=True, slots=True)
 class Visible:
-    """What rules let a caller use of one type, beside what permissions do."""
+    """The objects of one type that rules let a caller use, in addition to permissions."""
 
     everything: bool
     oids: frozenset[int] = frozenset()
@@ -40,7 +40,7 @@ class Visible:
 
 
 class Rules:
-    """All rules of this zone at one version of the table, ready to be asked."""
+    """All rules of this zone at one version of the table."""
 
     def __init__(self, rules: Iterable[Rule], *, zone_id: int) -> None:
         self.rules = tuple(rules)
@@ -107,7 +107,7 @@ class Rules:
         )
 
     def visible(self, caller: Caller, kind: ObjectType) -> Visible:
-        """What of ``kind`` rules let the caller use."""
+        """Return the objects of ``kind`` that rules let the caller use."""
         ids: dict[int, set[int]] = {each: set() for each in (INDIVIDUAL, GROUP, CLUSTER, ALL)}
         for rule in self._of(caller):
             if not (rule.rights & Right.USE and rule.resource & kind):
@@ -121,7 +121,7 @@ class Rules:
         )
 
     def equal_to(self, rule: Rule) -> Rule | None:
-        """The stored rule that says the same."""
+        """Find a stored rule with the same meaning."""
         return self._by_meaning.get(rule.with_id(-1))
 
     @cached_property

@@ -1,4 +1,4 @@
-"""How far delegated administration reaches: nobody gets a right by it that they do not have.
+"""Limits delegated administration, so that nobody can use it to gain a right.
 
 Whoever may change a user can log in as that user: with a new password, a login token or another
 driver. A right on a user therefore counts only on users who may do no more than the caller. Rules
@@ -16,7 +16,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 
 SERVICE_DRIVERS = "server"
-"""How the drivers begin whose users act for others (``server_cipher``, ``server_x509``)."""
+"""The prefix of the drivers whose users act for others (``server_cipher``, ``server_x509``)."""
 
 _CHANGES = Right.MANAGE | Right.ADMIN
 
@@ -76,5 +76,5 @@ def may_limit(caller: Caller, uid: int, rules: Rules) -> bool:
 
 
 def _reaches(caller: Caller, gid: int, rules: Rules) -> bool:
-    """Whether the caller is in the group, or may join it when it likes."""
+    """Whether the caller is in the group, or may join it at any time."""
     return gid in caller.groups or rules.allow(caller, Right.MANAGE, ObjectType.GROUP, gid, gid)

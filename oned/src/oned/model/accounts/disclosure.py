@@ -1,8 +1,8 @@
-"""What of a user's body others may read: its secrets are for group oneadmin.
+"""Hides the secrets in a user's body, which are for oneadmin's group.
 
-PASSWORD is the key of a service's tokens, and what guesses are checked against; a login token is as
+PASSWORD is the key of a service's tokens, and allows offline guessing; a login token is as
 good as the password; TOKEN_PASSWORD signs the tokens of a user's virtual machines. Clients expect
-the elements, so that they stay, empty.
+the elements, so they stay, but empty.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _CREDENTIALS = re.compile(
     r"(?P<tokens>(?:<LOGIN_TOKEN>.*?</LOGIN_TOKEN>)*)",
     re.DOTALL,
 )
-"""A list is not parsed for this: it may hold thousands of users."""
+"""A regular expression, because a list may hold thousands of users and is not parsed."""
 
 _TOKEN = re.compile(r"<TOKEN>(.*?)</TOKEN>", re.DOTALL)
 
@@ -50,9 +50,9 @@ def shown(caller: Caller, oid: int, body: str) -> str:
 
 
 def _without_signing(body: str) -> str:
-    """Leave the element out, and text that a user wrote as it is, whatever it looks like.
+    """Remove the element, but keep a user's text that looks like it.
 
-    An expression that passes over such text takes 20 ns for each character: two seconds of a list
+    A regular expression that skips such text takes 20 ns for each character: two seconds of a list
     of 100 MB.
     """
     kept: list[str] = []

@@ -24,7 +24,7 @@ KIND = Kind(
 
 @dataclass(slots=True, kw_only=True)
 class Group(PoolObject):
-    """A group; owned by oneadmin, and in itself, so that its members see it."""
+    """A group. Its owner is oneadmin and its group is itself, so that its members see it."""
 
     KIND: ClassVar[Kind] = KIND
 

@@ -69,7 +69,7 @@ class Section:
     key: str = "ID"
 
     def key_of(self, vector: Vector) -> str:
-        """What an item is for; an ``InvalidAttribute`` says that it is for nothing."""
+        """Return the key of an item; raise ``InvalidAttribute`` if it has no valid one."""
         key = vector.get(self.key, "")
         try:
             ids = _IDS.parse(key) if self.key == _CLUSTERS else [_ID.parse(key)]
@@ -81,7 +81,7 @@ class Section:
         self, vector: Vector, stored: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
         """Read the limits that an item names, and its warnings; raises ``InvalidAttribute``."""
-        # Clients send the usage back, and other releases' limits with a value that limits nothing.
+        # Clients send the usage back, and unknown limits with a value that limits nothing.
         harmless = {
             name: text
             for name, text in vector.items()
@@ -114,7 +114,7 @@ _TEMPLATE = Schema({it.item: Repeated(Schema({}), has_labels=True) for it in SEC
 
 
 class QuotaError(ValueError):
-    """A quota template says something that is no limit; the text is OpenNebula's."""
+    """A quota template is invalid. The text is OpenNebula's."""
 
 
 @dataclass(slots=True)
@@ -147,13 +147,13 @@ class Quotas:
     def set(
         self, template: Template, *, default: bool, is_cluster: Callable[[int], bool]
     ) -> list[str]:
-        """Put each item of ``template`` in the place of the one before, and return warnings.
+        """Replace the items that ``template`` names, and return warnings.
 
         A limit that it does not name is the default's, or none where there is no default: for the
-        defaults themselves, and in clusters. An item that limits nothing goes.
+        defaults themselves, and in clusters. An item that limits nothing is removed.
 
         Raises:
-            QuotaError: a limit is no number, too low, or has no place here.
+            QuotaError: a limit is not a number, too low, or not allowed here.
         """
         warnings = list(_TEMPLATE.warnings(template))
         for section in SECTIONS:
@@ -280,7 +280,7 @@ def _check_clusters(key: str, known: Iterable[str], is_cluster: Callable[[int], 
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """Whose quotas: the users' or the groups' table, and the element of their defaults."""
+    """Users or groups as holders of quotas: their table, and the element of their defaults."""
 
     table: Attached
     defaults: str
@@ -303,7 +303,7 @@ class Holder:
 
 
 def body(oid: int, quotas: Quotas, ending: str = "") -> str:
-    """The quotas of one object, as they are stored and stand in lists."""
+    """The quotas of one object, as they are stored and listed."""
     return f"<QUOTAS><ID>{oid}</ID>{quotas.to_xml()}{ending}</QUOTAS>"
 
 

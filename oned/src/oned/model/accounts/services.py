@@ -2,7 +2,7 @@
 
 They read it from a file on their own machine, so every server of a zone needs it. The user's
 PASSWORD is its SHA-256, and that is the key of the services' tokens: a copy of the tables is
-enough to log in as ``serveradmin``. So the password can stand beside it.
+enough to log in as ``serveradmin``. So storing the password there too reveals nothing more.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ _FIREEDGE_KEY_LENGTH = 32
 
 
 def kept(password: str) -> Statement:
-    """Keep the password that a new zone gives to its services."""
+    """Store the password that a new zone gives to its services."""
     return attributes.write(ATTRIBUTE, password, exists=False)
 
 
 def password(reader: Reader) -> str:
-    """What the services log in with; empty when somebody has set another password since."""
+    """Return the services' password; empty if somebody has set another one since."""
     known = attributes.read(reader, ATTRIBUTE) or ""
     return known if known and is_right(reader, known) else ""
 

@@ -98,12 +98,12 @@ class User(PoolObject):
     tokens: list[LoginToken] = field(default_factory=list)
 
     def set_password(self, password: str) -> None:
-        """Store ``password`` as the driver wants it; tokens issued before are gone."""
+        """Store ``password`` in the driver's form, and revoke all tokens."""
         self.password = stored_password(self.driver, password)
         self.tokens = []
 
     def add_group(self, gid: int) -> bool:
-        """Make the user a member; False when it is one."""
+        """Add the user to a group. Return False if it is a member already."""
         if gid in self.groups:
             return False
         self.groups.add(gid)

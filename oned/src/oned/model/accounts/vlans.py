@@ -23,7 +23,7 @@ _SCHEMA = Schema({"RULE": Repeated(_RULE)}, guarded=("RULE",))
 
 
 class VlanError(ValueError):
-    """A rule that is none; the text is OpenNebula's."""
+    """A VLAN rule is invalid. The text is OpenNebula's."""
 
 
 def written(oid: int, template: Template) -> str:

@@ -53,7 +53,7 @@ class Servers(Protocol):
         ...
 
     def lagging(self, level: int) -> tuple[str, ...]:
-        """The servers, by name, whose release does not know a level of the zone."""
+        """Name the servers that do not support a zone level."""
         ...
 
     def troubles(self) -> list[str]:

@@ -1,6 +1,6 @@
 """Data migrations: they convert stored rows to the format of a new level, through the log.
 
-The entry that raises the level adds a progress row for each migration. A batch moves that row in
+The entry that raises the level adds a progress row for each of them. A batch moves that row in
 the same entry as the rows that it converts, so the next leader, or a restored backup, resumes at
 the right place. The last batch deletes it. A new zone has none.
 """
@@ -25,7 +25,7 @@ BATCH_CHARACTERS = 256 * 1024
 
 
 class Progress(NamedTuple):
-    """An unfinished migration.
+    """An unfinished data migration.
 
     Attributes:
         last_key: the key of the last converted row, as JSON; empty before the first.
@@ -42,9 +42,9 @@ class Progress(NamedTuple):
 PROGRESS = Table("data_migrations", Progress, level=Level.OPERATIONS)
 
 DECLARED: dict[str, DataMigration] = {}
-"""Every migration that was imported; ``oned.resources.catalogue`` imports all."""
+"""Every data migration that was imported; ``oned.resources.catalogue`` imports all."""
 
-# Untracked, so that calls do not wait for batches: a finished migration never starts again.
+# Untracked, so that calls do not wait for batches: a finished one never starts again.
 _UNFINISHED = rows.loose(PROGRESS.name, "SELECT 1 FROM data_migrations WHERE name = ?")
 
 
@@ -52,8 +52,8 @@ _UNFINISHED = rows.loose(PROGRESS.name, "SELECT 1 FROM data_migrations WHERE nam
 class DataMigration:
     """Visits each row of a table once the zone has reached a level.
 
-    From that level on, calls must read both formats and never create the old one. Migrations run in
-    any order.
+    From that level on, calls must read both formats and never create the old one. Data migrations
+    run in any order.
 
     Attributes:
         name: identifies it in the database and to administrators.

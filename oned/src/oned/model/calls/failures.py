@@ -72,7 +72,7 @@ def action_error(text: str, object_id: int = -1) -> Failure:
 
 
 def not_supported(what: str) -> Failure:
-    """Build the failure for an OpenNebula feature that this release lacks."""
+    """Build the failure for an OpenNebula feature that is not supported."""
     return action_error(f"{what} is not supported yet")
 
 

@@ -1,4 +1,4 @@
-"""The one way in which a method is declared: name, parameters, where it runs, handler.
+"""Declarations of API methods: name, parameters, handler, and the server that runs it.
 
 Each resource's module registers its methods here; ``oned.api.dispatcher`` reads the
 declaration and knows no method by name. Introspection is answered from the same declarations.

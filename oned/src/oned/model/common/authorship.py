@@ -2,7 +2,7 @@
 
 Some values act with the rights of their later user, such as a path on a host in a VM
 template. They count only if an administrator wrote them, and neither a copy nor a new owner changes
-that. An object without a row, such as any from an earlier release, is judged by its owner.
+that. An object without a row is judged by its owner.
 """
 
 from __future__ import annotations

@@ -63,7 +63,7 @@ def refresh_warnings(schema: Schema, template: Template) -> None:
 
 
 def warn(template: Template, *texts: str) -> None:
-    """Add warnings to a template, until its next update. Who creates or updates it is told."""
+    """Add warnings to a template, until its next update. The caller gets them too."""
     if texts:
         lines = warnings.joined(template.get(warnings.ATTRIBUTE).splitlines(), texts)
         template.set(warnings.ATTRIBUTE, "\n".join(lines))

@@ -97,7 +97,7 @@ def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None
             return
         if stored := found.load(call.reader, oid):
             before = len(stored.template.to_xml())
-            # Release 0.1, whose kinds are those of the first level, had no such limit.
+            # Objects of the first level may have been stored without this limit.
             has_room = found.KIND.level == levels.FIRST and size <= ceiling(before, most)
             if has_room or len(found.template.to_xml()) <= before:
                 return

@@ -1,4 +1,4 @@
-"""How attributes of an object stand in its body: said once, to write and to read them."""
+"""The XML elements of a body, each declared once for writing and for reading."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def number(name: str, tag: str = "", *, column: bool = False) -> Element:
 
 
 def flag(name: str, tag: str = "") -> Element:
-    """True as 1, false as 0."""
+    """A boolean, as 1 or 0."""
     tag = tag or name.upper()
     return Element(
         name,
@@ -68,7 +68,7 @@ def flag(name: str, tag: str = "") -> Element:
 
 
 def text(name: str, tag: str = "") -> Element:
-    """With entities: of names, which OpenNebula writes so."""
+    """A text with XML entities, as OpenNebula writes names."""
     tag = tag or name.upper()
     return Element(
         name,
@@ -80,7 +80,7 @@ def text(name: str, tag: str = "") -> Element:
 
 
 def quoted(name: str, tag: str = "", *, default: str = "") -> Element:
-    """In CDATA."""
+    """A text in CDATA."""
     tag = tag or name.upper()
     return Element(
         name,
@@ -109,7 +109,7 @@ def references(name: str) -> Element:
 
 
 def constant(tag: str, content: str = "") -> Element:
-    """One that clients expect, and that is the same in all objects."""
+    """An element that clients expect, and that is the same in all objects."""
     written = f"<{tag}>{content}</{tag}>" if content else f"<{tag}/>"
     return Element("", tag, lambda _: written, lambda _: None)
 

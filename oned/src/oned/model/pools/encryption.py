@@ -2,8 +2,8 @@
 
 A value is AES-256-CBC with PKCS#7 padding, in base64. The key is the first 32 characters of
 ``one_key``, the initialisation vector is zero: equal values look equal, and whoever can change the
-database can exchange them. Clients send a value back as they were shown it, so that what can be
-opened counts as encrypted; clear text that looks so by chance does not occur in practice.
+database can exchange them. Clients send a value back as they were shown it, so any value that can
+be decrypted counts as encrypted. In practice no clear text does so by chance.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class AttributeCipher:
     """Encrypts and decrypts values with one key."""
 
     def __init__(self, one_key: str) -> None:
-        """Take the text of the key; a ``ValueError`` says that it is too short."""
+        """Raise ``ValueError`` if the key is too short."""
         key = one_key.encode()[:KEY_LENGTH]
         if len(key) < KEY_LENGTH:
             raise ValueError(f"a key has {KEY_LENGTH} characters at least")
@@ -40,7 +40,7 @@ class AttributeCipher:
         return hmac.digest(self._signing_key, text.encode(), "sha256").hex()
 
     def seal(self, text: str) -> str:
-        """The encrypted value of ``text``; one that is encrypted already, or empty, as it is."""
+        """Encrypt ``text``, unless it is empty or encrypted already."""
         if not text or self.open(text) is not None:
             return text
         padder, encryptor = PKCS7(8 * _BLOCK).padder(), self._cipher.encryptor()
@@ -48,7 +48,7 @@ class AttributeCipher:
         return base64.b64encode(encryptor.update(padded) + encryptor.finalize()).decode()
 
     def open(self, value: str) -> str | None:
-        """What was encrypted, None when ``value`` is nothing that this key encrypted."""
+        """Decrypt ``value``; None if this key did not encrypt it."""
         try:
             sealed = base64.b64decode(value, validate=True)
             if not sealed or len(sealed) % _BLOCK:
@@ -63,7 +63,7 @@ class AttributeCipher:
 
 
 def values(template: Template, paths: Iterable[str]) -> list[str]:
-    """What ``paths`` (``NAME`` or ``VECTOR/ITEM``) name in the template, without empty ones."""
+    """Return the values at ``paths`` (``NAME`` or ``VECTOR/ITEM``), without empty ones."""
     found = []
     for path in paths:
         name, _, item = path.partition("/")
@@ -74,12 +74,12 @@ def values(template: Template, paths: Iterable[str]) -> list[str]:
 
 
 def seal(template: Template, paths: Iterable[str], cipher: AttributeCipher) -> bool:
-    """Encrypt what ``paths`` name; whether anything was in clear text."""
+    """Encrypt the values at ``paths``. Return whether any was in clear text."""
     return _change(template, paths, cipher.seal)
 
 
 def unseal(template: Template, paths: Iterable[str], cipher: AttributeCipher) -> bool:
-    """Decrypt what ``paths`` name; whether anything was encrypted."""
+    """Decrypt the values at ``paths``. Return whether any was encrypted."""
     return _change(template, paths, lambda text: cipher.open(text) or text)
 
 

@@ -1,10 +1,10 @@
-"""What objects may be called."""
+"""Validates the names of objects, and passwords."""
 
 from __future__ import annotations
 
 NAME_LENGTH_MAX = 128
 PASSWORD_LENGTH_MAX = 4096
-"""As long as a session may be: nobody could log in with a longer one."""
+"""The limit of a session string: nobody could log in with a longer password."""
 
 _FORBIDDEN = frozenset("&|:\\\";/'#{}$<>\t\n\v\f\r")
 _FORBIDDEN_IN_PASSWORD = frozenset(" \t\n\v\f\r")

@@ -40,21 +40,21 @@ _HEADER = ("oid", "uid", "gid", "owner_u", "group_u", "other_u")
 
 @dataclass(frozen=True)
 class Kind:
-    """What is fixed about a resource.
+    """The fixed facts of a resource.
 
     Attributes:
         type: how rules name it.
         root: element of one object, and with ``_POOL`` of a list.
         elements: an object's body, in OpenNebula's order.
         same: attributes that have no element, and those that they are equal to.
-        taken_by: how ``NAME is already taken by …`` names it; empty when names need not differ.
-        per_owner: names differ only among the objects of one user.
-        last_id: what counts as given when there is a zone: OpenNebula's own objects are below 100.
+        taken_by: how ``NAME is already taken by …`` names it; empty if names need not be unique.
+        per_owner: names are unique only among the objects of one user.
+        last_id: the counter's value in a new zone. OpenNebula's built-in objects are below 100.
         last_counts: of a name that an update gives several times, the last attribute counts, and
-            the others go. Elsewhere all are kept.
-        level: from which level on a zone has it: one more than the last release had, see
+            the others are dropped. Elsewhere all are kept.
+        level: the first zone level that has it, see
             ``oned.model.tables.levels``.
-        has_sizes: what an owner's objects hold can be summed up without reading them.
+        has_sizes: the sizes of an owner's objects can be summed without reading them.
         found_by: an SQL expression over the body, which gets an index.
         is_read_mostly: many calls load the same body, so it is cached in parsed form.
         called: how messages name it, unless that is its root.
@@ -119,7 +119,7 @@ class Kind:
 
     @cached_property
     def tags(self) -> frozenset[str]:
-        """The names of the XML elements that this release knows."""
+        """The names of the XML elements that the kind declares."""
         return frozenset(element.tag for element in self.elements)
 
 
@@ -147,7 +147,7 @@ class PoolObject:
         gid: group.
         lock: None when it is not locked.
         template: user attributes.
-        unknown_xml: stored elements that this release does not know; they are written back last.
+        unknown_xml: stored elements that the kind does not declare; they are written back last.
     """
 
     KIND: ClassVar[Kind]
@@ -194,14 +194,14 @@ class PoolObject:
         return ()
 
     def body(self) -> str:
-        """The object as XML, as it stands in the table."""
+        """Render the object as the XML that is stored."""
         kind = self.KIND
         inner = "".join([each.write(getattr(self, each.name, None)) for each in kind.elements])
         return f"<{kind.root}>{inner}{self.unknown_xml}</{kind.root}>"
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """The object in a body; a ``ValueError`` or ``KeyError`` when it is none."""
+        """Parse a body; raise ``ValueError`` or ``KeyError`` if it is malformed."""
         kind = cls.KIND
         if not kind.same and (plain := kind.plain_bodies.read(text)):
             return cls(**plain)
@@ -254,7 +254,7 @@ class PoolObject:
 
     @classmethod
     def load_all(cls, reader: Reader, oids: Collection[int]) -> list[Self]:
-        """With one read, in the order of their ids."""
+        """Load objects with one read, in the order of their IDs."""
         found = reader.rows(*rows.select_all(cls.KIND.table)(str(sorted(oids)))) if oids else []
         return [cls._loaded(reader, str(body)) for _, body in found]
 

@@ -1,7 +1,7 @@
 """Object bodies as OpenNebula writes them: one line, no declaration, no namespaces.
 
-Bodies come from our own tables, so that reading one only has to be fast and exact;
-what comes from outside is parsed in ``oned.template`` and ``oned.api.xmlrpc``.
+Bodies come from our own tables, so reading one only has to be fast and exact. Untrusted XML is
+parsed in ``oned.template`` and ``oned.api.xmlrpc``.
 """
 
 from __future__ import annotations
@@ -127,7 +127,7 @@ class Body:
     __slots__ = ("_children", "_templates")
 
     def __init__(self, text: str, *, has_vm_templates: bool = False) -> None:
-        """Parse ``text``; a ``ValueError`` says that it is no XML.
+        """Parse ``text``; raise ``ValueError`` if it is not XML.
 
         ``has_vm_templates``, or others that may be as large, which are then left unparsed.
         """

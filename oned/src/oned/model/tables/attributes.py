@@ -1,4 +1,4 @@
-"""Rows of ``system_attributes``: what a zone remembers under a name."""
+"""Rows of ``system_attributes``: named values of the zone."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ ROWS = Table(TABLE, Attribute, level=1)
 
 
 def read(reader: Reader, name: str) -> str | None:
-    """What stands under ``name``, None when nothing does."""
+    """Return the value called ``name``; None if there is none."""
     found = ROWS.get(reader, name)
     return found.body if found else None
 
 
 def write(name: str, body: str, *, exists: bool) -> Statement:
-    """Change what stands under ``name``, or add it."""
+    """Update the value called ``name``, or insert it."""
     if exists:
         return rows.update(TABLE, "body", by="name")(body, name)
     return rows.insert(TABLE, "name", "body")(name, body)
 
 
 def put(name: str, body: str) -> tuple[Statement, ...]:
-    """Let ``body`` stand under ``name``, whatever stood there."""
+    """Set the value called ``name``, without reading whether it exists."""
     return delete(name), write(name, body, exists=False)
 
 

@@ -1,4 +1,4 @@
-"""Ids that are never reused: the last one given for each table, in ``pool_control``."""
+"""ID counters: ``pool_control`` has the last ID allocated for each table. None is reused."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ _RAISE = rows.loose(
 
 
 def last_oid(reader: Reader, table: str) -> int:
-    """The last id given, -1 when there was none yet."""
+    """Return the last ID allocated; -1 if there is none yet."""
     found = reader.rows(*rows.select("pool_control", "last_oid", by="tablename")(table))
     return int(found[0][0] or 0) if found else -1
 
 
 def raise_to(table: str, oid: int) -> Statement:
-    """Record that ``oid`` was given. Changes may be applied out of the order of their ids."""
+    """Record that ``oid`` was allocated. Changes may be applied out of the order of their ids."""
     return _RAISE(oid, table, oid)
 
 

@@ -1,4 +1,4 @@
-"""One API call's change: SQL statements with parameters, as they stand in the log.
+"""One API call's change: SQL statements with parameters, as they are stored in the log.
 
 Statements use ``?`` for parameters and must be deterministic: values are bound on
 the leader, no NOW(), no RANDOM(), nothing that depends on the order of rows. They
@@ -32,9 +32,9 @@ class Reader(Protocol):
         ...
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
-        """The same one by one, as they were when the first was read, however long it takes.
+        """Yield them one by one, from a snapshot that lasts however long that takes.
 
-        Close it when you are done: what was written meanwhile is kept until then.
+        Close it when you are done: the database keeps the snapshot until then.
         """
         ...
 
@@ -59,8 +59,8 @@ class Change:
 class Stamp(NamedTuple):
     """What a leader that archives the log adds to each change.
 
-    It travels as a last statement that deletes a row which never exists, so that every release
-    can apply the entry. ``decode`` leaves that statement out.
+    It travels as a last statement that deletes a row which never exists, so that a server that
+    knows no stamps can apply the entry. ``decode`` leaves that statement out.
 
     Attributes:
         time_us: when the change was proposed, in microseconds since the epoch.
@@ -100,7 +100,7 @@ def decode(data: bytes) -> Change:
 
     Raises:
         NewerRelease: it has a newer format.
-        ValueError: the data is no change.
+        ValueError: the data is not a change.
     """
     try:
         version, statements = _DECODER.decode(data)

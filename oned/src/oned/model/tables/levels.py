@@ -1,9 +1,9 @@
 """The level of a zone: the stored formats that all of its servers understand.
 
 A level covers tables, XML elements, states, actions, and the kinds of operations and orders. A
-release creates its new tables empty. The leader raises the level with one log entry, once all
-members support it. Until then it writes only what the previous release reads, and refuses calls
-that need more, so the previous release can be started again.
+server creates the tables of a new level empty. The leader raises the level with one log entry, once
+all members support it. Until then it writes only the formats of the present level, and refuses
+calls that need more, so an upgrade can be rolled back.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ class Level(IntEnum):
     """All levels. A released one never changes: a new stored format needs the next."""
 
     ACCOUNTS = 1
-    """Release 0.1: users, groups, ACL rules, zones and documents."""
+    """Users, groups, ACL rules, zones and documents."""
     HOSTS = 2
     """Hosts, clusters and VLAN rules."""
     VMS = 3
-    """Release 0.2: VMs, templates, images, datastores, networks and orders."""
+    """VMs, templates, images, datastores, networks and orders."""
     OPERATIONS = 4
-    """Release 0.3: operations, placements, leases and references as rows; data migrations."""
+    """Operations, placements, leases and references as rows; data migrations."""
     SAFEGUARDS = 5
-    """Release 0.4: the identity of devices, the authors of templates, and VMs' UUIDs."""
+    """The identity of devices, the authors of templates, and VMs' UUIDs."""
 
 
 FIRST = min(Level).value
@@ -48,18 +48,18 @@ def of(reader: Reader) -> int:
 
 
 def is_held(reader: Reader) -> bool:
-    """Whether an administrator wants to be able to go back to the former release."""
+    """Whether an administrator holds the level, so that an upgrade can be rolled back."""
     return attributes.read(reader, HELD.name) is not None
 
 
 def supports(latest: int) -> tuple[str, ...]:
-    """What a server says in its greeting."""
+    """Return the capability by which a server announces its level to peers."""
     return (f"level-{latest}",) if latest > FIRST else ()
 
 
 @lru_cache(maxsize=16)  # asked for every message
 def supported(names: tuple[str, ...]) -> int:
-    """The level that a server knows, by its greeting."""
+    """Read the level that a server supports from its handshake."""
     found = (_SUPPORTED.fullmatch(name) for name in names)
     return max((int(match[1]) for match in found if match), default=FIRST)
 
@@ -70,5 +70,5 @@ def lagging(known: Mapping[str, int], wanted: int) -> tuple[str, ...]:
 
 
 def reached(level: int) -> tuple[Statement, ...]:
-    """The zone has this level from now on."""
+    """Build the change that raises the zone to this level."""
     return attributes.put(LEVEL, str(level)) if level > FIRST else ()

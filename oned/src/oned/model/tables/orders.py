@@ -54,7 +54,7 @@ class OpenOrder(NamedTuple):
         return cls(**fields | {"target": Target(*fields["target"])})
 
     def row(self, key: str) -> Attribute:
-        """Build its row. Release 0.2 refuses unknown fields, so unused ones are left out."""
+        """Build its row. Unused fields are left out: a server of level 3 refuses them."""
         fields = self._asdict()
         if self.host_id == -1:
             del fields["operation"], fields["step"], fields["host_id"]

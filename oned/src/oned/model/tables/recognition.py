@@ -1,21 +1,20 @@
-"""How a server recognises a member that it has never heard of.
+"""Keys by which a server recognizes a member that joined while it was away.
 
 A server that was away is called by members that joined meanwhile, and may need one of them to catch
 up. Its own copy of the member set does not name them, and a certificate proves no membership: a
 removed server keeps its own, and one may be issued to a server that is never added.
 
 What sets members apart is the zone's data. So the tables hold a random key, and each removal of a
-server adds a new one. In its greeting a server proves which keys it knows. A stranger counts as a
-member if it knows the newest key that the *receiver* has:
+server adds a new one. In the handshake a server proves which keys it knows. An unknown server
+counts as a member if it knows the newest key that the *receiver* has:
 
-- who never held the zone's data knows none;
-- who was removed knows no key of its removal or later ones, hence is refused by every server that
-  has applied the removal;
-- who joined has a copy of all tables, hence also the keys of receivers that are behind.
+- a server that never held the zone's data knows none;
+- a removed server lacks the key of its removal, so every server that has applied that refuses it;
+- a server that joined has a copy of all tables, and so the keys of receivers that are behind.
 
 A proof is bound to the names in the certificates of both ends, so that it is of no use to others.
-What remains: a receiver that has not heard of a removal yet still takes the removed server for a
-member, as it must. Nothing but a new CA tells the two apart.
+One limit remains: a receiver that has not heard of a removal yet still takes the removed server for
+a member, as it must. Only a new CA tells the two apart.
 """
 
 from __future__ import annotations
@@ -36,7 +35,7 @@ PROOF_BYTES = 16
 
 
 def read(reader: Reader) -> tuple[bytes, ...]:
-    """The zone's keys, the newest first; none in a database of a former release."""
+    """The zone's keys, the newest first; none if no leader has written one yet."""
     stored = attributes.read(reader, ATTRIBUTE)
     return tuple(map(bytes.fromhex, (stored or "").split()))
 
@@ -53,7 +52,7 @@ def renewed(known: tuple[bytes, ...], key: str) -> tuple[Statement, ...]:
 
 
 def prove(keys: tuple[bytes, ...], *, sender: str, receiver: str) -> tuple[bytes, ...]:
-    """What shows ``receiver`` that ``sender`` knows these keys."""
+    """Build the proofs for ``receiver`` that ``sender`` knows these keys."""
     names = f"{sender}/{receiver}".encode()
     return tuple(hmac.digest(key, names, "sha256")[:PROOF_BYTES] for key in keys)
 
@@ -63,7 +62,7 @@ def is_member(
 ) -> bool:
     """Whether ``sender`` has shown that it knows the newest key of ``receiver``.
 
-    Without a key there is nothing to know: the zone was last led by a former release.
+    In a zone that has no key yet, every sender counts as a member.
     """
     if not keys:
         return True

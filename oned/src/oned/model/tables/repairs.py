@@ -37,14 +37,14 @@ class Guard(Struct, frozen=True):
 
 
 class Put(Struct, frozen=True, tag=True):
-    """Insert or replace a row of a table that is no pool."""
+    """Insert or replace a row of a table other than a pool."""
 
     table: str
     row: tuple[Value, ...]
 
 
 class Delete(Struct, frozen=True, tag=True):
-    """Delete a row of a table that is no pool."""
+    """Delete a row of a table other than a pool."""
 
     table: str
     key: tuple[Value, ...]

@@ -16,7 +16,7 @@ Columns: TypeAlias = Mapping[str, Value]
 
 
 class RowChange(NamedTuple):
-    """One row of a table that somebody follows.
+    """The change of one row, in a table that has a subscriber.
 
     Attributes:
         key: its primary key; a JSON array if that has several columns.
@@ -40,7 +40,7 @@ class Subject(NamedTuple):
 
 @lru_cache(1024)
 def subject(sql: str) -> Subject | None:
-    """Which row a statement writes; None when no release of ours has written it.
+    """Which row a statement writes; None for SQL that no server generates.
 
     All of them are made by ``oned.model.tables.rows``, and name the row in the same places.
     """

@@ -22,7 +22,7 @@ IDENTIFYING = frozenset({"oid", "name", "user_oid", "group_oid"})
 
 
 class Key(Struct, frozen=True):
-    """What a decision can rest on, or a change can touch: the rows with given column values.
+    """The rows with given column values, which a decision depends on or a change touches.
 
     Several columns are joined by commas, and their value is a tuple. No column means the table.
     """
@@ -132,7 +132,7 @@ def search(table: str, sql: str) -> Form:
 
 @cache
 def loose(table: str, sql: str) -> Form:
-    """A statement that holds whatever happens to the rows beside it: nobody waits for it."""
+    """Build an untracked statement: it conflicts with no other, so no call waits for it."""
     return register(Form(sql, table))
 
 

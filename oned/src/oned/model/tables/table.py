@@ -109,7 +109,7 @@ class Write(NamedTuple):
 
 
 class Table(Layout, Generic[R]):
-    """A table that is no pool. Write it through ``Draft``; run `make tables` after declaring it.
+    """A table other than a pool. Write it through ``Draft``; run `make tables` after declaring it.
 
     Args:
         name: the table's name.

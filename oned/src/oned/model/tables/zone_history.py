@@ -1,8 +1,8 @@
-"""The history of a zone's content: how it began, and each time that it was founded anew.
+"""The history of a zone's content: its bootstrap, and each rebuild since.
 
-Two databases with equal histories are copies of one zone at different moments. It stands in
-``db_versioning``, which is replicated: so every member, snapshot and backup has it, those of
-releases that do not know it among them.
+Two databases with equal histories are copies of one zone at different moments. The history is in
+``db_versioning``, which is replicated, so every member, snapshot and backup has it, even on a
+server that does not read it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _BEGINNINGS = rows.loose(
 
 
 def read(reader: Reader) -> str:
-    """The history of the content: a name for each beginning, joined by dots; empty without any."""
+    """The history of the content: a name for the bootstrap and each rebuild, joined by dots."""
     return ".".join(
         f"{zlib.crc32(f'{timestamp} {comment}'.encode()):08x}"
         for timestamp, comment in reader.rows(*_BEGINNINGS())
@@ -32,14 +32,14 @@ def read(reader: Reader) -> str:
 
 
 def begun(now: int, token: Callable[[int], str]) -> Statement:
-    """A new zone begins."""
+    """Record the bootstrap of a new zone."""
     return Statement(
         _INSERT, (0, OPENNEBULA_VERSION, now, _unique("Database created by oned", token))
     )
 
 
 def rebuilt(reader: Reader, now: int, token: Callable[[int], str]) -> Statement:
-    """One server goes on with the content that is here, and without the other servers."""
+    """Record a rebuild: one server continues with this content, without the other servers."""
     ((last,),) = reader.rows("SELECT MAX(oid) FROM db_versioning")
     oid = int(last or 0) + 1
     return Statement(_INSERT, (oid, OPENNEBULA_VERSION, now, _unique(_REBUILT, token)))
@@ -55,5 +55,5 @@ def was_rebuilt(history: str) -> bool:
 
 
 def is_older(history: str, than: str) -> bool:
-    """Whether the zone was founded anew from ``history``, and is of the history ``than`` now."""
+    """Whether the history ``than`` descends from ``history`` by one or more rebuilds."""
     return than.startswith(f"{history}.")

@@ -1,4 +1,4 @@
-"""``one.acl.*``: the access rules, which only oneadmin's group handles."""
+"""``one.acl.*``: the access rules, which only oneadmin's group may manage."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ FIRST_RULES = (
     Rule(ALL, ObjectType.ZONE | ALL, Right.USE, ALL, oid=1),
     Rule(ALL, _MARKETS | ALL, Right.USE, ALL, oid=2),
 )
-"""What a new zone has: users create, everybody sees zones and marketplaces."""
+"""A new zone's rules: users may create objects, and everybody sees zones and marketplaces."""
 
 _MANAGE = AccessCheck(Right.MANAGE, ObjectType.ACL)
 _NEEDED = (str(_MANAGE),)

@@ -1,4 +1,4 @@
-"""Administrators of a group: who rules its users and what belongs to them."""
+"""Appoints and removes the administrators of a group, who manage its users and their objects."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def register(registry: Registry) -> None:
 
 
 def rules_of(uid: int, gid: int) -> tuple[Rule, ...]:
-    """What makes a user the administrator of a group."""
+    """Return the ACL rules that make a user the administrator of a group."""
     user = INDIVIDUAL | uid
     everything = Right.USE | Right.MANAGE | Right.ADMIN | Right.CREATE
     return (
@@ -92,7 +92,7 @@ def _delete(call: Call, oid: int, uid: int) -> int:
 def revoke(draft: Draft, oid: int, uid: int) -> None:
     """Delete the rules of a user who no longer administers a group.
 
-    What does not name the group (creating virtual routers) stays while the user administers
+    A rule that does not name the group (creating virtual routers) stays while the user administers
     another one.
     """
     call, wanted = draft.call, rules_of(uid, oid)

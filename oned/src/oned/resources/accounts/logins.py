@@ -1,4 +1,4 @@
-"""Login tokens: each logs its user in like the password does, for some time or for one group."""
+"""Login tokens, which stand in for a password, and may be limited in time or to one group."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which groups a user is in; one of them is its primary group."""
+"""Changes the primary and secondary groups of a user."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from oned.model.calls.registry import Registry, integer
 from oned.resources.accounts import administrators
 
 DRIVER_MANAGED = frozenset({"ldap", "saml"})
-"""Drivers that say themselves which groups a user is in."""
+"""Authentication drivers that decide a user's groups."""
 
 
 def register(registry: Registry) -> None:
@@ -44,7 +44,7 @@ def _chgrp(call: Call, oid: int, gid: int) -> int:
             f"user [{ONEADMIN}] {user.name} cannot be moved outside of the group"
             f" [{ONEADMIN}] oneadmin"
         )
-    # To see a group is no right to join it.
+    # The right to see a group is not enough to join it.
     right = Right.USE if gid in user.groups else Right.MANAGE
     call.authorize(needs(Right.MANAGE, user, User.KIND), needs(right, group, Group.KIND))
     if user.gid == gid:

@@ -1,4 +1,4 @@
-"""Users: how they are made, and what they log in with."""
+"""``one.user.*``: creates users, and changes their credentials."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _DRIVER = types.Choice(*sorted(PASSWORD_CHANGE), "public", "x509", "server_ciphe
 _AUTH_WARNING = "AUTH_WARNING"
 
 BODY_MAX = 256 * 1024
-"""Characters of a user with all attributes: it is read whenever the user calls."""
+"""Characters in a user's body, which is read for each of the user's calls."""
 
 
 def _delete_blocker(_call: Call, user: User) -> str | None:

@@ -93,7 +93,7 @@ class Host(PoolObject):
 
     @property
     def target(self) -> Target | None:
-        """None when this release has no driver for it."""
+        """None if there is no driver for its VM_MAD."""
         driver = DRIVERS.get(self.vm_mad)
         return Target(driver, self.name) if driver else None
 
@@ -122,7 +122,7 @@ class Host(PoolObject):
         self.share["VMS_THREAD"] = VMS_THREAD.read(per_thread, 1) or 1
 
     def normalize_template(self) -> None:
-        """Its drivers stand in the template, too: an update may name others, not remove them."""
+        """Keep the drivers in the template: an update may change them, but not remove them."""
         self.im_mad = _DRIVER.canonical(self.template.get("IM_MAD") or self.im_mad)
         self.vm_mad = _DRIVER.canonical(self.template.get("VM_MAD") or self.vm_mad)
         self.template.set("IM_MAD", self.im_mad)

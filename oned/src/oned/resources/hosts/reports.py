@@ -18,11 +18,11 @@ DISK_CHANGE = 0.05
 
 ATTRIBUTES_MAX = 64
 _ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|FENCE_|PCI_|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
-"""What a host may say of itself."""
+"""The names of the attributes that a host may report."""
 
 
 def record(call: Call, oid: int, report: Report) -> None:
-    """Take over capacity, attributes and problems."""
+    """Store the capacity, attributes and problems of a report."""
     host = call.load(Host, oid)
     before, space = host.body(), report["space"]
     host.share.update(TOTAL_CPU=report["total_cpu"], TOTAL_MEM=report["total_memory_kb"])
@@ -40,7 +40,7 @@ def record(call: Call, oid: int, report: Report) -> None:
 
 
 def record_error(call: Call, oid: int, reason: str) -> None:
-    """The host cannot be reached."""
+    """Record that the host cannot be reached."""
     host = call.load(Host, oid)
     _write(call, host, host.body(), reason)
 
@@ -63,7 +63,7 @@ def with_sample(call: Call, oid: int, body: str) -> str:
 
 
 def _list_strays(host: Host, report: Report) -> None:
-    """What the host has and the zone does not is listed for people, and never deleted."""
+    """List the domains and directories that the zone does not know. They are never deleted."""
     ids = {str(oid) for oid in host.vms}
     domains = sorted(set(report["domains"] or ()) - {f"one-{oid}" for oid in ids})
     strays = {

@@ -62,7 +62,7 @@ TEMPLATE = Schema(
 
 
 def check_level(call: Call, values: checks.Values, stored: checks.Values) -> None:
-    """Refuse the new attributes that a leader of release 0.2 would ignore."""
+    """Refuse the new attributes that a server of level 3 would ignore."""
     for name in ("MD5", "SHA1", "PERSISTENT_TYPE", MEMBER, UPLOAD):
         if types.bare(text := values.get(name, "")) and text != stored.get(name, ""):
             call.require(Level.OPERATIONS, name)
@@ -78,7 +78,7 @@ def is_immutable(values: checks.Values) -> bool:
 
 
 def stays_writable(values: checks.Values) -> bool:
-    """Whether an image or DISK asks for read-only IDE in a spelling that release 0.2 read as NO.
+    """Whether an image or DISK asks for read-only IDE in a spelling that level 3 reads as NO.
 
     Such a disk cannot be read-only. It stays writable, with a warning.
     """

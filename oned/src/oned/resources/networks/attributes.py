@@ -25,7 +25,7 @@ class _NetworkAddress(types.Type[IPv4Interface]):
 
 
 class _OrOff(types.Type[str]):
-    """A value for which NO and 0 mean none, as they did in release 0.2."""
+    """A value for which NO and 0 mean none."""
 
     def __init__(self, kind: types.Type[Any]) -> None:
         self._kind = kind

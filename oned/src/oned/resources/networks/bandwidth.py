@@ -14,7 +14,7 @@ def limits(nic: Mapping[str, str]) -> dict[str, dict[str, int]]:
     found: dict[str, dict[str, int]] = {}
     for direction in ("inbound", "outbound"):
         for rate, suffix in _RATES.items():
-            # Release 0.2 stored words for "off" as they were written.
+            # A NIC stored at level 3 may have any word for "off".
             if (text := nic.get(f"{direction.upper()}_{suffix}", "")).isdecimal() and int(text):
                 found.setdefault(direction, {})[rate] = int(text)
     return found

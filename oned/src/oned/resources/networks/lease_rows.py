@@ -1,7 +1,7 @@
 """Stores the leases of one address range, so that taking one costs the same however many exist.
 
 Zones below level 4 keep leases and the cursor in the network's body (``Range``). Those leases stay
-valid until the migration has moved them to rows.
+valid until a data migration has moved them to rows.
 """
 
 from __future__ import annotations
@@ -120,7 +120,7 @@ class StoredLeases:
     def count(self) -> int:
         if self.range.is_shared:
             return shared_leases.ROWS.count(self._call.reader, *self._key)
-        # A list may have read the body before a batch of the migration, so both may have a lease.
+        # A list may have read the body before a data migration's batch, so both may have a lease.
         return len(self.all()) if self.range.inline else LEASES.count(self._call.reader, *self._key)
 
     def vms(self) -> set[int]:

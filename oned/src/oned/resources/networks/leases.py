@@ -37,7 +37,7 @@ def take(draft: Draft, network: Network, holder: int, nic: Mapping[str, str]) ->
     """
     if not draft.call.has(Level.OPERATIONS):
         _check_count(draft, network)  # they are all in the network's row
-    if not any(each.has_slaac for each in network.ranges):  # release 0.2 ignored these items
+    if not any(each.has_slaac for each in network.ranges):  # these items are ignored then
         nic = {key: value for key, value in nic.items() if key not in ranges.SLAAC}
     search = _Search.of(draft, network)
     if ranges.names_address(nic):

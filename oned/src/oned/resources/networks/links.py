@@ -129,7 +129,7 @@ def _set_driver(network: Network) -> None:
 
 
 def _check_level(call: Call, network: Network) -> None:
-    """Refuse the values that release 0.2 would ignore."""
+    """Refuse the values that a server of level 3 would ignore."""
     parts: list[checks.Values] = [network.template, *(each.attributes for each in network.ranges)]
     for values in parts:
         try:

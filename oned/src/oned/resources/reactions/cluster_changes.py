@@ -1,4 +1,4 @@
-"""Changes of clusters and hosts that reach what is in them: hosts, and their VMs."""
+"""Propagates the changes of a cluster to its hosts, and those of a host to its VMs."""
 
 from __future__ import annotations
 

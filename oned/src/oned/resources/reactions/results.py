@@ -1,4 +1,4 @@
-"""Decisions on what is sent to hosts, and on what they answer."""
+"""Decrypts orders for their hosts, and passes each result to the resource that waits for it."""
 
 from __future__ import annotations
 

@@ -46,7 +46,7 @@ class Settings(NamedTuple):
 
 
 def settings(template: Template) -> Settings:
-    """Read a cluster's settings. Release 0.2 stored them unchecked."""
+    """Read a cluster's settings. Those stored at level 3 may be invalid."""
     given = template.vector("ONE_DRS") or Vector()
     limits = [_LIMIT.read(given.get(name, ""), -1) for name in _LIMITS]
     weights = tuple(float(_WEIGHT.read(given.get(name, ""), 0)) for name in _WEIGHTS)

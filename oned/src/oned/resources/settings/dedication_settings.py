@@ -107,6 +107,6 @@ def is_for_pinned_vms(host: Template, cluster: Template) -> bool:
 
 
 def check_level(call: Call, new: Template, old: Template) -> None:
-    """Refuse a policy that a leader of the previous release would ignore."""
+    """Refuse a policy that a server of level 3 would ignore."""
     if is_for_pinned_vms(new, Template()) and not is_for_pinned_vms(old, Template()):
         call.require(Level.OPERATIONS, "PIN_POLICY")

@@ -47,7 +47,7 @@ DEVICE: Fields = {
 
 
 def check_level(call: Call, new: Template, old: Template) -> None:
-    """Refuse settings that a leader of the previous release would ignore."""
+    """Refuse settings that a server of level 3 would ignore."""
     for name in (*POLICY, "FENCE_AGENT"):
         is_label = name in POLICY and POLICY[name].read(new.get(name), None) is None
         if not is_label and new.get(name) not in ("", old.get(name)):

@@ -39,7 +39,7 @@ class Reserved(types.Type[Reservation]):
             raise types.BadValue(f"a percentage of up to 100% or {self.meaning}") from None
 
     def part_of(self, total: int, text: str) -> int:
-        """Compute what a stored value reserves. Release 0.2 also stored fractions, and 150%."""
+        """Compute what a stored value reserves. One from level 3 may be a fraction, or 150%."""
         word = types.bare(text)
         stored = Reservation(_STORED.read(word.removesuffix("%"), 0), word.endswith("%"))
         amount, is_percent = self.read(word, stored)

@@ -102,7 +102,7 @@ def _updated(call: Call, found: VmTemplate, old: Template) -> None:
 
 
 def _is_trusted_owner(found: VmTemplate) -> bool:
-    """Release 0.3 ran host paths only for the user oneadmin, and the rest also for its group."""
+    """Without an author's row: trust oneadmin, and its group too unless there are host paths."""
     has_paths = authorship.host_paths(found.template)
     return found.uid == ONEADMIN or (found.gid == ONEADMIN and not has_paths)
 

@@ -1,4 +1,4 @@
-"""VM groups: roles, and rules for the hosts of their VMs. ``vms.affinity`` applies the rules."""
+"""VM groups: roles, and rules for the hosts of their VMs, which ``vms.affinity`` applies."""
 
 from oned.resources.vmgroups.methods import register
 

@@ -1,23 +1,29 @@
-"""Virtual machines.
+"""Virtual machines. Each entry imports only those above it.
 
-model        what is stored
-allocation   a new VM; ``spec`` resolves its template into disks, NICs and context
-attributes   the type of each attribute; ``written`` shows values as the client spelt them
-defaults     from host, cluster and zone; ``hardware`` and ``firmware`` give the resulting machine
-operations   one module for each kind; ``steps`` has shared parts, and ``lifecycle`` runs them
-migration    what live and cold migrations share; ``migration_methods`` starts them
-failover     restarts VMs after their host was fenced or has rebooted
-hotplug      shared by attach and detach; ``addresses`` and ``device_xml`` serve boot too
-dedicated    pinned CPUs, huge pages and PCI devices, which placements book
-security     the security groups and filters of NICs; ``security_methods`` attaches and shows them
-holdings     quota usage; ``transitions`` writes history and log
-work         what orders tell hosts; ``domain`` is the XML for libvirt
-scheduler    where a pending VM goes; ``deployment`` puts it there
-membership   its VM group, which ``group_methods`` changes; ``affinity`` applies the rules
-schedules    scheduled actions; ``guest_commands`` follows ``exec``; ``tunnels`` admits consoles
-backups      their settings, queue and images
-monitoring   what the reports of hosts lead to
-actions      the methods that change a VM; ``views`` and ``progress`` are those that read
+model              a VM as it is stored
+origin             the template and the other input from which a VM is created
+callers            the users in whose name the leader acts
+attributes         the type of each attribute of a VM's template
+history            history records, accounting rows, the log and ERROR
+machine            architecture, CPU, firmware and their defaults
+storage            disks, their volumes, and the VM's other files
+bus_addresses      the addresses at which the guest sees its devices
+capacity           what a VM takes from its host and its quotas
+network            NICs, with their leases and security groups
+contextualization  CONTEXT: the variables and files that the guest gets
+domain             the VM as libvirt's XML
+lifecycle          the engine that runs operations, with their placements and orders
+guest              a running guest: its host's reports, commands in it, and tunnels to it
+backups            the settings, rows and images of backups
+schedules          scheduled actions as they are stored
+definition         turns a template into a VM, and applies later changes
+steps              code that several operations share
+adoption           completes a VM that was imported from OpenNebula
+affinity           applies the rules of a VM group to hosts
+ha                 restarts the VMs of a host that has failed
+operations         one module for each kind of operation
+scheduler          chooses hosts, datastores and networks
+methods            the API, and what the leader starts through it: due actions and backups
 """
 
 from importlib import import_module

@@ -1,8 +1,8 @@
 """Bus addresses of a VM's devices. Guests name their NICs after them, so they must not change.
 
 At first they are derived from the template, in the order in which libvirt assigns them. That also
-gives the addresses in a domain that release 0.2 started. They are stored with the first attach or
-detach, as an item of OS: Terraform takes any DISK or NIC that changes for the new one.
+gives the addresses in a domain that was started without any. They are stored with the first attach
+or detach, as an item of OS: Terraform takes any DISK or NIC that changes for the new one.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def name(kind: str, device: Mapping[str, str]) -> str:
 
 
 def layout(vm: Vm) -> Layout:
-    """The addresses for the domain's XML. A VM of release 0.2 keeps its XML until it changes."""
+    """The addresses for the domain's XML. A legacy VM keeps its XML until it changes."""
     if hardware.is_legacy(vm) and hardware.ADDRESSES not in hardware.section(vm, "OS"):
         return _with_drives(vm, {})
     return current(vm)

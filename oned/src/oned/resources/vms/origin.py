@@ -11,10 +11,10 @@ _WARNINGS_MAX = 64
 
 @dataclass(frozen=True)
 class Origin:
-    """The stored part of a new VM's input, which an older release may have checked less.
+    """The stored part of a new VM's input, which may have been stored with fewer checks.
 
     Attributes:
-        template: the VM template, without extra attributes. Empty for ``vm.allocate``.
+        template: the VM template, without extra attributes. Empty for ``one.vm.allocate``.
         warnings: about values that are accepted but do not apply as written.
         is_trusted: an administrator wrote the privileged values of the VM template.
         fixed: attributes of TEMPLATE that only the server sets, such as VROUTER_ID.

@@ -1,7 +1,7 @@
-"""What administrators say of a zone's servers: who leads, restarts, or waits for the others.
+"""Methods that maintain a zone's servers: transfer leadership, restart, and hold the level.
 
-OpenNebula has no such call: there, one stops the leader and takes who comes. Changes wait
-while leadership is handed over, so what cannot succeed at once is refused before it begins.
+OpenNebula has none of them. Writes wait during a transfer of leadership, so one that cannot succeed
+at once is refused before it begins.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ from oned.model.zones import Zone
 from oned.raft.types import Configuration, Follower, Role, ServerId
 
 BEST = -1
-"""Instead of a server's id: whoever would take over soonest."""
+"""In place of a server's ID: the server that could take over soonest."""
 
 LAG_ENTRIES_MAX = 512
-"""One request holds so many; changes would wait while a server further behind catches up."""
+"""The entries in one request. Writes would wait while a server that lags more catches up."""
 
 SILENCE_SECONDS_MAX = 2.0
-"""A server that was silent for so long would not take over: heartbeats come far more often."""
+"""A server that has been silent this long would not take over: heartbeats are far more frequent."""
 
 
 _NEEDED = ("ADMIN ZONE",)
@@ -85,7 +85,7 @@ def _migrations(call: Call, oid: int) -> str:
 
 
 def _hold_level(call: Call, oid: int, held: bool) -> int:
-    """The zone's level."""
+    """Return the zone's level."""
     if oid != call.zone_id:
         raise action_error("The level has to be held through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
@@ -98,7 +98,7 @@ def _hold_level(call: Call, oid: int, held: bool) -> int:
 
 
 def _restart_server(call: Call, oid: int, number: int) -> int:
-    """The id of the server, whose turn it is."""
+    """Return the ID of the server, which may stop now."""
     if oid != call.zone_id:
         raise action_error("Servers restart through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
@@ -118,7 +118,7 @@ def _restart_server(call: Call, oid: int, number: int) -> int:
 
 
 def _transfer_leader(call: Call, oid: int, number: int) -> int:
-    """The id of the server that leads afterwards."""
+    """Return the ID of the new leader."""
     if oid != call.zone_id:
         raise action_error("Leadership has to be transferred through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
@@ -153,10 +153,10 @@ def refusal(
     """Why ``target`` cannot take over at once; empty when it can.
 
     Args:
-        target: who is to lead; None when nobody can.
+        target: the next leader; None if there is no candidate.
         configuration: the members.
         follower: what the leader knows of the target.
-        leader: who leads now.
+        leader: the present leader.
     """
     if target is None:
         others = configuration.voters - {leader}

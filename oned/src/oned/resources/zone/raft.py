@@ -1,7 +1,6 @@
-"""What OpenNebula's API says of Raft.
+"""The Raft methods of OpenNebula's API.
 
-Here servers replicate on a port of their own; the methods that do so in OpenNebula are answered
-with an error that says this.
+Servers replicate on the peer port, so OpenNebula's replication methods only return an error.
 """
 
 from __future__ import annotations
@@ -72,7 +71,7 @@ def status_xml(
     phase: activation.Phase = activation.Phase.ACTIVE,
     advice: str = "",
 ) -> str:
-    """The answer of ``raftstatus``; a solo server has no id, and no log to speak of."""
+    """The answer of ``raftstatus``; a solo server reports neither an ID nor a log."""
     solo = status.role is Role.SOLO
     values = {
         "SERVER_ID": -1 if solo else status.server_id,

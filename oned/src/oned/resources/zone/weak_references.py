@@ -64,7 +64,7 @@ _MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {
 
 def _by_id(named: Mapping[str, Kind], call: Call, body: str) -> Iterator[str]:
     for name, kind in named.items():
-        # A network of 0.2 names the default security group, which comes with level 4.
+        # A network from level 3 names the default security group, which comes with level 4.
         if f"<{name}>" not in body or not call.has(kind.level):
             continue
         values = re.finditer(rf"<{name}>(?:<!\[CDATA\[)?([-0-9, ]{{1,400}})[]<]", body)

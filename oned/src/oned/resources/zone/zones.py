@@ -179,7 +179,7 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
 
 
 def _without(configuration: Configuration, server_id: ServerId) -> Configuration | None:
-    """The member set after a deletion; None when it does not change."""
+    """Return the member set after a deletion; None if it does not change."""
     return configuration.without(server_id) if configuration.get(server_id) else None
 
 

@@ -1,4 +1,4 @@
-"""Fencing of hosts. ``oned.resources.vms.ha`` then moves their VMs.
+"""Fences hosts that have failed. ``oned.resources.vms.ha`` then restarts their VMs.
 
 silence   when a host that does not answer may be fenced
 phases    from the decision to fence a host to its return; ``jobs`` has the orders to other hosts

@@ -64,7 +64,7 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
 
 
 def declare_off(draft: Draft, host: Host) -> None:
-    """Record an administrator's word that a host is off."""
+    """Record an administrator's confirmation that a host is off."""
     fence = fences.load(draft.call.reader, host.oid) or Fence(host.oid, host.name, draft.call.now)
     fence.is_declared, fence.is_returning = True, False
     jobs.aim(draft, fence, fence.power, "")
@@ -118,7 +118,7 @@ def _bring_back(draft: Draft, host: Host, fence: Fence) -> bool:
 
 
 def begin_return(draft: Draft, host: Host, fence: Fence) -> None:
-    """Stop counting a host as off. If it is silent after all, it is fenced anew."""
+    """Stop counting a host as off. If it is silent after all, it is fenced again."""
     if not fence.is_returning:
         job = fence.blocklist
         if job.action == BLOCK and (job.is_done or job.has_orders):

@@ -204,7 +204,7 @@ class _Bill:
 def _number(text: str, default: str = "0") -> Decimal:
     try:
         return _NUMBER.parse(text)
-    except ValueError:  # It is missing, or an earlier release stored it unchecked.
+    except ValueError:  # It is missing, or was stored unchecked.
         return Decimal(default)
 
 

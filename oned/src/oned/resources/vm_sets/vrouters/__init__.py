@@ -1,1 +1,1 @@
-"""Virtual routers as they are stored. Their methods need VMs, and are in ``vrouter_methods``."""
+"""Virtual routers as they are stored. Their methods are in ``oned.resources.vrouters``."""

@@ -28,7 +28,7 @@ ROUTER_NIC_ID = "VROUTER_NIC_ID"
 """In a VM's NIC. Its own NIC_ID differs if the VM was created after a detach."""
 
 UNCOUNTED = "VROUTER_UNCOUNTED"
-"""In a VM's NIC that takes no lease, once the quota leaves it out. Release 0.3 counted it."""
+"""In a VM's NIC that takes no lease, once the quota leaves it out. Without it, the NIC counts."""
 
 _LEASE = ("AR_ID", "MAC", "IP", "IP6", "IP6_LINK", "IP6_ULA", "IP6_GLOBAL")
 DERIVED = (ROUTER_NIC_ID, UNCOUNTED, "PCI_ID", *(f"VROUTER_{key}" for key in _LEASE))

@@ -1,8 +1,8 @@
 """The type of each attribute of a VM, for ``allocate``, ``instantiate`` and ``update``.
 
 Each module with a ``TOPIC`` is discovered automatically. Names that no topic declares are the
-user's own, and are kept. Rules that involve several attributes are in ``domain``, ``hardware``,
-``disks`` and ``nics``.
+user's own, and are kept. Rules that involve several attributes are in ``domain``,
+``machine.hardware``, ``storage.disks`` and ``network.nics``.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ _NO_LABELS = Schema({name: Repeated(Schema({})) for name in VECTORS if name in R
 
 
 def check_level(call: Call, given: Template, *stored: Template) -> None:
-    """Refuse the validated attributes that a server of the previous release would ignore."""
+    """Refuse the validated attributes that a server of level 3 would ignore."""
     if call.has(Level.OPERATIONS):
         return
     try:

@@ -12,7 +12,7 @@ ALIASES_MAX = 32
 
 
 class _Limit(Integer):
-    """KiB, or KiB per second. Release 0.2 also accepted NO for 0."""
+    """KiB, or KiB per second. NO stands for 0."""
 
     def parse(self, text: str) -> int:
         return 0 if is_off(text) else super().parse(text)

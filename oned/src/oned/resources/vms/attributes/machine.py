@@ -8,7 +8,7 @@ from oned.resources.vms.attributes.topic import Topic
 from oned.template.types import BOOLEAN, Pattern
 
 _WORD = Pattern(r"\w[\w.-]{0,63}", "a word")
-"""A host may know machine types and CPU models that this release does not."""
+"""A host may know machine types and CPU models that the server does not."""
 
 TOPIC = Topic(
     singles={

@@ -10,7 +10,7 @@ RANKS = ("SCHED_RANK", "SCHED_DS_RANK", "RANK")
 
 
 class _NetworkMode(Choice):
-    """Release 0.2 also accepted NO for manual."""
+    """NO stands for manual."""
 
     def parse(self, text: str) -> str:
         return "NO" if is_off(text) else super().parse(text)

@@ -35,7 +35,7 @@ def size_of(vm: Vm) -> Size:
 
 
 def maximum(vm: Vm, name: str) -> int:
-    """Read VCPU_MAX or MEMORY_MAX; 0 if unset. A VM of release 0.2 keeps ignoring them."""
+    """Read VCPU_MAX or MEMORY_MAX; 0 if unset. A legacy VM ignores them."""
     is_fixed = hardware.is_legacy(vm) or numa.is_bound(vm)
     value = 0 if is_fixed else int(vm.spec.get(f"{name}_MAX") or 0)
     if value and name == "VCPU":  # QEMU cannot add vCPUs to an aarch64 guest

@@ -1,4 +1,4 @@
-"""A new VM."""
+"""Creates a VM."""
 
 from __future__ import annotations
 

@@ -24,7 +24,8 @@ from oned.template.types import bare
 def forget_disk(draft: Draft, vm: Vm, number: int, *, is_new: bool = False) -> None:
     """Call this for a disk that is removed, or before one that ``is_new`` is added.
 
-    Earlier releases left references behind. Only a snapshot can be scheduled for a future disk.
+    A stored VM may still name a former disk with this ID. Only a snapshot can be scheduled for a
+    future disk.
     """
 
     def is_outdated(action: ScheduledAction) -> bool:

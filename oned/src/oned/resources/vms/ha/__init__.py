@@ -1,6 +1,6 @@
-"""Restarts the VMs of hosts that have failed. ``reactions.fencing`` fences those first.
+"""Restarts the VMs of hosts that have failed. ``reactions.fencing`` fences those hosts first.
 
-policy      which VMs restart, and which fence is good enough for them
+policy      which VMs restart, and which way of fencing their host is enough for them
 evacuation  takes VMs off a fenced host
 returning   cleans up a fenced host that answers again
 autostart   boots guests after their host has rebooted

@@ -1,4 +1,4 @@
-"""Takes VMs off a fenced host. Each decision checks the fence again: the host may be back."""
+"""Takes VMs off a fenced host. Each decision checks that again, since the host may be back."""
 
 from __future__ import annotations
 

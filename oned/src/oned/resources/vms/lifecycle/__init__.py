@@ -4,11 +4,15 @@ A VM has at most one open operation, which waits for one order or is parked afte
 a placement on each host that may have its domain or files. State, operation, placements, orders,
 quotas and log always change in one entry.
 
-declaration  ``Operation``, its ``Kind`` and its steps
-run          the VM as an operation sees it; ``placements`` books hosts
-engine       starts, continues and recovers operations
-takeover     moves them off a fenced host
-store        their rows; ``level3`` is the format of release 0.2
+declaration       ``Operation``, its ``Kind`` and its steps
+run               the VM as an operation sees it
+work              builds the work of the common orders, such as a boot
+placements        books hosts; ``group_membership`` records them in the VM's group
+engine            starts, continues and recovers operations
+deployment        puts a VM on a host
+takeover          moves an operation off a fenced host
+rights            the right that each action needs
+store             loads and saves the rows; ``compat`` has the format of level 3
 """
 
 from oned.resources.vms.lifecycle.declaration import (

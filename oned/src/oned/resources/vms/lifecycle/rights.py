@@ -10,7 +10,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 
 _ADMIN_UNLESS_NAMED = ("migrate", "resched", "backup", "restore")
-"""An oned.conf from release 0.2 does not name these, and must not open them to every owner."""
+"""An oned.conf that does not name these must not open them to every owner."""
 
 
 def right(call: Call, operation: str) -> Right:

@@ -16,7 +16,7 @@ from oned.resources.vms.model import Vm
 
 
 class Defaults:
-    """The defaults for a VM on a host. Malformed ones, which release 0.2 stored, are skipped."""
+    """The defaults for a VM on a host. Malformed ones, which level 3 stores, are skipped."""
 
     def __init__(self, call: Call, vm: Vm, host: Host | None = None) -> None:
         host = host or call.view(Host, vm.current_history.hid)

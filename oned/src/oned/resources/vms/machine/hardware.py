@@ -34,7 +34,7 @@ PASSWORD_BYTES = {"VNC": VNC_PASSWORD_BYTES, "SPICE": 59}
 _SECRET = ("PASSWD", "RANDOM_PASSWD")
 
 _VERSION = "HARDWARE_VERSION"
-"""The item of OS that marks VMs created since release 0.3.
+"""The item of OS that legacy VMs lack: see ``is_legacy``.
 
 The default CPU model cannot be stored as CPU_MODEL/MODEL: Terraform would plan to remove it.
 """
@@ -134,7 +134,7 @@ def pinned_defaults(vm: Vm, name: str) -> dict[str, str]:
 
 @lru_cache(maxsize=64)
 def _parse_defaults(stored: str, name: str) -> Mapping[str, str]:
-    """Validates them again, because release 0.2 stores any item that a user writes."""
+    """Validate them again, because level 3 stores any item that a user writes."""
     items = {path.removeprefix(f"{name}."): text for path, text in parse_qsl(stored)}
     return fields.valid_items(PINNED[name], items)
 
@@ -234,7 +234,7 @@ def _derive_platform(defaults: str | None, *values: str | None) -> _Platform:
     system = {**_parse_defaults(defaults or "", "OS"), **own}
     arm, machine = implies_arm(system), system.get("MACHINE", "")
     loader = system.get("FIRMWARE", "UEFI" if arm else "BIOS")
-    if loader != "UEFI" and not loader.startswith("/"):  # release 0.2 stored any spelling of BIOS
+    if loader != "UEFI" and not loader.startswith("/"):  # level 3 stores any spelling of BIOS
         return _Platform(arm, machine=machine or ("virt" if arm else ""))
     is_secure = checks.is_yes(system, "FIRMWARE_SECURE")
     smm = not arm and (is_secure or loader.endswith((".secboot.fd", ".ms.fd", ".snakeoil.fd")))
@@ -243,7 +243,7 @@ def _derive_platform(defaults: str | None, *values: str | None) -> _Platform:
 
 
 def is_legacy(vm: Vm) -> bool:
-    """Whether release 0.2 created the VM. Its guest keeps the CPU and PCI slots that it knows."""
+    """Whether a server of level 3 created the VM. Its guest keeps its CPU and PCI slots."""
     return _VERSION not in section(vm, "OS")
 
 

@@ -1,1 +1,9 @@
-"""The ``one.vm.*`` and ``one.vmpool.*`` methods, except those that an operation declares."""
+"""The ``one.vm.*`` and ``one.vmpool.*`` methods, except those that an operation declares.
+
+actions       create and change a VM, with ``one.vm.action``
+views         read VMs, with ``display``, ``search`` and ``progress``
+*_methods     VM groups, migrations, NICs, scheduled actions and security groups
+idle_updates  warns of an update that has no effect
+due_actions   runs the scheduled actions that are due, as their users
+backup_queue  starts the backups that wait
+"""

@@ -1,6 +1,6 @@
 """The forms in which clients see a VM. They are stored with it, so that reading parses nothing.
 
-A VM without these rows, below level 4 or before the migration, is rendered from its body.
+A VM without these rows, below level 4 or before the data migration, is rendered from its body.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class ShortForm(NamedTuple):
 
 
 class Spelling(NamedTuple):
-    """The replacement in a VM's body that restores its owner's spellings: see ``written``."""
+    """The replacement in a VM's body that restores its owner's spellings: see ``spellings``."""
 
     oid: int
     stored_xml: str
@@ -110,7 +110,7 @@ def joined(call: Call, oid: int, body: str) -> str:
 
 
 def short(vm: Vm) -> str:
-    """Render the short form. A change of it needs a migration that rewrites the stored ones."""
+    """Render the short form. A change of it needs a data migration for the stored ones."""
     head = "".join([each.write(getattr(vm, each.name, None)) for each in _HEAD])
     record = ""
     if vm.record:

@@ -35,7 +35,7 @@ from oned.resources.vms.steps.hotplug import devices
 
 @WRITTEN.of(Vm)
 def _update_rows(draft: Draft, vm: Vm) -> None:
-    """Older VMs join the default group here too, when the migrations of level 4 write them."""
+    """Older VMs join the default group here too, when level 4's data migrations write them."""
     if not draft.call.has(MEMBERS.level):
         return
     groups = set() if vm.lifecycle_state is State.DONE else security.group_ids(vm)

@@ -35,7 +35,7 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     """
     own, link = [key for key in BANDWIDTH_LIMITS if key in given], _current(call, network, nic)
     found = {**nic, **link, **_limits(link, nic), **{key: given[key] for key in own}}
-    # Release 0.2 stored limits that are off, and knows no OWN_LIMITS.
+    # A server of level 3 stores limits that are off, and knows no OWN_LIMITS.
     if bandwidth.limits(found) or bandwidth.limits(link):
         found |= own_limits(nic, own)
     bandwidth.check(found)

@@ -1,4 +1,4 @@
-"""The first start of a VM on a host; ``deployment`` checks host and datastore."""
+"""The first start of a VM on a host; ``lifecycle.deployment`` checks host and datastore."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``one.vm.updateconf``; ``configuration`` changes the VM's TEMPLATE."""
+"""``one.vm.updateconf``; ``definition.configuration`` changes the VM's TEMPLATE."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Steps that several operations share."""
+"""Code that several operations share: power, teardown, hotplug, snapshots and moves."""

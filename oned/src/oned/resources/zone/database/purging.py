@@ -206,7 +206,7 @@ KINDS = {
 
 def purge(call: Call, kind: str, period: Period, first: int, last: int = counters.OID_MAX) -> Batch:
     """Decide the batch that begins at the key ``first``. It is harmless to repeat one."""
-    records.require_complete(call)  # That migration reads the history.
+    records.require_complete(call)  # That data migration reads the history.
     with Draft(call) as draft:
         return KINDS[kind](draft, period, first, last)
 

@@ -25,7 +25,7 @@ KEPT_INACTIVE = "it was restored with the option 'inactive'"
 def marked(reader: Reader, *, inactive: bool = False) -> tuple[Statement, ...]:
     """Return what makes a copy of this content, while it still lists the original's servers.
 
-    This is written at every zone level: earlier releases ignore the row.
+    This is written at every zone level: a server that does not know the row ignores it.
     """
     zone = Zone.load(reader, LOCAL_ZONE)
     if zone is None or activation.is_inactive_import(reader):

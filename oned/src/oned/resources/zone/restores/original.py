@@ -19,7 +19,7 @@ _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
 _DATASTORES = rows.loose("datastore_pool", "SELECT body FROM datastore_pool ORDER BY oid")
 
 # An agent is a `python3 -ES` in its version's directory. It outlives its leader by a minute, or by
-# the rest of its orders. But a leader of any release pings every three seconds, so the kernel knows
+# the rest of its orders. But every leader pings every three seconds, so the kernel knows
 # whether it is there. If ss cannot tell, the agent counts as connected.
 SCRIPT = r"""
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
@@ -41,11 +41,11 @@ echo end
 
 
 class Answer(TypedDict):
-    """What a server says of itself to anybody.
+    """What a server reports about itself without a login.
 
     Attributes:
         history: empty without usable data, and in an inactive copy such as the one that asks. None
-            if its release does not tell.
+            if the server does not report it.
     """
 
     history: str | None

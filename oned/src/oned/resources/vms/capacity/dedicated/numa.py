@@ -38,7 +38,7 @@ def is_pinned(vm: Vm) -> bool:
 
 
 def settings(vm: Vm) -> dict[str, str]:
-    """The items of TOPOLOGY that apply. A VM of release 0.2 keeps ignoring them."""
+    """The items of TOPOLOGY that apply. A legacy VM ignores them."""
     return {} if hardware.is_legacy(vm) else hardware.effective(vm, "TOPOLOGY")
 
 
