@@ -33,7 +33,13 @@ _log = structlog.get_logger()
 
 
 class Snapshots:
-    """Snapshot streams in both directions. Only the newest file of each direction is kept."""
+    """Snapshot streams in both directions. Only the newest file of each direction is kept.
+
+    Args:
+        directory: holds these files.
+        installed: called when a snapshot has replaced this server's tables.
+        database_failed: called if the database cannot be read.
+    """
 
     def __init__(
         self,
