@@ -2,7 +2,7 @@
 
 Whoever may change a user can log in as that user: with a new password, a login token or another
 driver. A right on a user therefore counts only on users who may do no more than the caller. Rules
-and permissions are asked first, in ``oned.model.calls``; what is here restricts them further, for
+and permissions are checked first, in ``oned.model.calls``. This module restricts them further, for
 every method that changes a user or a group. Group oneadmin is not restricted.
 """
 
