@@ -8,16 +8,17 @@ from __future__ import annotations
 import re
 import time
 import xmlrpc.client
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from contextlib import closing
 from pathlib import Path
 from random import Random
 from typing import Any
 from xml.parsers.expat import ExpatError
 
-from oned.api.dispatcher import Dispatcher, Envelope
+from oned.api.dispatcher import Dispatcher
 from oned.api.forwarding import Forwarder
-from oned.api.long_answers import LongAnswer
 from oned.api.services import Services
+from oned.api.steps.request import Envelope
 from oned.config import Config
 from oned.model.calls.registry import Parameter, Type
 from oned.node import Node, Settings
@@ -121,11 +122,16 @@ class Target:
 
     async def _answer(self, body: bytes) -> bytes:
         answer = await self._dispatcher.answer(Envelope(body, Work(Account())))
-        if isinstance(answer, LongAnswer):
-            pieces = b"".join(answer.pieces)
-            answer.close()
-            return pieces
-        return answer
+        if isinstance(answer, bytes):
+            return answer
+        received: list[bytes] = []
+
+        async def send(pieces: Iterable[bytes]) -> None:
+            received.extend(pieces)
+
+        with closing(answer):
+            await answer.write(send)
+        return b"".join(received)
 
     async def fuzz(self, seed: int, number: int) -> str:
         """What became of one mutated call: ``success``, ``failure`` or ``fault``.

@@ -14,8 +14,9 @@ from typing import Any, Protocol
 
 from typing_extensions import override
 
-from oned.api.dispatcher import Dispatcher, Envelope
+from oned.api.dispatcher import Dispatcher
 from oned.api.services import Services
+from oned.api.steps.request import Envelope
 from oned.config import default_text, parse_config
 from oned.model.tables import levels
 from oned.node import Node, Observers, Runtime, Settings

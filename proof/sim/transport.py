@@ -18,8 +18,8 @@ from typing import Any, Protocol
 import aiohttp
 from multidict import CIMultiDict
 
-from oned.api.dispatcher import Envelope
 from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
+from oned.api.steps.request import Envelope
 from oned.errors import PeerError
 from oned.node import Node
 from oned.node.transport.links import Link

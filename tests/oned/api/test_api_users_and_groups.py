@@ -135,7 +135,7 @@ async def test_login_tokens(one, as_user, server):
     for secret in (token, "mine"):
         await as_user(f"alice:{secret}")("user.info", -1)
 
-    server._dispatcher._services.authenticator._clock = lambda: shown[0].EXPIRATION_TIME + 1
+    server.internals.services.authenticator._clock = lambda: shown[0].EXPIRATION_TIME + 1
     with pytest.raises(pyone.OneAuthenticationException):
         await as_user(f"alice:{token}")("user.info", -1)
     await as_user("alice:mine")("user.info", -1)

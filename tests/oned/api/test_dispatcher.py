@@ -9,9 +9,9 @@ import pyone
 import pytest
 from aiohttp import web
 
-from oned.api import dispatcher
 from oned.api.forwarding import HOPS_HEADER, Forwarder
 from oned.api.server import ApiServer
+from oned.api.steps import route
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
 from oned.model.tables.entry import Change
 from oned.model.zones import Zone
@@ -129,7 +129,7 @@ async def test_candidates_and_new_leaders_say_so(one, database):
     ],
 )
 async def test_what_became_of_a_change_is_said_exactly(one, database, error, text, monkeypatch):
-    monkeypatch.setattr(dispatcher, "SUCCESSOR_TIMEOUT_SECONDS", 0.05)
+    monkeypatch.setattr(route, "SUCCESSOR_TIMEOUT_SECONDS", 0.05)
     database.error = error
     with pytest.raises(pyone.OneInternalException) as raised:
         await one("group.allocate", "lab")

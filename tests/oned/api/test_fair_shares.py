@@ -6,7 +6,8 @@ from dataclasses import replace
 import pyone
 import pytest
 
-from oned.api import dispatcher, forwarding
+from oned.api import forwarding
+from oned.api.steps import authenticate
 from oned.controller.scheduler import Scheduler
 from oned.model.access.callers import SERVER
 from oned.model.calls.failures import Failure
@@ -26,7 +27,7 @@ async def users(one, as_user):
 
 
 async def test_calls_in_progress_are_limited_for_each_user(users, as_user, database, monkeypatch):
-    monkeypatch.setattr(dispatcher, "CALLS_EACH", 1)
+    monkeypatch.setattr(authenticate, "CALLS_EACH", 1)
     alice, bob = users
     proposed, outcome = asyncio.Event(), asyncio.Future()
     database.propose = lambda *_, **__: proposed.set() or outcome

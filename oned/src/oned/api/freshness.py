@@ -7,11 +7,14 @@ from collections.abc import Callable
 from enum import Enum, auto
 
 from oned.errors import Busy, NotLeader
-from oned.raft.types import NO_SERVER, Role
+from oned.raft.types import NO_SERVER, RaftStatus, Role
 from oned.transactions.database import ReplicatedDatabase
 
 GRACE_SECONDS = 1.0
 """How long reads wait for a leader after a start or during an election, once for each outage."""
+
+LEADERLESS_SECONDS = 0.5
+"""How long a call that needs a leader waits for one. A leadership transfer takes less."""
 
 REMOVED = (
     "Cannot process request, this server was removed from its zone. Use another server, or add this"
@@ -24,6 +27,8 @@ _POLL_SECONDS = 0.02
 class Tables(Enum):
     """How this server's tables compare with the zone's."""
 
+    LEADING = auto()
+    """This server led when the call arrived, so it had nothing to wait for."""
     CURRENT = auto()
     """They hold every write that was acknowledged before the call arrived."""
     BEHIND = auto()
@@ -40,6 +45,14 @@ class Freshness:
         self._now = now
         self._outage: tuple[int, int] | None = None
         self._grace_until = 0.0
+
+    async def wait_for_election(self) -> None:
+        """Wait briefly while an election is in progress or a new leader is not ready."""
+        deadline = self._now() + LEADERLESS_SECONDS
+        while (  # noqa: ASYNC110 - the database has no event for this
+            _is_undecided(self._database.status()) and self._now() < deadline
+        ):
+            await asyncio.sleep(_POLL_SECONDS)
 
     async def confirm(self) -> Tables:
         """Catch up with the leader that is known now."""
@@ -69,3 +82,9 @@ class Freshness:
             await asyncio.sleep(_POLL_SECONDS)
             tables = await self.confirm()
         return tables
+
+
+def _is_undecided(status: RaftStatus) -> bool:
+    return status.role is Role.CANDIDATE or (
+        status.role is not Role.FOLLOWER and not status.serving
+    )

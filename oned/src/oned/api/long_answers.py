@@ -5,9 +5,9 @@ They are generated as fast as the client reads them. Their memory is limited in 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Awaitable, Callable, Generator, Iterable
 from functools import partial
-from typing import Any
+from typing import Any, Protocol, TypeAlias
 
 from oned.api.listings import LongList, LongStream
 from oned.api.xmlrpc import PIECE, write_success_in_pieces
@@ -22,13 +22,28 @@ EACH = 16 * 2**20
 LISTING = 5 * 2**20
 """Memory charged for a streamed list: the maximum size of one object."""
 
+Send: TypeAlias = Callable[[Iterable[bytes]], Awaitable[None]]
+"""Writes pieces of a response, as fast as the client reads them."""
+
+
+class Streamed(Protocol):
+    """A response that is generated while it is sent. Close it, even if it was never sent."""
+
+    async def write(self, send: Send) -> None: ...
+
+    def close(self) -> None: ...
+
 
 class LongAnswer:
-    """A streamed answer. The caller must close it."""
+    """The ``Streamed`` response to a read of a long string or list."""
 
     def __init__(self, text: Iterable[str], done: Callable[[], None]) -> None:
         self.pieces: Generator[bytes, None, None] = write_success_in_pieces(text)
         self._done = done
+
+    async def write(self, send: Send) -> None:
+        """Pass all pieces to one call of ``send``."""
+        await send(self.pieces)
 
     def close(self) -> None:
         """Release the database cursor and the memory budget."""

@@ -6,19 +6,17 @@ import asyncio
 import resource
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import closing, suppress
-from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import structlog
 from aiohttp import HttpVersion11, web
 
-from oned.api import multicall
 from oned.api.bodies import SMALL, Bodies, Refused
 from oned.api.channels import backups, tunnels, uploads
 from oned.api.channels.onegate import routes
 from oned.api.channels.onegate.server import OneGate
-from oned.api.dispatcher import Dispatcher, Envelope
+from oned.api.dispatcher import Dispatcher
 from oned.api.forwarding import (
     CONSISTENCY_HEADER,
     HOPS_HEADER,
@@ -29,11 +27,12 @@ from oned.api.forwarding import (
     Forwarder,
 )
 from oned.api.logins.ldap import logins
-from oned.api.long_answers import LongAnswer
+from oned.api.long_answers import Streamed
 from oned.api.metrics import Metrics
 from oned.api.services import Services
 from oned.api.short_response import ShortResponse
-from oned.api.xmlrpc import MethodCall, write_fault
+from oned.api.steps.request import Envelope
+from oned.api.xmlrpc import write_fault
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.errors import StorageError
@@ -80,7 +79,6 @@ _GRACE_SECONDS = 0.5
 _NOT_RUN = {NOT_RUN_HEADER: "1"}
 
 _Route = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
-_Sender = Callable[[Iterable[bytes]], Awaitable[None]]
 
 _CONTENT_TYPE = "text/xml"
 _log = structlog.get_logger()
@@ -174,7 +172,7 @@ class ApiServer:
         limits = self._config.xmlrpc
         server = web.Server(
             self._handle,
-            request_factory=self._request,
+            request_factory=_request,
             access_log=None,
             keepalive_timeout=limits.keepalive_timeout_seconds,
             auto_decompress=False,
@@ -235,6 +233,7 @@ class ApiServer:
         """Wait for calls in progress, then cancel the rest, which report a lost answer."""
         assert self._runner is not None
         self._stopping = True
+        self._dispatcher.refuse_queued_calls()
         server = self._runner.server
         with suppress(TimeoutError):
             async with asyncio.timeout(STOP_SECONDS):
@@ -247,7 +246,7 @@ class ApiServer:
                 while self._under_way:
                     self._all_answered.clear()
                     await self._all_answered.wait()
-        self._dispatcher.is_stopping = True
+        self._dispatcher.answer_cancelled_calls()
         for task in list(self._under_way):
             task.cancel()
         if self._under_way:
@@ -258,11 +257,6 @@ class ApiServer:
         """The port in use, also when it was chosen by the system."""
         assert self._listener is not None
         return self._listener.port
-
-    def _request(
-        self, message: Any, payload: Any, protocol: Any, writer: Any, task: Any
-    ) -> web.BaseRequest:
-        return web.BaseRequest(message, payload, protocol, writer, task, task.get_loop())
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         if request.path != PATH:
@@ -276,8 +270,8 @@ class ApiServer:
         task = request.task
         # It keeps running if the client disconnects.
         self._under_way.add(task)
-        remote = request.remote
-        work = Work(self._turns.account(remote), address=remote or "")
+        address = request.remote or ""
+        work = Work(self._turns.account(address), address=address)
         try:
             response = await self._turns.run(work, self._answer(request, work))
         finally:
@@ -326,18 +320,10 @@ class ApiServer:
                 linearizable=consistency == LINEARIZABLE,
                 stale=consistency == STALE,
             )
-            answer = await self._dispatcher.receive(envelope)
-            if isinstance(answer, LongAnswer):
+            answer = await self._dispatcher.answer(envelope)
+            if not isinstance(answer, bytes):
                 with closing(answer):
-                    return await self._send(request, lambda send: send(answer.pieces))
-            if isinstance(answer, MethodCall):
-                series = partial(
-                    multicall.run,
-                    *(self._dispatcher, envelope, answer.calls),
-                    anonymous=self._turns.account(request.remote),
-                    is_stopping=lambda: self._stopping,
-                )
-                return await self._send(request, lambda send: series(send=send))
+                    return await self._stream(request, answer)
             if isinstance(answer, Warned):
                 notes = [(warnings.HEADER, it) for it in warnings.to_headers(answer.warnings)]
                 return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=notes)
@@ -359,9 +345,7 @@ class ApiServer:
         finally:
             self._listener.is_at_work(request.protocol, at_work=False)
 
-    async def _send(
-        self, request: web.BaseRequest, produce: Callable[[_Sender], Awaitable[None]]
-    ) -> web.StreamResponse:
+    async def _stream(self, request: web.BaseRequest, answer: Streamed) -> web.StreamResponse:
         """Stream a long answer, generating it only as fast as the client reads."""
         response = web.StreamResponse()
         response.content_type = _CONTENT_TYPE
@@ -375,7 +359,7 @@ class ApiServer:
 
         try:
             await response.prepare(request)
-            await produce(send)
+            await answer.write(send)
             async with asyncio.timeout(STALL_SECONDS):
                 await response.write_eof()
         except (OSError, TimeoutError, StorageError) as error:
@@ -388,7 +372,7 @@ class ApiServer:
         return response
 
     async def _refuse_long(self, start: bytes, work: Work) -> web.Response | None:
-        refusal = await self._dispatcher.refusal(start, work)
+        refusal = await self._dispatcher.check_start(Envelope(start, work))
         if refusal is None:
             return None
         self._rejected("long_request_without_session")
@@ -402,6 +386,10 @@ class ApiServer:
         response = web.Response(body=write_fault(fault), content_type=_CONTENT_TYPE)
         response.force_close()
         return response
+
+
+def _request(message: Any, payload: Any, protocol: Any, writer: Any, task: Any) -> web.BaseRequest:
+    return web.BaseRequest(message, payload, protocol, writer, task, task.get_loop())
 
 
 def _hops(text: str | None) -> int:

@@ -12,8 +12,12 @@ from oned.api.metrics import Metrics
 from oned.api.xmlrpc import write_success
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
+from oned.model.access.callers import Caller
+from oned.model.accounts import users
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
+
+_CALLS_DEBUG_LEVEL = 3
 
 
 class Services(TransactionServices):
@@ -37,6 +41,7 @@ class Services(TransactionServices):
             count_rejection=self.metrics.reject,
             encode=write_success,
         )
+        self.logs_calls = config.log.debug_level >= _CALLS_DEBUG_LEVEL
         self.freshness = Freshness(database, sources.now)
         self.tickets = Tickets(self.vault, sources)
         self.authenticator = Authenticator(
@@ -49,3 +54,11 @@ class Services(TransactionServices):
         )
         self.ask_directory: Callable[[str, str], Awaitable[None]] | None = None
         """With LDAP: await it with the session and address before you authenticate them."""
+
+    def caller(self, session: str, address: str) -> Caller | None:
+        """Check a session against this server's tables: see ``Authenticator.caller``."""
+        database = self.database
+        version = database.table_version(users.KIND.table)
+        return self.authenticator.caller(
+            session, reader=database.reader, version=version, address=address
+        )

@@ -11,9 +11,10 @@ import re
 from collections.abc import Generator, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any
 
 from lxml import etree
+from msgspec import Struct
 
 from oned.api import plain_calls
 from oned.model.calls.registry import MULTICALL
@@ -46,7 +47,7 @@ class Limits:
 LIMITS = Limits()
 
 
-class MethodCall(NamedTuple):
+class MethodCall(Struct, frozen=True):
     """A parsed call. A multicall has ``calls``: each as a request of its own, or its fault."""
 
     name: str

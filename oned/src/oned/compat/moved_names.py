@@ -13,7 +13,13 @@ NAMES = {
     "oned.agent.formats.s3:signed_url": "oned.agent.protocol.bucket:signed_url",
     "oned.agent.linux.bridges:ensure": "oned.compat.retired:ensure",
     "oned.agent.system:MB": "oned.agent.protocol.disks:MB",
+    "oned.api.dispatcher:CALLS_EACH": "oned.api.steps.authenticate:CALLS_EACH",
     "oned.api.dispatcher:Flow": "oned.api.dispatcher:Dispatcher",
+    "oned.api.dispatcher:LEADERLESS_SECONDS": "oned.api.freshness:LEADERLESS_SECONDS",
+    "oned.api.dispatcher:SUCCESSOR_TIMEOUT_SECONDS": (
+        "oned.api.steps.route:SUCCESSOR_TIMEOUT_SECONDS"
+    ),
+    "oned.api.dispatcher:UNKNOWN_METHOD": "oned.api.steps.answer:UNKNOWN_METHOD",
     "oned.api.methods:all_methods": "oned.resources.catalogue:all_methods",
     "oned.api.services:Followed": "oned.transactions.services:Followed",
     "oned.api.services:T": "oned.compat.retired:T",

@@ -11,10 +11,10 @@ from typing import Any, TypeVar, cast
 from lxml import etree
 
 from oned.api.channels.http_access import Refusal
-from oned.api.dispatcher import Envelope
 from oned.api.freshness import REMOVED, Tables
 from oned.api.logins.tickets import Ticket
 from oned.api.server import Internals
+from oned.api.steps.request import Envelope
 from oned.model.access import rules
 from oned.model.access.callers import Caller
 from oned.model.accounts import users

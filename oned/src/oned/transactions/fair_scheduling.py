@@ -22,6 +22,8 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar
 from weakref import WeakValueDictionary
 
+from msgspec import Struct
+
 T = TypeVar("T")
 
 ROUND_SECONDS = 0.003
@@ -81,8 +83,7 @@ class Account:
         self.turn += (seconds - self.turn) / 4
 
 
-@dataclass(slots=True)
-class Work:
+class Work(Struct):
     """A call in progress: the account to charge, its own usage, and the client's address."""
 
     account: Account

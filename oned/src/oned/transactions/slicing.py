@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Awaitable, Callable, Hashable, Iterator
 from typing import Any, Self, TypeVar, cast
 
+from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.calls.slices import Paced, Steps, Unfinished
@@ -86,6 +87,22 @@ class LongWork:
             self._turns.exclusive.release()
         if self._place:
             self._place.release()
+
+
+async def read(
+    services: TransactionServices,
+    method: str,
+    caller: Caller,
+    attempt: Callable[[Call], Awaitable[T]],
+) -> T:
+    """Run a read on the current tables, and repeat it once its long work is done."""
+    with LongWork(services, caller.uid) as long_work:
+        while True:
+            call = long_work.join(services.call(method, caller, Current(services)))
+            try:
+                return await attempt(call)
+            except Unfinished as unfinished:
+                await long_work.resume(unfinished)
 
 
 async def finish(steps: Steps[T]) -> T:

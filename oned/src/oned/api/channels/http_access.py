@@ -12,7 +12,6 @@ from oned.api.logins.authenticator import TooManyGuesses
 from oned.api.services import Services
 from oned.errors import StorageError
 from oned.model.access.callers import Caller
-from oned.model.accounts import users
 from oned.model.calls.failures import Code, Failure
 
 _CHALLENGE = {"WWW-Authenticate": 'Basic realm="OpenNebula"'}
@@ -55,18 +54,12 @@ def session_of(request: web.BaseRequest) -> str:
 
 async def authenticate(services: Services, session: str, address: str) -> Caller:
     """Check a session against this server's tables or LDAP, or raise ``Refusal``."""
-    database = services.database
-    if database.is_removed:
+    if services.database.is_removed:
         raise Refusal(503, REMOVED)
     try:
         if services.ask_directory:
             await services.ask_directory(session, address)
-        caller = session and services.authenticator.caller(
-            session,
-            reader=database.reader,
-            version=database.table_version(users.KIND.table),
-            address=address,
-        )
+        caller = session and services.caller(session, address)
     except Failure as failure:
         raise Refusal.of(failure) from None
     except TooManyGuesses as error:

@@ -116,7 +116,7 @@ class Authenticator:
         self._default_umask = default_umask
         self._expiration = expiration
         self._clock = sources.wall
-        self._key = bytes.fromhex(sources.token(32))
+        self._keyed_hash = hashlib.blake2b(digest_size=32, key=bytes.fromhex(sources.token(32)))
         self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._refused = refused
         self._guesses = Guesses()
@@ -214,7 +214,9 @@ class Authenticator:
         return self._caller_of(Accepted(user, egid, math.inf, secret), reader)
 
     def _hash(self, text: str) -> bytes:
-        return hashlib.blake2b(text.encode(), digest_size=32, key=self._key).digest()
+        keyed = self._keyed_hash.copy()
+        keyed.update(text.encode())
+        return keyed.digest()
 
     def _pairs(self, session: str, address: str) -> tuple[bytes, bytes]:
         """Return keyed hashes of the user name and of the session, each with the address."""

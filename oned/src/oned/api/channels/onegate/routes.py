@@ -27,7 +27,6 @@ from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.transactions.facts import Current
 from oned.transactions.fair_scheduling import Work
-from oned.transactions.slicing import LongWork
 
 PATH = "/onegate"
 """On the API's port, where the leader takes the requests that followers pass on."""
@@ -88,8 +87,7 @@ class Routes:
         raise Refusal(401, "Not authorized")
 
     async def _read(self, request: Request, vm: Vm, owner: Caller) -> Json:
-        long_work = LongWork(self._services, owner.uid)
-        views = Views(self._registry, self._call(owner), vm, long_work)
+        views = Views(self._services, self._registry, self._call(owner), vm)
         match request.path.split("/")[1:]:
             case []:
                 return {"vm_info": f"{self._services.config.onegate.endpoint.rstrip('/')}/vm"}

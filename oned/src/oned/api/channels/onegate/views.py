@@ -9,15 +9,16 @@ from typing import Any, TypeAlias, cast
 from lxml import etree
 
 from oned.api.channels.onegate.messages import Refusal
+from oned.api.services import Services
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Registry
-from oned.model.calls.slices import SLICE, Unfinished
+from oned.model.calls.slices import SLICE
 from oned.resources.networks import Network
 from oned.resources.vms.methods import views as vms
 from oned.resources.vms.model import Vm
+from oned.transactions import slicing
 from oned.transactions.fair_scheduling import pause
-from oned.transactions.slicing import LongWork
 
 Json: TypeAlias = dict[str, Any]
 
@@ -34,9 +35,8 @@ _OF_NETWORK = (
 class Views:
     """The documents that the guest of ``source`` may read."""
 
-    def __init__(self, registry: Registry, call: Call, source: Vm, long_work: LongWork) -> None:
-        self._registry, self._call, self._source = registry, call, source
-        self._long_work = long_work
+    def __init__(self, services: Services, registry: Registry, call: Call, source: Vm) -> None:
+        self._services, self._registry, self._call, self._source = services, registry, call, source
 
     def vm(self, oid: int) -> Json:
         """Its own VM, or another one of its virtual router."""
@@ -54,7 +54,7 @@ class Views:
         oid = self._source.spec.get("VROUTER_ID")
         if not oid:
             raise Refusal(400, "This VM belongs to no virtual router, so it can read only itself")
-        router = _children(etree.fromstring(self._info("vrouter", int(oid))))
+        router = _children(etree.fromstring(self._info(self._call, "vrouter", int(oid))))
         _listed(router["VMS"], "ID")
         _listed(router["TEMPLATE"], "NIC")
         return _only(router, ("NAME", "ID", "VMS", "TEMPLATE"))
@@ -83,20 +83,18 @@ class Views:
     def _vm(self, oid: int) -> Json:
         return _children(etree.fromstring(vms.brief(self._call, oid)))
 
-    def _info(self, noun: str, oid: int) -> str:
+    def _info(self, call: Call, noun: str, oid: int) -> str:
         method = self._registry.get(f"one.{noun}.info")
-        text: str = method.handler(self._call, *method.bind([oid]))
+        text: str = method.handler(call, *method.bind([oid]))
         return text
 
     async def _network(self, oid: int) -> Json:
         """Read a network with pauses, since it may have 65,536 leases."""
-        with self._long_work as long_work:
-            long_work.join(self._call)
-            try:
-                text = self._info("vn", oid)
-            except Unfinished as unfinished:
-                await long_work.resume(unfinished)
-                text = self._info("vn", oid)
+
+        async def attempt(call: Call) -> str:
+            return self._info(call, "vn", oid)
+
+        text = await slicing.read(self._services, self._call.method, self._call.caller, attempt)
         parser, leases = etree.XMLPullParser(tag="LEASE"), dict[object, list[Json]]()
         for start in range(0, len(text), SLICE):
             parser.feed(text[start : start + SLICE])

@@ -80,13 +80,9 @@ class DirectoryLogins:
     async def answer_follower(self, request: web.BaseRequest) -> web.Response:
         """Bring a session's account up to date. The response is empty, or gives the reason."""
         session, address = await read_short(request, _BODY_MAX), request.remote or ""
-        database = self._services.database
         try:
             await self.prepare(session, address, for_follower=True)
-            version = database.table_version(users.KIND.table)
-            caller = self._services.authenticator.caller(  # counts a wrong password
-                session, reader=database.reader, version=version, address=address
-            )
+            caller = self._services.caller(session, address)  # This counts a wrong password.
         except Failure as failure:
             return web.Response(text=failure.text)
         except (StorageError, TooManyGuesses) as error:

@@ -1,0 +1,94 @@
+"""Step 5: turns an error into its response, and counts every call with its outcome."""
+
+from __future__ import annotations
+
+import asyncio
+
+import structlog
+
+from oned.api.services import Services
+from oned.api.steps.request import Request, Response, SystemRequest
+from oned.api.xmlrpc import write_failure, write_fault
+from oned.errors import ProposalError, TemplateError
+from oned.model.calls.failures import Failure, from_proposal, internal_error, lost
+from oned.model.calls.registry import INTROSPECTION, Method
+from oned.model.calls.values import Fault, FaultCode
+
+UNKNOWN_METHOD = "unknown"
+"""Metric label for methods that do not exist, so that callers cannot create labels."""
+
+_log = structlog.get_logger()
+
+
+class Answering:
+    """Ends calls.
+
+    Attributes:
+        is_stopping: if set, cancelled calls still get an answer.
+    """
+
+    def __init__(self, services: Services) -> None:
+        self._metrics, self._now = services.metrics, services.sources.now
+        self._logs_calls = services.logs_calls
+        self.is_stopping = False
+
+    def success(
+        self, request: Request | SystemRequest, response: Response, started: float
+    ) -> Response:
+        """Count a call that succeeded, or that the leader has answered."""
+        self._metrics.call(request.name, "success", self._now() - started)
+        return response
+
+    def error(
+        self, request: Request | SystemRequest | None, error: BaseException, started: float | None
+    ) -> bytes:
+        """Return the response to an error, or raise it again if it gets none.
+
+        Args:
+            request: None if it could not be parsed.
+            error: the exception that is being handled.
+            started: None if the call was refused before its body was read, which counts as 0 s.
+        """
+        if isinstance(error, Fault):
+            response, outcome = write_fault(error), "fault"
+        elif isinstance(request, Request):
+            failure = self._as_failure(error, request.method)
+            response, outcome = self._write(failure, request), failure.code.name.lower()
+        else:
+            raise error
+        seconds = 0.0 if started is None else self._now() - started
+        self._metrics.call(UNKNOWN_METHOD if request is None else request.name, outcome, seconds)
+        return response
+
+    def _as_failure(self, error: BaseException, method: Method) -> Failure:
+        match error:
+            case Failure():
+                return error
+            case ProposalError():
+                return from_proposal(error)
+            case TemplateError():
+                return internal_error(str(error))
+            case asyncio.CancelledError() if self.is_stopping:
+                _uncancel()
+                return lost("this server stops", writes=method.writes)
+            case asyncio.CancelledError():
+                raise error
+            case _:
+                _log.exception("a call failed unexpectedly", method=method.name)
+                return internal_error("Internal error, see the log of this server")
+
+    def _write(self, failure: Failure, request: Request) -> bytes:
+        name = request.method.name
+        text = f"[{name}] {failure.text}"
+        if self._logs_calls:
+            _log.debug("call failed", method=name, code=failure.code.name, text=text)
+        if request.name in INTROSPECTION:  # Clients of system.* do not expect OpenNebula's array.
+            return write_fault(Fault(FaultCode.REFUSED, failure.text))
+        return write_failure(text, failure.code, failure.object_id)
+
+
+def _uncancel() -> None:
+    """Withdraw the current task's cancellation, so that it can still send an answer."""
+    task = asyncio.current_task()
+    assert task is not None
+    task.uncancel()

@@ -1,0 +1,146 @@
+"""Step 2: turns a call's session into a caller, who is charged for the rest of the call.
+
+A session is checked against this server's own tables. So a server that does not lead first catches
+up as far as the call needs, and tells the next step how far it got.
+"""
+
+from __future__ import annotations
+
+import structlog
+
+from oned.api.freshness import REMOVED, Tables
+from oned.api.logins.authenticator import NoUsers, TooManyGuesses
+from oned.api.services import Services
+from oned.api.steps.request import Request
+from oned.errors import StorageError
+from oned.model.access.callers import Caller
+from oned.model.accounts import users
+from oned.model.calls import failures
+from oned.model.calls.failures import Code, Failure, internal_error
+from oned.model.calls.registry import Where
+from oned.model.calls.values import Fault, FaultCode
+from oned.raft.types import Role
+
+CALLS_EACH = 1024
+"""Calls in progress for one user who is not an administrator: a quarter of each shared queue.
+
+The limit on connections does not bound them, since a call continues when its client disconnects.
+"""
+
+_log = structlog.get_logger()
+
+
+class Authentication:
+    """Authenticates calls. Its methods raise these errors.
+
+    Raises:
+        Fault: the call has no session.
+        Failure: the session is invalid, or this server cannot check it.
+    """
+
+    def __init__(self, services: Services) -> None:
+        self._services, self._database = services, services.database
+
+    async def authenticate(self, request: Request) -> tuple[Caller, Tables]:
+        """Return the caller, and how recent this server's tables are."""
+        leads = self._database.leads(is_confirmed=request.method.linearizable)
+        try:
+            tables = Tables.LEADING if leads else await self._catch_up(request)
+            if self._services.ask_directory:
+                await self._ask_directory(request)
+            return self.check_session(request), tables
+        except StorageError as error:
+            raise internal_error(failures.NO_DATABASE) from error
+
+    async def authenticate_early(self, request: Request) -> None:
+        """Check the session of a call whose body has not been read to its end."""
+        try:
+            self._charge_known_user(request)
+            await self._catch_up_for_new_session(request)
+            await self._ask_directory(request)
+            self.check_session(request)
+        except StorageError as error:
+            raise internal_error(failures.NO_DATABASE) from error
+
+    def check_session(self, request: Request) -> Caller:
+        """Check the session without waiting. A write repeats this after each of its waits."""
+        services, database = self._services, self._database
+        method, session, work = request.method, request.session, request.envelope.work
+        if session is None:
+            raise Fault(FaultCode.TYPE, f"Parameter 0 of {method.name}, the session, is a string")
+        if database.is_removed:
+            raise internal_error(REMOVED)
+        try:
+            caller = services.caller(session, work.address)
+        except NoUsers as error:
+            raise internal_error(f"Cannot process request, {error}") from None
+        except TooManyGuesses as error:
+            raise Failure(Code.AUTHENTICATION, f"{failures.UNAUTHENTICATED} {error}") from None
+        if services.logs_calls:
+            length = services.config.xmlrpc.log_result_length
+            parameters = method.loggable(request.parameters, length)
+            uid = caller.uid if caller else -1
+            _log.debug("call", method=method.name, uid=uid, parameters=parameters)
+        if caller is None:
+            raise Failure(Code.AUTHENTICATION, failures.UNAUTHENTICATED)
+        work.account, work.is_authenticated = services.turns.account(caller.uid), True
+        return caller
+
+    async def _catch_up(self, request: Request) -> Tables:
+        """Wait until this server's tables are as recent as the call needs them."""
+        method, freshness = request.method, self._services.freshness
+        if self._database.is_removed:
+            return Tables.UNCONFIRMED
+        self._charge_known_user(request)
+        if method.where is Where.LEADER:
+            await self._catch_up_for_new_session(request)
+            await freshness.wait_for_election()
+            if method.linearizable and self._database.status().role is not Role.FOLLOWER:
+                return await freshness.confirm()
+        elif request.needs_linearizable_read:
+            await freshness.wait_for_election()
+            return await freshness.confirm()
+        elif method.linearizable and not request.envelope.stale:
+            return await freshness.catch_up()
+        return Tables.UNCONFIRMED
+
+    def _charge_known_user(self, request: Request) -> None:
+        """Charge a cached session's user before the call waits: anonymous work is throttled."""
+        services, database, work = self._services, self._database, request.envelope.work
+        if (session := request.session) is None:
+            return
+        version = database.table_version(users.KIND.table)
+        if caller := services.authenticator.known(
+            session, reader=database.reader, version=version, address=work.address
+        ):
+            work.account, work.is_authenticated = services.turns.account(caller.uid), True
+
+    async def _catch_up_for_new_session(self, request: Request) -> None:
+        """Catch up before a follower checks a new session: its user or password may be new too."""
+        is_known = request.envelope.work.is_authenticated
+        if not is_known and self._database.status().role is Role.FOLLOWER:
+            await self._services.freshness.confirm()
+
+    async def _ask_directory(self, request: Request) -> None:
+        if self._services.ask_directory and (session := request.session) is not None:
+            await self._services.ask_directory(session, request.envelope.work.address)
+
+
+class CallsInProgress:
+    """Counts each user's calls, and enforces ``CALLS_EACH``."""
+
+    def __init__(self) -> None:
+        self._counts: dict[int, int] = {}
+
+    def add(self, caller: Caller) -> None:
+        """Count a call, or raise ``Failure`` if its user has too many."""
+        count = self._counts.get(caller.uid, 0)
+        if count >= CALLS_EACH and not caller.is_admin:
+            raise internal_error(
+                f"Cannot process request, you have {CALLS_EACH} calls in progress, try again"
+            )
+        self._counts[caller.uid] = count + 1
+
+    def remove(self, caller: Caller) -> None:
+        if count := self._counts.pop(caller.uid) - 1:
+            self._counts[caller.uid] = count

@@ -1,0 +1,86 @@
+"""Step 4: runs a method on this server. ``oned.transactions`` repeats its handler as needed."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from oned.api import listings
+from oned.api.long_answers import LongAnswers, is_short
+from oned.api.services import Services
+from oned.api.steps.authenticate import Authentication
+from oned.api.steps.request import Request, Response
+from oned.api.steps.route import Routing
+from oned.api.xmlrpc import write_success
+from oned.model.access.callers import Caller
+from oned.model.calls.call import Call
+from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
+from oned.model.common.lists import Listing, Stream
+from oned.resources.hooks import call_events
+from oned.transactions import slicing
+from oned.transactions.changes import Changes
+
+_REPORT_SECONDS = 1.0
+"""How long a read waits for its hooks to be queued."""
+
+
+class Execution:
+    def __init__(
+        self, services: Services, changes: Changes, authentication: Authentication, routing: Routing
+    ) -> None:
+        self._services, self._changes = services, changes
+        self._authentication, self._routing = authentication, routing
+        self._long_answers = LongAnswers()
+
+    def execute(self, request: Request, caller: Caller) -> Awaitable[Response]:
+        """Check the parameters, run the method, and return the response to its success.
+
+        Raises:
+            Fault: the parameters are wrong.
+            Failure, TemplateError, ProposalError: see ``Changes.carry_out``.
+            NotLeader, PassToNewLeader: nothing was changed, and the next leader may run the call.
+        """
+        services, method = self._services, request.method
+        services.check_level(method)
+        arguments = method.bind(request.parameters)
+        if method.writes:
+            check_session = partial(self._authentication.check_session, request)
+            return self._changes.carry_out(method, arguments, caller, check_session)
+        if not method.when_disabled and services.zone_disabled:
+            raise internal_error(ZONE_DISABLED)
+        attempt = partial(self._read, request, arguments)
+        return slicing.read(services, method.name, caller, attempt)
+
+    async def _read(self, request: Request, arguments: list[Any], call: Call) -> Response:
+        method = request.method
+
+        def read() -> Any:
+            answer = method.handler(call, *arguments)
+            is_list = isinstance(answer, (Listing, Stream))
+            return listings.read(answer, self._services.database.reader) if is_list else answer
+
+        is_watched = self._changes.outbox.wants(method.name)
+        events = call_events.Request(method, arguments, arguments) if is_watched else None
+        try:
+            answer = read()
+        except Failure as failure:
+            if events:
+                await self._report(events.failed(call, failure), request, call.caller)
+            raise
+        if events:
+            await self._report(events.succeeded(call, answer), request, call.caller)
+        if is_short(answer):
+            return write_success(answer)
+        return await self._long_answers.take(call.caller.uid, answer, read)
+
+    async def _report(self, event: call_events.CallEvent, request: Request, caller: Caller) -> None:
+        """Publish a read. Only the leader can queue its hooks, so a follower repeats it there."""
+        is_follower = not self._services.database.leads()
+        with suppress(Failure, TimeoutError):  # Reads work without a leader.
+            async with asyncio.timeout(_REPORT_SECONDS):
+                await self._changes.report(event, caller)
+                if is_follower and request.name in self._changes.outbox.triggers:
+                    await self._routing.forward(request, wait=0)

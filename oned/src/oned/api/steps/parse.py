@@ -1,0 +1,43 @@
+"""Step 1: parses a body, and looks up its method."""
+
+from __future__ import annotations
+
+from oned.api import xmlrpc
+from oned.api.steps.request import Envelope, Request, SystemRequest
+from oned.model.calls.registry import INTROSPECTION, MULTICALL, Method, Registry
+from oned.transactions import slicing
+
+_STAND_INS = {MULTICALL: "one.system.version"}
+"""A multicall has no session of its own. Its first one is checked as if it called this method."""
+
+
+async def whole(envelope: Envelope, registry: Registry) -> Request | SystemRequest:
+    """Parse a complete body, with pauses if it is long.
+
+    Raises:
+        Fault: the body is not a valid call, or its method does not exist.
+    """
+    body = envelope.body
+    if len(body) <= xmlrpc.PIECE:
+        call = xmlrpc.parse_call(body)
+    else:
+        call = await slicing.finish(xmlrpc.parse_in_pieces(body))
+    if call.name in INTROSPECTION:
+        return SystemRequest(call.name, call.parameters, call.calls, envelope)
+    return _request(call, registry.get(call.name), envelope)
+
+
+def start(envelope: Envelope, registry: Registry) -> Request:
+    """Parse the method and the session from the first bytes of a long body.
+
+    Raises:
+        Fault: as ``whole`` does, or the session is not within these bytes.
+    """
+    call = xmlrpc.parse_start(envelope.body)
+    return _request(call, registry.get(_STAND_INS.get(call.name, call.name)), envelope)
+
+
+def _request(call: xmlrpc.MethodCall, method: Method, envelope: Envelope) -> Request:
+    values = call.parameters
+    session = values[0] if values and isinstance(values[0], str) else None
+    return Request(call.name, method, session, values[1:], envelope)

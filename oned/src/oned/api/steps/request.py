@@ -1,0 +1,64 @@
+"""The values that pass between the steps of a call."""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+from msgspec import Struct
+
+from oned.api.long_answers import Streamed
+from oned.model.calls.registry import Method, Where
+from oned.model.calls.values import Fault, Value
+from oned.transactions.fair_scheduling import Work
+
+
+class Envelope(Struct, frozen=True):
+    """A request body with its metadata.
+
+    Attributes:
+        body: the raw request.
+        work: the call's CPU time, and the account that is charged.
+        hops: how often it was forwarded.
+        linearizable: a read fails unless a leader confirms that it is up to date.
+        stale: a read does not wait for that confirmation.
+    """
+
+    body: bytes
+    work: Work
+    hops: int = 0
+    linearizable: bool = False
+    stale: bool = False
+
+
+class Request(Struct, frozen=True):
+    """A parsed call of a ``one.*`` method.
+
+    Attributes:
+        name: as the client sent it. It differs from the method's only in ``parse.start``.
+        session: the first parameter, if it is a string.
+        parameters: the others.
+    """
+
+    name: str
+    method: Method
+    session: str | None
+    parameters: tuple[Value, ...]
+    envelope: Envelope
+
+    @property
+    def needs_linearizable_read(self) -> bool:
+        """Whether it must fail rather than read tables that no leader has confirmed."""
+        method = self.method
+        return method.linearizable and (self.envelope.linearizable or method.where is Where.LEADER)
+
+
+class SystemRequest(Struct, frozen=True):
+    """A parsed call of a ``system.*`` method. See ``xmlrpc.MethodCall`` for ``calls``."""
+
+    name: str
+    parameters: tuple[Value, ...]
+    calls: tuple[bytes | Fault, ...]
+    envelope: Envelope
+
+
+Response: TypeAlias = bytes | Streamed

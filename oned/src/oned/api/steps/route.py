@@ -1,0 +1,85 @@
+"""Step 3: decides whether a call runs on this server, and otherwise forwards it to the leader."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext, suppress
+
+from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, Forwarder
+from oned.api.freshness import LEADERLESS_SECONDS, Tables
+from oned.api.leader import Leader
+from oned.api.services import Services
+from oned.api.steps.request import Request
+from oned.errors import NotLeader
+from oned.model.access.callers import Caller
+from oned.model.calls import failures
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.calls.registry import Where
+from oned.raft.types import RaftStatus, Role
+from oned.transactions.effects import PassToNewLeader
+
+SUCCESSOR_TIMEOUT_SECONDS = 3.0
+"""How long a call waits for a new leader after this server has stepped down."""
+
+
+class Routing:
+    """Forwards calls. Its methods return the leader's response unchanged.
+
+    Raises:
+        Failure: there is no leader, or it does not answer.
+    """
+
+    def __init__(self, services: Services, leader: Leader, forwarder: Forwarder) -> None:
+        self._database, self._leader, self._forwarder = services.database, leader, forwarder
+        self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
+
+    async def route(self, request: Request, caller: Caller, tables: Tables) -> bytes | None:
+        """Forward the call, or return None if it is to run here."""
+        if tables is Tables.LEADING:
+            return None
+        status, is_for_leader = self._database.status(), request.method.where is Where.LEADER
+        if is_for_leader and status.role is Role.FOLLOWER:
+            async with nullcontext() if caller.is_admin else self._forwarder.turn(caller.uid):
+                return await self.forward(request, wait=LEADERLESS_SECONDS)
+        if is_for_leader or request.needs_linearizable_read:
+            _require_leader(status)
+            if request.needs_linearizable_read and tables is not Tables.CURRENT:
+                return await self.forward(request, wait=SUCCESSOR_TIMEOUT_SECONDS)
+        elif tables is Tables.BEHIND:
+            with suppress(Failure):  # If the leader is unreachable, read the local tables.
+                return await self.forward(request, wait=0)
+        return None
+
+    async def forward_to_successor(
+        self, request: Request, reason: NotLeader | PassToNewLeader
+    ) -> bytes:
+        """Forward a call that changed nothing because this server stopped leading.
+
+        An expensive call is refused instead: it may be what cost this server its leadership.
+        """
+        if isinstance(reason, NotLeader) and request.envelope.work.seconds > self._heavy_seconds:
+            raise internal_error(failures.TOO_HEAVY) from None
+        return await self.forward(request, wait=SUCCESSOR_TIMEOUT_SECONDS)
+
+    async def forward(self, request: Request, *, wait: float) -> bytes:
+        """Forward the call, waiting up to ``wait`` seconds for a leader to be known."""
+        method, envelope = request.method, request.envelope
+        if envelope.hops >= HOPS_MAX or (endpoint := await self._leader.endpoint(wait)) is None:
+            raise internal_error(failures.NO_LEADER)
+        return await self._forwarder.forward(
+            endpoint,
+            envelope.body,
+            hops=envelope.hops,
+            writes=method.writes,
+            linearizable=envelope.linearizable,
+            is_slow=method.name in SLOW_METHODS,
+        )
+
+
+def _require_leader(status: RaftStatus) -> None:
+    """Raise ``Failure`` while no leader is ready. The client may retry."""
+    if status.role is Role.CANDIDATE:
+        raise internal_error(failures.IN_ELECTION)
+    if not status.serving:
+        raise internal_error(
+            failures.NO_LEADER if status.role is Role.FOLLOWER else failures.REPLICATING
+        )

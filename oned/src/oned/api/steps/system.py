@@ -1,0 +1,80 @@
+"""XML-RPC's own methods: introspection and ``system.multicall``."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from contextlib import closing
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from oned.api import xmlrpc
+from oned.api.long_answers import Send
+from oned.api.steps.request import Envelope, Response, SystemRequest
+from oned.model.calls.registry import MULTICALL, Registry
+from oned.model.calls.values import Fault, FaultCode
+from oned.transactions.fair_scheduling import Turns, pause
+
+_STOPPING = "This server is stopping, so the call did not run. Send it again"
+_RECURSIVE = f"Recursive {MULTICALL} is forbidden"
+
+
+@dataclass(slots=True)
+class SystemMethods:
+    """Executes the ``system.*`` methods.
+
+    Attributes:
+        dispatch: answers one call of a multicall.
+        is_stopping: if set, multicalls start no more calls.
+    """
+
+    registry: Registry
+    turns: Turns
+    dispatch: Callable[[Envelope], Awaitable[Response]]
+    is_stopping: bool = False
+
+    def execute(self, request: SystemRequest) -> Response:
+        """Return the response, or raise ``Fault``."""
+        if request.name == MULTICALL:
+            return _Multicall(self, request)
+        return xmlrpc.write_answer(self.registry.introspect(request.name, request.parameters))
+
+
+@dataclass(frozen=True, slots=True)
+class _Multicall:
+    """The streamed response to several calls, which are not a transaction.
+
+    Each runs as if it had come alone, once the previous result has been sent. So a request holds
+    one result at a time, and a client that disconnects ends the series.
+    """
+
+    system: SystemMethods
+    request: SystemRequest
+
+    async def write(self, send: Send) -> None:
+        work = self.request.envelope.work
+        anonymous = self.system.turns.account(work.address)
+        await send([xmlrpc.RESULTS_START])
+        for call in self.request.calls:
+            work.account, work.is_authenticated, work.seconds = anonymous, False, 0.0
+            await pause()
+            response = await self._run(call)
+            if isinstance(response, bytes):
+                await send(xmlrpc.result(response))
+            else:
+                with closing(response):
+                    await response.write(lambda pieces: send(xmlrpc.long_result(iter(pieces))))
+        await send([xmlrpc.RESULTS_END])
+
+    def close(self) -> None:
+        """Nothing is held between two calls."""
+
+    async def _run(self, call: bytes | Fault) -> Response:
+        if isinstance(call, Fault):
+            return xmlrpc.write_fault(call)
+        if self.system.is_stopping:
+            return xmlrpc.write_fault(Fault(FaultCode.REFUSED, _STOPPING))
+        response = await self.system.dispatch(replace(self.request.envelope, body=call))
+        if isinstance(response, _Multicall):
+            return xmlrpc.write_fault(Fault(FaultCode.REFUSED, _RECURSIVE))
+        return response
