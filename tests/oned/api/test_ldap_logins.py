@@ -15,7 +15,7 @@ from lab import slapd
 from lab.processes import free_ports
 from lab.slapd import BASE
 from lab.zonelab.zone import Zone
-from oned.api.logins.ldap import logins
+from oned.api import ldap_logins
 from oned.api.logins.ldap.client import ldap3
 from oned.clock_and_rng import SYSTEM
 
@@ -190,7 +190,7 @@ async def test_a_hanging_directory_delays_only_new_logins(call, one, directory, 
     configure(timeout=60)
     token = await call(ALICE, "user.login", ("alice", "", 600, -1))
     directory.process.send_signal(signal.SIGSTOP)
-    calls = [asyncio.create_task(call(BOB)) for _ in range(logins.WAITING_EACH + 1)]
+    calls = [asyncio.create_task(call(BOB)) for _ in range(ldap_logins.WAITING_EACH + 1)]
     (excess,), waiting = await asyncio.wait(calls, return_when=asyncio.FIRST_COMPLETED)
     assert "too many logins" in excess.result()
     await one("group.allocate", "meanwhile")

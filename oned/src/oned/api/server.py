@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import structlog
 from aiohttp import HttpVersion11, web
 
+from oned.api import ldap_logins
 from oned.api.bodies import SMALL, Bodies, Refused
 from oned.api.channels import backups, tunnels, uploads
 from oned.api.channels.onegate import routes
@@ -26,7 +27,6 @@ from oned.api.forwarding import (
     STALE,
     Forwarder,
 )
-from oned.api.logins.ldap import logins
 from oned.api.long_answers import Streamed
 from oned.api.metrics import Metrics
 from oned.api.services import Services
@@ -140,9 +140,9 @@ class ApiServer:
             routes.PATH: self._onegate.answer_follower,
         }
         if config.uses_ldap():
-            directory = logins.DirectoryLogins(services, self.changes, self._dispatcher.leader)
+            directory = ldap_logins.DirectoryLogins(services, self.changes, self._dispatcher.leader)
             services.ask_directory = directory.prepare
-            self._routes[logins.PATH] = directory.answer_follower
+            self._routes[ldap_logins.PATH] = directory.answer_follower
         self.internals = Internals(
             services, registry, self._dispatcher, self._forwarder, self._tunnels
         )

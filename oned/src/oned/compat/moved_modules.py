@@ -71,7 +71,7 @@ MODULES = {
     "oned.api.ids": "oned.model.tables.counters",
     "oned.api.ldap": "oned.api.logins.ldap",
     "oned.api.ldap.client": "oned.api.logins.ldap.client",
-    "oned.api.ldap.logins": "oned.api.logins.ldap.logins",
+    "oned.api.ldap.logins": "oned.api.ldap_logins",
     "oned.api.locks": "oned.transactions.holds",
     "oned.api.methods": "",
     "oned.api.methods.acls": "oned.resources.accounts.acls",

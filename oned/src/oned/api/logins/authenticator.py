@@ -6,7 +6,7 @@ A session is ``user:secret``. The driver of the *first* name decides what the se
 as much as any user that it acts for. Login tokens count for every driver, and
 ``public`` never logs in with a password. Secrets are compared in constant time and never kept:
 the cache knows sessions by a keyed hash. Passwords of ``ldap`` users are verified beforehand, by
-``ldap.logins``. A session may also be a ticket of the console: see ``tickets``.
+``oned.api.ldap_logins``. A session may also be a ticket of the console: see ``tickets``.
 """
 
 from __future__ import annotations
