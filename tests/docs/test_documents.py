@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import importlib.util
 import re
 import shlex
 import subprocess
@@ -132,6 +133,8 @@ def test_commands_exist(path: Path):
             assert verbs <= VERBS, f"no such verb: {line}"
         elif program in pages.PROGRAMS:
             check_click(pages.PROGRAMS[program], words, line)
+        elif program == "python" and words[0] == "-m":
+            assert importlib.util.find_spec(words[1]), line
         elif program == "python":
             assert (ROOT / words[0]).exists(), line
         else:

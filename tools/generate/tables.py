@@ -22,7 +22,7 @@ def files() -> Iterator[tuple[Path, str]]:
     kinds = [model.KIND for model in MODELS]
     levels = {kind.table: int(kind.level) for kind in kinds if kind.level > FIRST}
     replicated, tables = schema.REPLICATED, schema.metadata.sorted_tables
-    sections = {
+    sections: dict[str, Mapping[str, object]] = {
         "columns": {table.name: [column.name for column in table.columns] for table in replicated},
         "levels": levels | schema.LEVELS,
         "key_widths": {

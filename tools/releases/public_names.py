@@ -41,7 +41,8 @@ Groups = Iterator[tuple[str, Iterable[object]]]
 Names = set[tuple[str, str]]
 """Pairs of group and name."""
 
-_SERVING = ("oned.api.", "oned.telemetry.", "oned.server.enrolment.", "oned.node.transport.")
+_SERVING = ("api.channels.onegate", "api", "telemetry", "server.enrolment", "node.transport")
+"""Packages of oned that serve HTTP. A route is recorded under the first one that contains it."""
 _OPTIONAL_VECTORS = """
 API_TLS = [ CERTIFICATE = "/a", KEY = "/b" ]
 RAFT_LEADER_HOOK = [ COMMAND = "a" ]
@@ -134,9 +135,9 @@ def _sources() -> Groups:
             yield f"import {parent}".strip(), [last]
             texts = _strings(path)
             yield "environment", [text for text in texts if re.fullmatch(r"ONED?_[A-Z_]+", text)]
-            if f"{package}.".startswith(_SERVING):
+            if serving := [it for it in _SERVING if f"{package}.".startswith(f"oned.{it}.")]:
                 routes = filter(re.compile(r"/[\w.]+").fullmatch, texts)
-                yield f"routes {package.rpartition('.')[2]}", routes
+                yield f"routes {serving[0].rpartition('.')[2]}", routes
 
 
 def _aliases() -> Groups:
