@@ -29,7 +29,13 @@ MUTANTS = (
     Mutant(
         "overdue-action-forgotten",
         "A new leader runs the actions that its predecessor did not.",
-        (Edit("oned.controller.timetable", "self._plan(int(oid or 0), int(time or 0))", "pass"),),
+        (
+            Edit(
+                "oned.controller.scheduled_actions",
+                "self._plan(int(oid or 0), int(time or 0))",
+                "pass",
+            ),
+        ),
         runs="schedule-reboot/leader-killed",
     ),
     Mutant(

@@ -14,9 +14,9 @@ from aiohttp import web
 from oned.config import Environment
 from oned.errors import ConfigError
 from oned.leader_hooks import kubernetes
+from oned.leader_hooks.endpoint_slice import LEADER_ANNOTATION, TERM_ANNOTATION
 from oned.leader_hooks.kubernetes import KubernetesHook
 from oned.leader_hooks.resident import Backoff, Occasion, Side
-from oned.leader_hooks.route import LEADER_ANNOTATION, TERM_ANNOTATION
 from oned.net import pki
 
 pytestmark = pytest.mark.integration

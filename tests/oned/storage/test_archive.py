@@ -18,12 +18,12 @@ from oned.raft.types import Configuration, Entry, Index, ServerId, Term
 from oned.raft.writes import Write
 from oned.server import restoring
 from oned.storage import engine
-from oned.storage.archive import appending, local_log, moments, replay, upkeep
+from oned.storage.archive import appending, local_log, replay, timestamps, upkeep
 from oned.storage.archive.appending import Appender
 from oned.storage.archive.catalog import Name
 from oned.storage.archive.files import Archive
-from oned.storage.archive.moments import SECOND
 from oned.storage.archive.targets import Target
+from oned.storage.archive.timestamps import SECOND
 from oned.storage.store import Store
 
 START = 1_800_000_000 * SECOND
@@ -127,7 +127,7 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setattr(engine, "WAL_BYTES", 1 << 16)
     made = World(tmp_path)
     made.stores = []
-    monkeypatch.setattr(moments, "now", made.now)
+    monkeypatch.setattr(timestamps, "now", made.now)
     yield made
     for store in made.stores:
         store.close()
@@ -155,7 +155,9 @@ def test_a_target_outside_the_window_is_refused_with_the_window(world, zone):
     zone.write("a")
     until = zone.lead().until_us
     for target in ({"time_us": START}, {"time_us": until + 1}, {"index": 3}):
-        with pytest.raises(StorageError, match=rf"outside(.|\n)* to {moments.show(until)}, entr"):
+        with pytest.raises(
+            StorageError, match=rf"outside(.|\n)* to {timestamps.show(until)}, entr"
+        ):
             world.names(**target)
 
 
@@ -376,7 +378,7 @@ def test_a_stamp_is_not_part_of_the_change_and_no_text_can_pass_for_one(zone):
     ],
 )
 def test_times_are_read_exactly(text, shown):
-    assert moments.show(moments.parse(text)) == f"2026-03-01T{shown}Z"
+    assert timestamps.show(timestamps.parse(text)) == f"2026-03-01T{shown}Z"
 
 
 @pytest.mark.parametrize(
@@ -389,7 +391,7 @@ def test_times_are_read_exactly(text, shown):
 )
 def test_times_are_never_guessed(text):
     with pytest.raises(ValueError, match=r"is not a time|has no time zone"):
-        moments.parse(text)
+        timestamps.parse(text)
 
 
 @pytest.mark.parametrize(

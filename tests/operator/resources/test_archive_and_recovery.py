@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from oned.config import parse_config
 from oned.server import forced_bootstrap
-from oned.storage.archive import moments
+from oned.storage.archive import timestamps
 from oned.storage.archive.targets import Target
 from onezone_operator.config import Allowed
 from onezone_operator.models.observed import ObservedStatefulSet, ReportedArchive
@@ -102,7 +102,10 @@ def test_a_server_mounts_only_its_own_folder_and_a_restore_shares_the_claim():
 @pytest.mark.parametrize(
     ("point", "target"),
     [
-        ({"time": "2026-03-01T13:00:00.5+01:00"}, Target(moments.parse("2026-03-01T12:00:00.5Z"))),
+        (
+            {"time": "2026-03-01T13:00:00.5+01:00"},
+            Target(timestamps.parse("2026-03-01T12:00:00.5Z")),
+        ),
         ({"index": 7, "history": HISTORY}, Target(index=7, history=HISTORY)),
         ({"latest": True}, Target()),
     ],
@@ -131,7 +134,9 @@ def test_a_task_restores_the_present_history_and_forgets_the_target_afterwards()
         build_observed(zone, reports={}, tasks=(task,)), pods=(), statefulset=stopped, route=None
     )
     text = planned_rebuild(zone, observed)
-    assert forced_bootstrap.parse(text).target() == Target(moments.parse(RECENT), history=HISTORY)
+    assert forced_bootstrap.parse(text).target() == Target(
+        timestamps.parse(RECENT), history=HISTORY
+    )
 
     done = json.loads(
         planned_rebuild(zone, with_rebuild(build_observed(zone, tasks=(task,)), text))

@@ -17,10 +17,10 @@ from oned.controller.host_fencing import Fencer, Summary
 from oned.controller.links import Links
 from oned.controller.monitor import Monitor
 from oned.controller.rescheduler import Rescheduler
+from oned.controller.scheduled_actions import Timetable
 from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
-from oned.controller.timetable import Timetable
 from oned.errors import NotLeader
 from oned.model.activation import SURVEY, Phase
 from oned.model.calls.data_migrations import PROGRESS

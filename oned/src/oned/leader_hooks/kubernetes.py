@@ -3,8 +3,8 @@
     RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader zone-leader" ]
 
 The Service has no selector. The leader writes its only EndpointSlice, with the pod's token and
-compare-and-swap. ``route`` decides, and this module does the I/O. The leader reconciles the slice
-periodically, which repairs a lost write or a change by someone else.
+compare-and-swap. ``endpoint_slice`` decides, and this module does the I/O. The leader reconciles
+the slice periodically, which repairs a lost write or a change by someone else.
 
 A server that steps down leaves the slice unchanged. It can forward calls, whereas an empty slice
 would refuse them until the next leader has written it. Only a server that shuts down removes
@@ -29,8 +29,8 @@ import structlog
 
 from oned import constants
 from oned.errors import ConfigError, HookError
+from oned.leader_hooks.endpoint_slice import Keep, Me, Write, Yield, decide, decide_release
 from oned.leader_hooks.resident import Backoff, Side
-from oned.leader_hooks.route import Keep, Me, Write, Yield, decide, decide_release
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -30,7 +30,7 @@ from oned.node import Metrics, Node, Observers, Settings
 from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
-from oned.server import database, originals, service_files, stored_settings
+from oned.server import database, original_probe, service_files, stored_settings
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.storage.sample_file import SampleFile
@@ -192,7 +192,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         certificates=api_certificates,
         keys=stored_settings.key_files(config, environment),
     )
-    api.add_route(originals.PATH, partial(originals.answer, node))
+    api.add_route(original_probe.PATH, partial(original_probe.answer, node))
     follow_activation()
     own_files = (
         environment.var,
@@ -209,7 +209,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         drivers(environment.ssh_directory, own_files),
         commands.execute,
         ssh.run_script,
-        originals.ask,
+        original_probe.ask,
     )
     controller.Metrics(
         metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values

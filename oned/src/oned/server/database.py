@@ -19,7 +19,7 @@ from oned.errors import (
 )
 from oned.net.pki import ssh
 from oned.raft.types import Configuration, ServerId
-from oned.server import forced_bootstrap, identity, service_files, whereabouts
+from oned.server import copy_detection, forced_bootstrap, identity, service_files
 from oned.server.identity import Owner
 from oned.storage.backends import open_store
 from oned.storage.bootstrap import bootstrap_change
@@ -128,7 +128,7 @@ def settle_identity(
         _log.warning("the database is new in place of another one: the zone has to send its copy")
         return
     if not state.initialised:
-        whereabouts.settle(store, solo=config.federation.solo)
+        copy_detection.settle(store, solo=config.federation.solo)
         if config.federation.solo:
             bootstrap(store, config, environment, zone_uuid="")
         elif environment.may_bootstrap and forced_bootstrap.has_run(environment):
@@ -147,4 +147,4 @@ def settle_identity(
         # The database was created solo, or is a copy that no leader has adopted under its former
         # ID.
         store.adopt(zone_uuid=zone_uuid, server_id=server_id, hard_state=state.hard_state)
-    whereabouts.settle(store, solo=config.federation.solo)
+    copy_detection.settle(store, solo=config.federation.solo)

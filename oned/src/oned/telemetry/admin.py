@@ -13,7 +13,7 @@ from aiohttp import web
 
 from oned.errors import ConfigError
 from oned.net.listener import Listener
-from oned.telemetry.pulse import Pulse
+from oned.telemetry.loop_lag import Pulse
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

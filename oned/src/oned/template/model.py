@@ -15,7 +15,7 @@ from oned.template.attributes import (
     normal_name,
     too_many_names,
 )
-from oned.template.headroom import ceiling
+from oned.template.compat import ceiling
 from oned.template.text import assignment, parse_text, stripped
 from oned.template.xml import element, parse_stored, parse_xml
 

@@ -9,7 +9,7 @@ from typing import Self
 from oned.errors import Busy
 from oned.model.access.callers import Caller
 from oned.model.tables.rows import Key
-from oned.template.headroom import ceiling
+from oned.template.compat import ceiling
 from oned.transactions.budget import Budget
 from oned.transactions.pending import NO_TICKET, Pending
 from oned.transactions.throttle import Throttle

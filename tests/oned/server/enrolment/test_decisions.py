@@ -8,8 +8,8 @@ import pytest
 from oned.config import AUTO, SOLO, Config, default_text, for_member, load_environment, parse_config
 from oned.errors import JoinError
 from oned.net import pki
-from oned.server.enrolment import first
-from oned.server.enrolment.first import Database, Found, Step, decide
+from oned.server.enrolment import first_server
+from oned.server.enrolment.first_server import Database, Found, Step, decide
 from oned.server.enrolment.invitations import Invitation, Invitations
 from oned.server.enrolment.renewal import is_due
 from oned.server.enrolment.tokens import Token
@@ -112,5 +112,5 @@ def test_settings_for_another_server_differ_in_the_id_alone(text):
 def test_a_zone_that_somebody_else_makes_is_not_made_here(tmp_path, variable):
     config = Config()
     environment = replace(load_environment(config, {}), var=tmp_path)
-    found = first.look(config, environment, tmp_path / "ca", {variable: "{}"})
+    found = first_server.look(config, environment, tmp_path / "ca", {variable: "{}"})
     assert found.managed

@@ -160,9 +160,9 @@ def setup(config_path: Path) -> None:
     Credentials, the zone's CA, a certificate and the database are made where they are missing.
     The unit opennebula runs this before each start.
     """
-    from oned.cli.server import servers  # noqa: PLC0415
+    from oned.cli.server import enrolment  # noqa: PLC0415
 
-    servers.setup(*settings(config_path), _default_ca())
+    enrolment.setup(*settings(config_path), _default_ca())
 
 
 @oned.command()
@@ -177,9 +177,9 @@ def join(address: str, config_path: Path, *, force: bool, no_start: bool) -> Non
     a token is read from standard input. The machine gets a certificate, credentials and oned.conf
     from there, and its data from the leader.
     """
-    from oned.cli.server import servers  # noqa: PLC0415
+    from oned.cli.server import enrolment  # noqa: PLC0415
 
-    servers.join(address, config_path, force=force, start=not no_start)
+    enrolment.join(address, config_path, force=force, start=not no_start)
 
 
 @oned.group("pki")
@@ -248,9 +248,9 @@ def serve_ca(config_path: Path, port: int) -> None:
 
     For the server that has the CA's key, beside "oned serve".
     """
-    from oned.cli.server import servers  # noqa: PLC0415
+    from oned.cli.server import enrolment  # noqa: PLC0415
 
-    servers.serve_ca(*settings(config_path), _default_ca(), port)
+    enrolment.serve_ca(*settings(config_path), _default_ca(), port)
 
 
 @certificates.command("renew")
@@ -267,9 +267,9 @@ def renew(config_path: Path, address: str | None) -> None:
     They are due in the last third of their validity, and after each stage of "rotate". A running
     server loads the new ones without a restart.
     """
-    from oned.cli.server import servers  # noqa: PLC0415
+    from oned.cli.server import enrolment  # noqa: PLC0415
 
-    servers.renew(*settings(config_path), _default_ca(), address)
+    enrolment.renew(*settings(config_path), _default_ca(), address)
 
 
 @certificates.command("api")

@@ -17,7 +17,7 @@ from oned.model.pools import names
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import levels
 from oned.template import Template
-from oned.template.headroom import ceiling
+from oned.template.compat import ceiling
 from oned.template.schema import Schema
 
 T = TypeVar("T", bound=PoolObject)

@@ -14,7 +14,7 @@ people, and for tools that require them.
 - ``authority``: the zone's CA and its key
 - ``requests``: certificate signing requests
 - ``issuing``: certificates for servers and for the API port
-- ``possession``: validation of a server's own files
+- ``validation``: checks of a server's own files
 - ``rotation``: replacing the CA without downtime
 - ``ssh``: the key with which servers log in to hosts
 """
@@ -31,9 +31,9 @@ from oned.net.pki.issuing import (
     sign_server,
 )
 from oned.net.pki.peer import PeerIdentity, identity, is_issuer, verify
-from oned.net.pki.possession import fingerprint, has_issued, read_authorities, read_server
 from oned.net.pki.requests import create_key, create_request, key_fingerprint, requested_key
 from oned.net.pki.rotation import Stage, rotate
+from oned.net.pki.validation import fingerprint, has_issued, read_authorities, read_server
 
 __all__ = [
     "API_CERTIFICATE",

@@ -25,8 +25,8 @@ from oned.net.pki.files import (
     write,
 )
 from oned.net.pki.peer import ISSUER_SCHEME, PeerIdentity
-from oned.net.pki.possession import has_issued
 from oned.net.pki.requests import create_key
+from oned.net.pki.validation import has_issued
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -21,7 +21,7 @@ from oned.model.tables.entry import Stamp
 from oned.node import Node
 from oned.server.archiver import process
 from oned.server.archiver.process import Worker
-from oned.storage.archive import moments
+from oned.storage.archive import timestamps
 from oned.storage.archive.appending import Progress
 from oned.storage.archive.worker import Append, KeepUp, Reply
 from oned.transactions.services import Followed
@@ -68,7 +68,7 @@ class Archiver:
         self._list_again = True
         self._upkeep_at = self._upkeep_not_before = 0.0
         if self._is_on:
-            node.observers.stamp = lambda: Stamp(moments.now(), self._archived)
+            node.observers.stamp = lambda: Stamp(timestamps.now(), self._archived)
             node.observers.unarchived = self._unarchived
 
     def start(self) -> None:
@@ -78,7 +78,7 @@ class Archiver:
 
     def note_leadership(self) -> None:
         """Call this before the leadership transfer at shutdown, to archive up to this moment."""
-        now = moments.now()
+        now = timestamps.now()
         self._last_confirmed_us = now if self._leads(is_confirmed=True) else None
 
     async def close(self) -> None:
@@ -95,7 +95,7 @@ class Archiver:
         if not (self._is_on and self._leading_since_us and self._node.leads()):
             return None
         found = self._progress
-        late = moments.now() - (found.until_us or self._leading_since_us)
+        late = timestamps.now() - (found.until_us or self._leading_since_us)
         times = {
             "since": found.since_us,
             "until": found.until_us,
@@ -104,10 +104,10 @@ class Archiver:
         }
         return {
             "history": found.history or None,
-            **{name: moments.show(at) if at else None for name, at in times.items()},
+            **{name: timestamps.show(at) if at else None for name, at in times.items()},
             "first_index": found.first or None,
             "gaps": found.gaps,
-            "lag_seconds": round(max(late, 0) / moments.SECOND, 3),
+            "lag_seconds": round(max(late, 0) / timestamps.SECOND, 3),
             "backlog": self._backlog(),
             "errors": {job: error for job, error in self._errors.items() if error},
         }
@@ -139,7 +139,7 @@ class Archiver:
             leads, now = self._leads(), time.monotonic()
             if role != (role := (self._role(), leads)):
                 await self._rest()
-                self._leading_since_us = moments.now() if leads else 0
+                self._leading_since_us = timestamps.now() if leads else 0
                 due = now if leads else now + self._settings.interval_seconds
             if now >= due and (leads or self._owes()):
                 has_more = await self._round(leads=leads)
@@ -175,7 +175,7 @@ class Archiver:
         return reply.progress.has_more
 
     async def _lead(self) -> bool:
-        confirmed_us = moments.now()
+        confirmed_us = timestamps.now()
         try:
             await self._node.read_barrier()
         except ProposalError:
@@ -230,7 +230,7 @@ class Archiver:
         if found.history != before.history:
             _log.info("archiving the log", location=self._settings.location, history=found.history)
         if found.base_us != before.base_us:
-            _log.info("the archive has a base snapshot", taken=moments.show(found.base_us))
+            _log.info("the archive has a base snapshot", taken=timestamps.show(found.base_us))
         if found.gap_us > before.gap_us:
-            ended = moments.show(found.gap_us)
+            ended = timestamps.show(found.gap_us)
             _log.warning("the archive has a gap: see 'onedb archive-list'", ended=ended)

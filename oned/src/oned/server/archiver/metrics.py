@@ -8,7 +8,7 @@ from typing import Any
 
 from prometheus_client import CollectorRegistry, Gauge
 
-from oned.storage.archive import moments
+from oned.storage.archive import timestamps
 
 _GAUGES = {
     "lag_seconds": (
@@ -42,7 +42,7 @@ class Metrics:
     ) -> None:
         def number(key: str) -> float:
             value = (report() or {}).get(key) or 0
-            return moments.parse(value) / moments.SECOND if isinstance(value, str) else value
+            return timestamps.parse(value) / timestamps.SECOND if isinstance(value, str) else value
 
         def fails(job: str) -> float:
             return job in (report() or {}).get("errors", ())

@@ -10,5 +10,5 @@ nor any other machine has to read it.
 - ``calls`` and ``messages``: the client and the format of that port
 - ``joining``: a new machine installs what it receives
 - ``renewal``: renews certificates before they expire, or after a CA rotation
-- ``first``: sets up the first server of a zone
+- ``first_server``: sets up the first server of a zone
 """

@@ -13,7 +13,7 @@ from pathlib import Path
 from oned.config.archive import ArchiveSettings
 from oned.errors import StorageError
 from oned.storage import snapshot
-from oned.storage.archive import local_log, moments, retention, segments
+from oned.storage.archive import local_log, retention, segments, timestamps
 from oned.storage.archive.catalog import History, Name, Point, Segment
 from oned.storage.archive.files import Archive
 from oned.storage.archive.segments import Timed
@@ -103,13 +103,13 @@ class Appender:
         return self._progress(self._filled(history), purged)
 
     def _listed(self, *, is_forced: bool) -> History:
-        now = moments.now()
+        now = timestamps.now()
         if self._history is None or is_forced or now >= self._list_at_us:
             with local_log.opened(self._database) as log:
                 name = log.name
             branches = [each for each in self._archive.names() if each[:3] == name[:3]]
             self._history = self._archive.history(max(branches, default=name))
-            self._list_at_us = now + LIST_SECONDS * moments.SECOND
+            self._list_at_us = now + LIST_SECONDS * timestamps.SECOND
         return self._history
 
     def _filled(self, history: History) -> History:
@@ -161,9 +161,9 @@ class Appender:
                 run.segments.remove(segment)
 
     def _progress(self, history: History, purged: int) -> Progress:
-        now, windows, gaps = moments.now(), history.windows, history.gaps
+        now, windows, gaps = timestamps.now(), history.windows, history.gaps
         gap_us = gaps[-1][1].since_us if gaps else 0
-        if now - gap_us < GAP_SECONDS * moments.SECOND:
+        if now - gap_us < GAP_SECONDS * timestamps.SECOND:
             self._list_at_us = now
         return Progress(
             history=str(history.name),

@@ -13,8 +13,8 @@ from oned.raft.types import Index
 from oned.storage import records, server_state, snapshot
 from oned.storage.archive import segments
 from oned.storage.archive.catalog import Name, Point
-from oned.storage.archive.moments import SECOND
 from oned.storage.archive.segments import Timed
+from oned.storage.archive.timestamps import SECOND
 from oned.storage.engine import Connection
 from oned.storage.inspection import Frozen, read_only
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.config.archive import ArchiveSettings
 from oned.storage.archive.catalog import File, History, Name
-from oned.storage.archive.moments import SECOND
+from oned.storage.archive.timestamps import SECOND
 
 REPLAYED_MAX = 1_000_000
 """After this many entries a base is due early, which bounds the duration of a restore."""

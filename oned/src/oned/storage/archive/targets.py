@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from oned.errors import ConfigError, StorageError
-from oned.storage.archive import moments
+from oned.storage.archive import timestamps
 from oned.storage.archive.catalog import Base, History, Run
 
 _WINDOWS_SHOWN = 10
@@ -29,7 +29,7 @@ class Target:
 
     def __str__(self) -> str:
         if self.time_us is not None:
-            return moments.show(self.time_us)
+            return timestamps.show(self.time_us)
         return "the latest state" if self.index is None else f"entry {self.index}"
 
 
@@ -49,7 +49,7 @@ def parse(
             raise ConfigError("a history needs a time, an index or latest")
         return None
     try:
-        return Target(None if time is None else moments.parse(time), index, history)
+        return Target(None if time is None else timestamps.parse(time), index, history)
     except ValueError as error:
         raise ConfigError(str(error)) from None
 
@@ -113,6 +113,6 @@ def _refusal(reason: str, histories: Sequence[History]) -> StorageError:
 
 def _describe(history: History, run: Run) -> str:
     return (
-        f"{moments.show(run.since_us)} to {moments.show(run.until_us)},"
+        f"{timestamps.show(run.since_us)} to {timestamps.show(run.until_us)},"
         f" entries {run.bases[0].end.at} to {run.end.at}, history {history.name}"
     )

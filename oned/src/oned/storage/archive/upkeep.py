@@ -7,7 +7,7 @@ from pathlib import Path
 from oned.config.archive import ArchiveSettings
 from oned.errors import StorageError
 from oned.storage import snapshot
-from oned.storage.archive import local_log, moments, retention
+from oned.storage.archive import local_log, retention, timestamps
 from oned.storage.archive.catalog import Base, History, Name
 from oned.storage.archive.files import Archive
 
@@ -20,18 +20,18 @@ def keep_up(database: Path, settings: ArchiveSettings, name: Name, scratch: Path
     """
     archive = Archive(settings.location)
     history = archive.history(name)
-    if retention.is_base_due(history, settings, moments.now()):
+    if retention.is_base_due(history, settings, timestamps.now()):
         path = scratch / "base"
         base = _export(database, name, path)
         archive.put(name, base, path)
         history = History.of(name, [*history.files(), base])
-    for file in retention.expired(history, settings, moments.now()):
+    for file in retention.expired(history, settings, timestamps.now()):
         archive.delete(name, file)
     archive.tidy(name, has_ended=False)
     for other in archive.names():
         if retention.is_predecessor(other, name):
             former = archive.history(other)
-            if retention.has_expired(former, history, settings, moments.now()):
+            if retention.has_expired(former, history, settings, timestamps.now()):
                 for file in former.files():
                     archive.delete(other, file)
                 archive.tidy(other, has_ended=True)
@@ -41,6 +41,6 @@ def _export(database: Path, name: Name, path: Path) -> Base:
     with local_log.opened(database) as log:
         if log.name[:3] != name[:3]:
             raise StorageError("the database has been replaced")
-        taken_us = moments.now()
+        taken_us = timestamps.now()
         end = log.export(path)
     return Base(end, taken_us, snapshot.checksum(path))

@@ -19,7 +19,7 @@ from oned.errors import StorageError
 from oned.resources.zone.restores.future import Footprint
 from oned.resources.zone.restores.precautions import Findings
 from oned.server.restoring import Outcome
-from oned.storage.archive import moments, replay
+from oned.storage.archive import replay, timestamps
 from oned.storage.archive.catalog import History, Run
 from oned.storage.archive.files import Archive
 from oned.storage.snapshot import NUMBER_MAX
@@ -95,8 +95,8 @@ def list_archive(
 def _window(history: History, run: Run) -> dict[str, Any]:
     return {
         "history": str(history.name),
-        "from": moments.show(run.since_us),
-        "until": moments.show(run.until_us),
+        "from": timestamps.show(run.since_us),
+        "until": timestamps.show(run.until_us),
         "first_index": run.bases[0].end.at,
         "last_index": run.end.at,
         "bases": len(run.bases),
@@ -111,7 +111,7 @@ def describe(outcome: Outcome) -> Iterator[str]:
     if outcome.history:
         yield f"Replayed history {outcome.history} to entry {outcome.index}."
     if outcome.time_us:
-        yield f"The last change that was restored is from {moments.show(outcome.time_us)}."
+        yield f"The last change that was restored is from {timestamps.show(outcome.time_us)}."
     if outcome.findings.has_hosts:
         yield from _findings(outcome.findings)
 

@@ -18,6 +18,7 @@ import click
 from oned.cli.client import client_from_environment
 from oned.cli.command import argument
 from oned.cli.credentials import find_session
+from oned.cli.server.backup_check import ends_in_order, examine
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb.group import (
@@ -28,7 +29,6 @@ from oned.cli.server.onedb.group import (
     onedb,
     scratch_option,
 )
-from oned.cli.server.scratch import ends_in_order, examine
 from oned.cli.terminal import echo
 from oned.errors import OnedError, StorageError
 from oned.storage import backup, locations

@@ -14,6 +14,7 @@ import msgspec
 
 from oned import fsck
 from oned.cli.client import ApiError, Client, ClientError
+from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb import live
@@ -24,7 +25,6 @@ from oned.cli.server.onedb.group import (
     onedb,
     scratch_option,
 )
-from oned.cli.server.scratch import ends_in_order
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.session import Session

@@ -16,9 +16,9 @@ import click
 
 from oned import private
 from oned.cli.command import argument
+from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
 from oned.cli.server.onedb.group import force_option, onedb, scratch_option
-from oned.cli.server.scratch import ends_in_order
 from oned.cli.settings import default_path, settings
 from oned.cli.terminal import echo
 from oned.config import Config, load_config

@@ -20,7 +20,7 @@ from oned.constants import OPENNEBULA_VERSION
 from oned.errors import StorageError
 from oned.model.tables.entry import Value, decode, stamp_of
 from oned.storage import levels
-from oned.storage.archive import moments
+from oned.storage.archive import timestamps
 from oned.storage.inspection import read_only
 from oned.storage.literals import literal, written_out
 from oned.storage.reading import logged
@@ -115,7 +115,7 @@ def show_log(
     for entry, is_applied in logged(place, first, last):
         said = "applied" if is_applied else "not applied"
         if stamp := stamp_of(entry.data):
-            said += f", {moments.show(stamp.time_us)}"
+            said += f", {timestamps.show(stamp.time_us)}"
         echo(f"-- {entry.index}, term {entry.term}, {said}")
         if entry.configuration is not None:
             members = ", ".join(member.name for member in entry.configuration.members)

@@ -15,6 +15,7 @@ import msgspec
 
 from oned import private
 from oned.cli.command import argument
+from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb.archive import describe, target_options
@@ -25,13 +26,12 @@ from oned.cli.server.onedb.group import (
     force_option,
     onedb,
 )
-from oned.cli.server.scratch import ends_in_order
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
 from oned.model.tables.entry import Change
-from oned.server import forced_bootstrap, restoring, whereabouts
+from oned.server import copy_detection, forced_bootstrap, restoring
 from oned.server.forced_bootstrap import Task
 from oned.storage import backup
 from oned.storage.archive import targets
@@ -193,7 +193,7 @@ def restore_backup(
                 environment=environment,
             )
             if rebuild is None and place.name == "one.db":
-                whereabouts.note_restored(place)
+                copy_detection.note_restored(place)
         finally:
             private.give_back(new)
     for line in describe(outcome):

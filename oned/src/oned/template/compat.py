@@ -1,4 +1,4 @@
-"""How far a stored object may grow if it already exceeds a size limit."""
+"""How far an object may grow that release 0.1 stored above a size limit."""
 
 from __future__ import annotations
 

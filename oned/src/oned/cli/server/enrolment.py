@@ -20,8 +20,9 @@ from oned.config import Config, Environment
 from oned.constants import CA_PORT
 from oned.errors import JoinError
 from oned.net.endpoint import located
-from oned.server.enrolment import first, issuer, joining, renewal
+from oned.server.enrolment import first_server, issuer, joining, renewal
 from oned.server.enrolment.calls import Address
+from oned.server.enrolment.first_server import Step
 from oned.server.enrolment.tokens import Token
 from oned.server.enrolment.zone import Zone
 from oned.telemetry import logs
@@ -84,12 +85,12 @@ def setup(config: Config, environment: Environment, authority: Path) -> None:
         environment = located(environment, config)
         if "ONED_ZONE_ENDPOINT" not in os.environ:
             environment = replace(environment, zone_endpoint=environment.server_endpoint)
-    steps = first.decide(first.look(config, environment, authority, os.environ))
-    first.make(steps, config, environment, authority, os.environ)
+    steps = first_server.decide(first_server.look(config, environment, authority, os.environ))
+    first_server.make(steps, config, environment, authority, os.environ)
     made = {
-        first.Step.CREDENTIALS: f"oneadmin's credentials: {environment.auth_file}",
-        first.Step.CERTIFICATE: f"certificate, issued by the CA in {authority}",
-        first.Step.DATABASE: f"database of a new zone, with this server: {environment.server_name}",
+        Step.CREDENTIALS: f"oneadmin's credentials: {environment.auth_file}",
+        Step.CERTIFICATE: f"certificate, issued by the CA in {authority}",
+        Step.DATABASE: f"database of a new zone, with this server: {environment.server_name}",
     }
     for step in steps:
         echo(f"Created {made[step]}")

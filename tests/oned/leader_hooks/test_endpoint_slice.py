@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from oned.errors import HookError
-from oned.leader_hooks.route import (
+from oned.leader_hooks.endpoint_slice import (
     LEADER_ANNOTATION,
     TERM_ANNOTATION,
     Keep,
