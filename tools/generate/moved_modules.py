@@ -19,7 +19,7 @@ SUCCESSORS = {
     "oned.aliases": "oned.compat",
     "oned.api.calls": "oned.model.calls.call",
     "oned.api.ids": "oned.model.tables.counters",
-    "oned.api.locks": "oned.transactions.holds",
+    "oned.api.locks": "oned.transactions.reservations",
     "oned.api.methods": "",
     "oned.api.pools": "oned.model.common.lists",
     "oned.api.verbs": "oned.model.common.verbs",

@@ -20,7 +20,7 @@ from oned.model.calls.registry import Registry
 from oned.model.tables import attributes
 from oned.transactions.budget import Budget
 from oned.transactions.fair_scheduling import BATCH_SECONDS, ROUND_SECONDS, Turns, Work, pause
-from oned.transactions.holds import CHANGE_MAX
+from oned.transactions.reservations import CHANGE_MAX
 from tests.oned.api.conftest import ONEADMIN, Client
 
 TYPE = 200

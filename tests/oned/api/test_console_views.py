@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
-from oned.console import bundle, journal, problems
+from oned.console import bundle, changed_objects, problems
 from oned.console.views import graphs, summaries, zone
 from oned.model.tables import series
 from oned.model.tables.row_changes import RowChange
@@ -93,13 +93,15 @@ def test_graphs_show_rates_without_the_drop_of_a_restart():
 def test_the_journal_tells_when_it_has_forgotten_changes():
     followed = []
     feed = Feed(followed.append)
-    changes = journal.Journal(feed)
+    changes = changed_objects.Journal(feed)
     with changes.following():
         feed.applied([RowChange("vm_log", series.key(7, 3), None, {})])
         assert changes.since("vm_pool", 0) == {7}
-        feed.applied([RowChange("vm_pool", 10 + it, None, {}) for it in range(journal.KEPT)])
+        feed.applied(
+            [RowChange("vm_pool", 10 + it, None, {}) for it in range(changed_objects.KEPT)]
+        )
         assert changes.since("vm_pool", 0) is None
-        assert len(changes.since("vm_pool", 1)) == journal.KEPT
+        assert len(changes.since("vm_pool", 1)) == changed_objects.KEPT
     assert followed[-1] == frozenset()
 
 

@@ -7,8 +7,8 @@ import pytest
 
 from oned.errors import Busy
 from oned.model.tables.rows import Key
-from oned.transactions import changes, holds
-from oned.transactions.pending import NO_TICKET, Pending
+from oned.transactions import changes, reservations
+from oned.transactions.row_locks import NO_TICKET, Pending
 
 ROW, OTHER = Key("t", "oid", 1), Key("t", "oid", 2)
 
@@ -22,7 +22,9 @@ class Disk:
         self._changes, self._waiting = asyncio.Semaphore(0), asyncio.Semaphore(0)
         database.propose = self
         monkeypatch.setattr(Pending, "turn", self._counted(Pending.turn))
-        monkeypatch.setattr(holds.WriteBudget, "take", self._counted(holds.WriteBudget.take))
+        monkeypatch.setattr(
+            reservations.WriteBudget, "take", self._counted(reservations.WriteBudget.take)
+        )
 
     def __call__(self, change, *, term, configuration=None):
         self._changes.release()
@@ -143,11 +145,14 @@ async def test_a_call_is_not_decided_for_ever(one, disk, monkeypatch):
 async def test_a_large_change_is_decided_once_if_there_is_room(one, monkeypatch):
     monkeypatch.setattr(changes, "ROUNDS_MAX", 1)
     for number in range(4):  # more than may be in flight: each has given its room back
-        assert await one("document.allocate", f'A="{"x" * (holds.IN_FLIGHT // 3)}"', 7) == number
+        assert (
+            await one("document.allocate", f'A="{"x" * (reservations.IN_FLIGHT // 3)}"', 7)
+            == number
+        )
 
 
 async def test_bytes_in_flight_are_bounded(one, disk):
-    large = f'A="{"x" * (holds.IN_FLIGHT * 2 // 3)}"'
+    large = f'A="{"x" * (reservations.IN_FLIGHT * 2 // 3)}"'
     calls = [one("document.allocate", large, 7) for _ in range(2)]
     assert await disk().one_after_the_other(*calls) == [0, 1]
 

@@ -13,7 +13,7 @@ from oned.model.calls.failures import Failure
 from oned.model.common import sealing
 from oned.model.tables.entry import Change
 from oned.template import Template
-from oned.transactions.facts import Current
+from oned.transactions.readers import Current
 
 CONFIG = replace(Config(), encrypted_attributes={"USER": ("SSH_PASSPHRASE",)})
 ADMIN = Caller(0, 0, "oneadmin", "oneadmin", frozenset({0}), 0o177)

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from oned.model.tables.rows import Key
-from oned.transactions.pending import Pending
+from oned.transactions.row_locks import Pending
 
 
 async def test_a_wait_can_be_cancelled_just_as_its_row_changes():

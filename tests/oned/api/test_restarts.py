@@ -1,7 +1,7 @@
 """Servers take turns to restart, through changes of the leader and repeated requests."""
 
 from oned.raft.types import ServerId, Term
-from oned.transactions.restarts import AWAY_SECONDS, SETTLE_SECONDS, Restarts
+from oned.transactions.restart_permits import AWAY_SECONDS, SETTLE_SECONDS, Restarts
 
 A, B, C = map(ServerId, range(3))
 SETTLED = SETTLE_SECONDS + 1

@@ -27,7 +27,7 @@ from oned.model.calls.registry import Type
 from oned.model.common.lists import Listing
 from oned.resources.catalogue import all_methods
 from oned.transactions.changes import Changes
-from oned.transactions.facts import Current
+from oned.transactions.readers import Current
 from tests.oned.api.conftest import Database, make_database  # type: ignore[import-not-found]
 
 REGISTRY = all_methods()

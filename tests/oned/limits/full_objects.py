@@ -34,7 +34,7 @@ from oned.resources.vms.attributes.schedules import ACTIONS_MAX
 from oned.resources.vms.definition import spec
 from oned.resources.vrouters import methods
 from oned.template.attributes import NAMES_MAX
-from oned.transactions.holds import CHANGE_MAX
+from oned.transactions.reservations import CHANGE_MAX
 from tests.oned.limits.metered_zone import ADMIN, TENANT, TENANT_ID, Refused
 
 METHODS = {it.removeprefix("one."): it for it in all_methods().names() if it.startswith("one.")}

@@ -31,7 +31,7 @@ from oned.model.tables.levels import Level
 from oned.resources.accounts import directory_users
 from oned.resources.accounts.directory_users import Account, Entry
 from oned.transactions.changes import Changes
-from oned.transactions.facts import Current
+from oned.transactions.readers import Current
 
 PATH = "/ldap-login"
 

@@ -207,8 +207,8 @@ NAMES = {
     "oned.storage.store:LARGE_RECORDS": "oned.storage.log_outline:LARGE_RECORDS",
     "oned.storage.store:PAGE": "oned.storage.writing:PAGE",
     "oned.template.text:quoted": "oned.compat.retired:quoted",
-    "oned.transactions.facts:Gathered": "oned.transactions.facts:TrackedReader",
-    "oned.transactions.facts:Unasked": "oned.transactions.facts:NeedsHostQuery",
-    "oned.transactions.holds:Room": "oned.transactions.holds:WriteBudget",
+    "oned.transactions.readers:Gathered": "oned.transactions.readers:TrackedReader",
+    "oned.transactions.readers:Unasked": "oned.transactions.readers:NeedsHostQuery",
+    "oned.transactions.reservations:Room": "oned.transactions.reservations:WriteBudget",
     "oned.transactions.templates:read": "oned.transactions.templates:parse_long",
 }

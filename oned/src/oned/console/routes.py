@@ -12,8 +12,8 @@ from oned.api.channels.http_access import Refusal
 from oned.api.server import ApiServer
 from oned.console import actions, guards, outcomes, peers
 from oned.console.assets import Assets
+from oned.console.changed_objects import Journal
 from oned.console.guards import PATH, json_response
-from oned.console.journal import Journal
 from oned.console.live import Pages
 from oned.console.logins import Logins
 from oned.console.viewer import catch_up

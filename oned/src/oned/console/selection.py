@@ -18,7 +18,7 @@ from typing import Any
 from lxml import etree
 
 from oned.api import listings
-from oned.console.journal import Journal
+from oned.console.changed_objects import Journal
 from oned.console.viewer import Viewer, parse
 from oned.model.calls.access import numbers
 from oned.model.common.lists import Listing

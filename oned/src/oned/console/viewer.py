@@ -23,8 +23,8 @@ from oned.model.calls.failures import Code, Failure, wrong_parameter
 from oned.model.common.lists import Stream
 from oned.resources.accounts.logouts import LOGOUTS
 from oned.resources.vms.methods import views
-from oned.transactions.facts import Current
 from oned.transactions.fair_scheduling import Work, pause
+from oned.transactions.readers import Current
 
 T = TypeVar("T")
 

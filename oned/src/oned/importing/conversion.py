@@ -14,7 +14,7 @@ from pathlib import Path
 
 from oned.config import Config
 from oned.config.settings import ENCRYPTED_SUFFIX
-from oned.importing import drivers, secrets, settings, steps, versions
+from oned.importing import drivers, key_check, settings, steps, versions
 from oned.importing.findings import Finding, Report, Severity, Status
 from oned.importing.scratch import Scratch
 from oned.importing.sources import files, mysql_server
@@ -77,12 +77,12 @@ def convert(
             except SourceError as error:
                 raise SourceError(f"{source}: {error}") from None
             target = stack.enter_context(closing(Scratch(scratch / "zone.db", cipher)))
-            paths = _encrypted_paths(attributes) if attributes else secrets.OF_OPENNEBULA
+            paths = _encrypted_paths(attributes) if attributes else key_check.OF_OPENNEBULA
             space = Workspace(
                 *(staging, target),
                 version=versions.number(version),
                 config=old or request.config,
-                keys=secrets.KeyCheck(cipher, paths),
+                keys=key_check.KeyCheck(cipher, paths),
                 now=int(time.time()),
                 progress=progress,
             )

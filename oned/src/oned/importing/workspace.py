@@ -14,8 +14,8 @@ from oned.errors import TemplateError
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Finding, Severity
+from oned.importing.key_check import KeyCheck, Trials
 from oned.importing.scratch import NoRows, Scratch
-from oned.importing.secrets import KeyCheck, Trials
 from oned.importing.staging import Staging
 from oned.model.access.callers import SERVER
 from oned.model.accounts.quotas import Usage

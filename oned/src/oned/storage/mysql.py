@@ -56,8 +56,8 @@ KEEPALIVE = (
 PACKET_BYTES = 16 << 20
 """The minimum ``max_allowed_packet``.
 
-The largest change (``oned.transactions.holds``) takes half of it, if all its characters are quotes
-or have four bytes.
+The largest change (``oned.transactions.reservations``) takes half of it, if all its characters are
+quotes or have four bytes.
 """
 
 GROUP_CHARACTERS = 1 << 20

@@ -33,11 +33,11 @@ from oned.raft.types import Term
 from oned.resources.hooks.call_events import CallEvent, Request
 from oned.transactions import templates
 from oned.transactions.effects import Effects
-from oned.transactions.facts import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
 from oned.transactions.fair_scheduling import pause
-from oned.transactions.holds import CHANGE_MAX, Hold, WriteBudget, change_limit
 from oned.transactions.outbox import Outbox
-from oned.transactions.pending import NO_TICKET, Pending
+from oned.transactions.readers import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
+from oned.transactions.reservations import CHANGE_MAX, Hold, WriteBudget, change_limit
+from oned.transactions.row_locks import NO_TICKET, Pending
 from oned.transactions.services import TransactionServices
 from oned.transactions.slicing import LongWork
 from oned.transactions.throttle import BULK, Throttle, characters

@@ -15,7 +15,7 @@ from oned.model.calls.effects import (
 from oned.model.calls.failures import action_error, internal_error, lost
 from oned.raft.types import NO_SERVER, ServerId
 from oned.transactions.database import ReplicatedDatabase
-from oned.transactions.restarts import Restarts
+from oned.transactions.restart_permits import Restarts
 
 LEADER_KNOWN_SECONDS = 3.0
 """How long to wait to hear from the new leader after stepping down."""

@@ -14,7 +14,7 @@ from oned.model.calls.draft import Draft
 from oned.resources.hooks import bodies, queue
 from oned.resources.hooks.call_events import CallEvent
 from oned.resources.hooks.model import Hook
-from oned.transactions.facts import Current
+from oned.transactions.readers import Current
 from oned.transactions.services import Followed, TransactionServices
 from oned.transactions.throttle import characters
 

@@ -10,8 +10,8 @@ from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.calls.slices import Paced, Steps, Unfinished
-from oned.transactions.facts import Current
 from oned.transactions.fair_scheduling import pause
+from oned.transactions.readers import Current
 from oned.transactions.services import TransactionServices
 
 T = TypeVar("T")

@@ -26,8 +26,8 @@ from oned.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.calls import failures
 from oned.resources.vms.guest.tunnels import Destination, Wanted, resolve
-from oned.transactions.facts import Current
 from oned.transactions.fair_scheduling import Work
+from oned.transactions.readers import Current
 from oned.transactions.streams import Stream, StreamError
 
 PATH = "/tunnel"

@@ -24,7 +24,7 @@ from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources.images import uploads
-from oned.transactions.facts import Current
+from oned.transactions.readers import Current
 from oned.transactions.streams import StreamError
 
 PATH = "/upload"

@@ -11,7 +11,7 @@ from lxml import etree
 from msgspec import Meta, Struct
 
 from oned.console.assets import Assets
-from oned.console.journal import Journal
+from oned.console.changed_objects import Journal
 from oned.console.peers import Survey
 from oned.console.ticks import Ticks
 from oned.console.viewer import Viewer

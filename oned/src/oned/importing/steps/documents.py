@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.importing import services
+from oned.importing import service_documents
 from oned.importing.bodies import Element
 from oned.importing.steps import vm_attributes
 from oned.importing.workspace import Workspace
@@ -17,7 +17,7 @@ _EDIT = "Change the template before you instantiate it."
 def convert(space: Workspace) -> None:
     def document(found: Document, _element: Element) -> None:
         try:
-            services.upgrade(found, space.version)
+            service_documents.upgrade(found, space.version)
         except (LookupError, ValueError, TypeError, AttributeError, RecursionError):
             problem = "Its JSON cannot be converted to the format of 7.4, and is kept as it is"
             space.note(found, problem, "Check it with the service that it belongs to.")

@@ -7,7 +7,7 @@ from itertools import starmap, zip_longest
 from typing import NamedTuple
 
 from oned.importing import bodies, plain
-from oned.importing.steps import history, placing, schedules, vm_attributes
+from oned.importing.steps import history, placements, schedules, vm_attributes
 from oned.importing.steps.backups import Backups
 from oned.importing.steps.leases import Leases
 from oned.importing.steps.vm_references import References
@@ -102,7 +102,7 @@ class VmConverter:
     def _hold(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         state = vm.lifecycle_state
         References(space, draft, vm, uses).add(self._leases, self._files)
-        placing.place(space, draft, vm, uses)
+        placements.place(space, draft, vm, uses)
         schedules.store(space, vm, self._actions.get((Vm.KIND.root, vm.oid), []))
         if vm.read_only:  # The scheduler must pass it by.
             vm.resched = 0

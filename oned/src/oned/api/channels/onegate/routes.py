@@ -25,8 +25,8 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.verbs import APPEND, REPLACE
 from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
-from oned.transactions.facts import Current
 from oned.transactions.fair_scheduling import Work
+from oned.transactions.readers import Current
 
 PATH = "/onegate"
 """On the API's port, where the leader takes the requests that followers pass on."""

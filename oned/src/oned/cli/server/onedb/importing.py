@@ -105,9 +105,9 @@ def import_database(**given: Any) -> int:
 
 
 def _run(options: _Options) -> Report:
-    from oned.importing import conversion, secrets
+    from oned.importing import conversion, key_check
 
-    key = secrets.read_key(options.one_key) if options.one_key else ""
+    key = key_check.read_key(options.one_key) if options.one_key else ""
     request = conversion.Request(
         *(options.source or "", key, os.environ.get("MYSQL_PWD")),
         *(options.old_config, options.keep_unsupported, _config(options)),

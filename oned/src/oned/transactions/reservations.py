@@ -11,7 +11,7 @@ from oned.model.access.callers import Caller
 from oned.model.tables.rows import Key
 from oned.template.compat import ceiling
 from oned.transactions.budget import Budget
-from oned.transactions.pending import NO_TICKET, Pending
+from oned.transactions.row_locks import NO_TICKET, Pending
 from oned.transactions.throttle import Throttle
 
 CHANGE_MAX = 2 * 2**20
