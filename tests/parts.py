@@ -111,7 +111,7 @@ SYSTEM = (
             *_files("tests/oned/node", "own_writes snapshot_streams"),
             "tests/oned/resources/zone/test_fsck.py",
             "tests/oned/resources/vms/lifecycle/test_interruptions.py",
-            *_files("tests/operator/plugin", "plugin plugin_acts"),
+            *_files("tests/operator/plugin", "plugin plugin_operations"),
         ),
         workers_per_cpu=1,
     ),
