@@ -16,8 +16,6 @@ from onezone_operator import naming
 from onezone_operator.config import Settings
 from onezone_operator.models.crd import DEFINITIONS, render_crd
 
-__all__ = ["main"]
-
 
 @click.group()
 @click.version_option(package_name="onezone-operator")

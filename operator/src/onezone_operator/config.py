@@ -10,8 +10,6 @@ from pydantic_settings import BaseSettings, NoDecode, SettingsConfigDict
 
 from onezone_operator import naming
 
-__all__ = ["Allowed", "Settings"]
-
 Patterns = tuple[str, ...]
 
 

@@ -289,6 +289,11 @@ def object_labels(zone: str) -> dict[str, str]:
     }
 
 
+def zone_selector(zone: str) -> str:
+    """The label selector of every object of a zone."""
+    return f"{ZONE_LABEL}={zone}"
+
+
 def label_selector(zone: str) -> str:
     """The selector of the servers' pods as text, for the scale subresource."""
     return ",".join(f"{key}={value}" for key, value in sorted(selector_labels(zone).items()))

@@ -370,7 +370,7 @@ def _all_at_once(monkeypatch):
     monkeypatch.setattr(
         volumes,
         "_must_grow",
-        lambda zone, volume: must(zone, volume) and not volumes._is_asked(zone, volume),
+        lambda zone, volume: must(zone, volume) and not volumes._is_requested(zone, volume),
     )
 
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from onezone_operator import naming
-from onezone_operator.models.onezone import MaintenanceWindow
+from onezone_operator.models.updates import MaintenanceWindow
 from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.servers.maintenance_windows import find_opening
 from onezone_operator.reconcile.servers.rollout import BROKEN_AFTER

@@ -12,7 +12,6 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import Collection
-from types import TracebackType
 from typing import Any, Self
 
 from pyroute2.netlink import NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, NLM_F_REQUEST
@@ -28,8 +27,6 @@ from pyroute2.netlink.nfnetlink.nfctsocket import (
 
 from onezone_operator.cleaner.decisions import Address, Flow
 from onezone_operator.cleaner.entries import ANSWERED, SYN_SENT, Entry
-
-__all__ = ["Conntrack"]
 
 RESET_SECONDS = 0.5
 """Timeout of a reset. A live client's kernel answers at once."""
@@ -57,12 +54,7 @@ class Conntrack:
         await self._socket.setup_endpoint()
         return self
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, *_: object) -> None:
         self._socket.close()
 
     async def flows(self) -> set[Flow]:

@@ -7,8 +7,6 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
 
-__all__ = ["Address", "Changes", "Cleaner", "Flow", "State"]
-
 UNANSWERED_SECONDS = 0.7
 """An attempt that is unanswered for this long is stuck.
 

@@ -13,8 +13,6 @@ from typing import Any
 
 from onezone_operator.cleaner.decisions import Address, Flow, State
 
-__all__ = ["ANSWERED", "SYN_SENT", "Entry"]
-
 ANSWERED = 1 << 1
 """IPS_SEEN_REPLY: there were packets in both directions."""
 

@@ -17,8 +17,6 @@ from onezone_operator import naming
 from onezone_operator.cleaner.conntrack import Conntrack
 from onezone_operator.cleaner.decisions import Address, Cleaner, State
 
-__all__ = ["clean"]
-
 ATTEMPTS_SECONDS = 1.0
 URGENT_SECONDS = 0.25
 """Polling intervals for unanswered attempts: normally, and while there are any.

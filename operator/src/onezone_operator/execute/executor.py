@@ -23,6 +23,7 @@ from onezone_operator.kube.apply import (
     fence_pod,
     read_secret,
     replace_secret,
+    secret_data,
     set_secret_owner,
     write_route,
     write_task_status,
@@ -45,7 +46,7 @@ from onezone_operator.kube.backups import create_object, write_backup_status
 from onezone_operator.kube.configuration import write_config_secret
 from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.interface import KubeApi
-from onezone_operator.kube.observe import Credentials, secret_data
+from onezone_operator.kube.observe import Credentials
 from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
@@ -83,8 +84,6 @@ from onezone_operator.reconcile.steps import (
     WriteConfigSecret,
 )
 from onezone_operator.zone.interface import ApiAddress, ZoneApi
-
-__all__ = ["Executor"]
 
 _PASSWORD_BYTES = 24
 _ONE_KEY_BYTES = 32
@@ -257,8 +256,7 @@ class Executor:
 
         It is stored with the credentials: retained volumes need it, and it cannot be recreated.
         """
-        reference = self.zone.spec.credentials_secret_ref
-        name = reference.name if reference else naming.auth_secret_name(self.zone.name)
+        name = self.zone.auth_secret_name
         secret = await read_secret(self.kube, self.zone, name)
         kept = secret_data(secret).get(naming.ONE_KEY)
         if kept:
@@ -316,7 +314,7 @@ class Executor:
 
     @_do.register
     async def _register_member(self, step: RegisterMember) -> None:
-        address, session, report = await self._ask_leader(step.leader)
+        address, session, report = await self._confirm_leader(step.leader)
         if any(member.name == step.server for member in report.members):
             raise FactsChanged(f"{step.server} is a member already")
         await self.zone_api.add_server(
@@ -325,13 +323,13 @@ class Executor:
 
     @_do.register
     async def _remove_member(self, step: RemoveMember) -> None:
-        address, session, report = await self._ask_leader(step.leader)
+        address, session, report = await self._confirm_leader(step.leader)
         names = {member.id: member.name for member in report.members}
         if names.get(step.server_id) != step.server:
             raise FactsChanged(f"{step.server} is not member {step.server_id} any more")
         await self.zone_api.delete_server(address, session, server_id=step.server_id)
 
-    async def _ask_leader(self, leader: str) -> tuple[ApiAddress, str, ServerReport]:
+    async def _confirm_leader(self, leader: str) -> tuple[ApiAddress, str, ServerReport]:
         """Check that the server still leads, and return its address, a session and its report."""
         pod = self.observed.pod(leader)
         if pod is None or pod.address is None or self.credentials is None:
@@ -364,7 +362,7 @@ class Executor:
 
     @_do.register
     async def _hand_over(self, step: HandOver) -> None:
-        address, session, _ = await self._ask_leader(step.leader)
+        address, session, _ = await self._confirm_leader(step.leader)
         try:
             await self.zone_api.transfer_leadership(address, session, server_id=step.server_id)
         except ZoneRefused as error:
@@ -378,13 +376,13 @@ class Executor:
 
     @_do.register
     async def _hold_level(self, step: HoldLevel) -> None:
-        address, session, _ = await self._ask_leader(step.leader)
+        address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.hold_level(address, session, held=step.is_held)
 
     @_do.register
     async def _delete_volume(self, step: DeleteVolume) -> None:
         """Delete the PVC and the pod, unless the server has become a member again."""
-        _, _, report = await self._ask_leader(step.leader)
+        _, _, report = await self._confirm_leader(step.leader)
         if any(member.name == step.server for member in report.members):
             raise FactsChanged(f"{step.server} is a member")
         # Delete the PVC first, so that the replacement pod cannot mount it. It remains until the

@@ -8,8 +8,6 @@ from onezone_operator import naming
 from onezone_operator.config import Settings
 from onezone_operator.handlers import startup
 
-__all__ = ["run"]
-
 
 def run(settings: Settings) -> None:
     """Serve until a signal says to stop."""

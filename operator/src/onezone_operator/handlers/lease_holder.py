@@ -30,8 +30,6 @@ from onezone_operator.reconcile.leader_election import (
     may_write,
 )
 
-__all__ = ["LeaseHolder"]
-
 RELEASE_SECONDS = 2.0
 """Timeout for releasing the Lease at shutdown. If that fails, the others wait until it expires."""
 

@@ -12,8 +12,6 @@ from onezone_operator import naming
 from onezone_operator.models.observed import ObjectKey
 from onezone_operator.reconcile.steps import ApplyObjects, Step
 
-__all__ = ["ZoneMemory"]
-
 REPEATS_MAX = 3
 """An object that drifts again right after this many writes in a row is contested: something else,
 such as an admission webhook, keeps changing it.

@@ -9,22 +9,6 @@ from prometheus_client import Counter, Gauge, Histogram
 
 from onezone_operator.models.status import BackupStatus, Condition
 
-__all__ = [
-    "CACHED",
-    "ERRORS",
-    "LEADING",
-    "PASS_SECONDS",
-    "QUEUE_SECONDS",
-    "STATUS_WRITES",
-    "STEPS",
-    "ZONES",
-    "forget_zone",
-    "note_api_call",
-    "note_backups",
-    "note_conditions",
-    "note_success",
-]
-
 PASS_SECONDS = Histogram(
     "onezone_operator_pass_seconds",
     "Duration of one reconciliation of one zone, failed ones included",

@@ -52,8 +52,6 @@ from onezone_operator.reconcile.steps import (
 )
 from onezone_operator.zone.interface import ZoneApi
 
-__all__ = ["Outcome", "Reconciler"]
-
 _AT_ONCE = 0.05
 """Seconds until the next reconciliation after a change, which observes its effect."""
 
@@ -151,7 +149,7 @@ class Reconciler:
             STEPS.labels(type(step).__name__).inc()
             log.info("step done", outcome=sentence)
             if step.notice is not None:
-                await self._tell(zone, step.notice)
+                await self._record_event(zone, step.notice)
         return Outcome(sentence, self._retry_seconds(step))
 
     def _plan(self, zone: OneZone, observed: ObservedZone) -> Step:
@@ -183,10 +181,10 @@ class Reconciler:
             plan=step.sentence,
         )
         for notice in notices_of_change(zone.status, status):
-            await self._tell(zone, notice)
+            await self._record_event(zone, notice)
         return self._parse(written)
 
-    async def _tell(self, zone: OneZone, notice: Notice) -> None:
+    async def _record_event(self, zone: OneZone, notice: Notice) -> None:
         """Record an Event. A failure is only logged."""
         try:
             await create_event(

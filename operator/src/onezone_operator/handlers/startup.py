@@ -42,8 +42,6 @@ from onezone_operator.kube.cache import CATCH_UP_SECONDS
 from onezone_operator.kube.store import version_of, zone_of
 from onezone_operator.zone import ZoneApi, ZoneClient
 
-__all__ = ["Runtime"]
-
 WRITTEN_BY_USERS = frozenset({naming.KIND, naming.TASK_KIND, naming.BACKUP_KIND})
 """Kinds that kopf watches."""
 
@@ -120,7 +118,7 @@ async def start(*, settings: kopf.OperatorSettings, memo: Runtime, **_: Any) -> 
     )
     work = functools.partial(look_after, memo, client, zone_api, holder)
     memo.task = asyncio.create_task(holder.run(work), name="leadership")
-    memo.task.add_done_callback(_end_with)
+    memo.task.add_done_callback(_exit_on_error)
     log.info("operator started", namespaces=own.namespaces or "all", image=own.oned_image)
 
 
@@ -145,7 +143,7 @@ def _lease(client: KubeClient, own: Settings) -> LeaseClient | None:
     return LeaseClient(client, own.lease_namespace, own.lease_name, identity)
 
 
-def _end_with(task: asyncio.Task[None]) -> None:
+def _exit_on_error(task: asyncio.Task[None]) -> None:
     """Exit after an unexpected error, rather than look healthy and do nothing."""
     if not task.cancelled() and task.exception() is not None:
         log.critical("the operator cannot go on", exc_info=task.exception())

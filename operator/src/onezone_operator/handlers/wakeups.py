@@ -24,8 +24,6 @@ from onezone_operator.handlers.metrics import (
 )
 from onezone_operator.handlers.reconciler import Outcome
 
-__all__ = ["Wakeups"]
-
 _BACKOFF_FIRST = 0.5
 _UNEXPECTED = "unexpected"
 
@@ -55,9 +53,7 @@ class Wakeups:
         key = (namespace, name)
         if key not in self._signals:
             self._signals[key] = asyncio.Event()
-            self._tasks[key] = asyncio.create_task(
-                self._look_after(key), name=f"zone {namespace}/{name}"
-            )
+            self._tasks[key] = asyncio.create_task(self._work(key), name=f"zone {namespace}/{name}")
             ZONES.set(len(self._tasks))
         self._due_since.setdefault(key, time.monotonic())
         self._signals[key].set()
@@ -69,7 +65,7 @@ class Wakeups:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _look_after(self, key: Key) -> None:
+    async def _work(self, key: Key) -> None:
         signal = self._signals[key]
         failures = 0
         try:

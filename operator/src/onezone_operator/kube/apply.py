@@ -19,22 +19,6 @@ from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.resources.metadata import build_metadata
 
-__all__ = [
-    "annotate_secret",
-    "apply_objects",
-    "create_secret",
-    "delete_object",
-    "delete_pod",
-    "fence_pod",
-    "read_secret",
-    "replace_secret",
-    "secret_data",
-    "set_secret_owner",
-    "write_route",
-    "write_status",
-    "write_task_status",
-]
-
 _CONDITIONAL = frozenset({"StatefulSet", "ConfigMap"})
 """Kinds whose content depends on the zone's state, so that a delayed write is harmful."""
 

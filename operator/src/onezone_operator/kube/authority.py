@@ -21,19 +21,6 @@ from onezone_operator import naming
 from onezone_operator.errors import OperatorError
 from onezone_operator.resources.tls import is_address
 
-__all__ = [
-    "announce",
-    "certificate_ends",
-    "create_authority",
-    "fingerprint",
-    "fingerprints",
-    "issue_api_certificate",
-    "issue_certificate",
-    "promote",
-    "retire",
-    "trusted_pem",
-]
-
 AUTHORITY_CERTIFICATE = "tls.crt"
 AUTHORITY_PRIVATE_KEY = "tls.key"
 
@@ -82,28 +69,11 @@ def issue_certificate(
     Raises:
         OperatorError: the CA's Secret is unusable.
     """
-    parent, parent_key = _load(authority)
-    key = ec.generate_private_key(ec.SECP256R1())
     identity = x509.UniformResourceIdentifier(f"{_SCHEME}://{zone_uuid}/{server}")
     names = [identity, *(x509.DNSName(host) for host in hosts)]
-    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, server)])
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
-    certificate = (
-        _builder(subject, parent.subject, key, SERVER_DAYS, until=parent.not_valid_after_utc)
-        .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(_key_usage(is_authority=False), critical=True)
-        .add_extension(x509.ExtendedKeyUsage(usages), critical=False)
-        .add_extension(
-            x509.AuthorityKeyIdentifier.from_issuer_public_key(parent_key.public_key()),
-            critical=False,
-        )
-        .add_extension(x509.SubjectAlternativeName(names), critical=False)
-        .sign(parent_key, hashes.SHA256())
-    )
-    return {
-        f"{server}.crt": certificate.public_bytes(serialization.Encoding.PEM),
-        f"{server}.key": _key_pem(key),
-    }
+    certificate, key = _issue(authority, server, names, usages, SERVER_DAYS)
+    return {f"{server}.crt": certificate, f"{server}.key": key}
 
 
 def issue_api_certificate(
@@ -116,30 +86,41 @@ def issue_api_certificate(
     Raises:
         OperatorError: the CA's Secret is unusable.
     """
-    parent, parent_key = _load(authority)
-    key = ec.generate_private_key(ec.SECP256R1())
     names: list[x509.GeneralName] = [
         x509.IPAddress(ipaddress.ip_address(host)) if is_address(host) else x509.DNSName(host)
         for host in hosts
     ]
-    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, hosts[0][:_COMMON_NAME_MAX])])
+    usages = [ExtendedKeyUsageOID.SERVER_AUTH]
+    certificate, key = _issue(authority, hosts[0][:_COMMON_NAME_MAX], names, usages, API_DAYS)
+    return {
+        naming.TLS_CERTIFICATE_KEY: certificate,
+        naming.TLS_PRIVATE_KEY: key,
+        naming.AUTHORITY_KEY: trusted_pem(authority),
+    }
+
+
+def _issue(
+    authority: Mapping[str, bytes],
+    common_name: str,
+    names: list[x509.GeneralName],
+    usages: list[x509.ObjectIdentifier],
+    days: int,
+) -> tuple[bytes, bytes]:
+    """Return a new certificate and its key as PEM. It expires no later than the CA."""
+    parent, parent_key = _load(authority)
+    key = ec.generate_private_key(ec.SECP256R1())
+    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
+    issuer_key = x509.AuthorityKeyIdentifier.from_issuer_public_key(parent_key.public_key())
     certificate = (
-        _builder(subject, parent.subject, key, API_DAYS, until=parent.not_valid_after_utc)
+        _builder(subject, parent.subject, key, days, until=parent.not_valid_after_utc)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_key_usage(is_authority=False), critical=True)
-        .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
-        .add_extension(
-            x509.AuthorityKeyIdentifier.from_issuer_public_key(parent_key.public_key()),
-            critical=False,
-        )
+        .add_extension(x509.ExtendedKeyUsage(usages), critical=False)
+        .add_extension(issuer_key, critical=False)
         .add_extension(x509.SubjectAlternativeName(names), critical=False)
         .sign(parent_key, hashes.SHA256())
     )
-    return {
-        naming.TLS_CERTIFICATE_KEY: certificate.public_bytes(serialization.Encoding.PEM),
-        naming.TLS_PRIVATE_KEY: _key_pem(key),
-        naming.AUTHORITY_KEY: trusted_pem(authority),
-    }
+    return certificate.public_bytes(serialization.Encoding.PEM), _key_pem(key)
 
 
 def announce(authority: Mapping[str, bytes], zone_uuid: str) -> dict[str, bytes]:

@@ -15,8 +15,6 @@ from onezone_operator.models.observed import Manifest, ObservedJob
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus
 
-__all__ = ["create_object", "read_backup_facts", "write_backup_status"]
-
 _WAITING_IS_NORMAL = frozenset({"ContainerCreating", "PodInitializing"})
 
 
@@ -47,7 +45,7 @@ async def _jobs(
     """The zone's Jobs. Their termination messages are read only during a backup or an import:
     finished Jobs stay for a day or more.
     """
-    selector = f"{naming.ZONE_LABEL}={zone.name}"
+    selector = naming.zone_selector(zone.name)
     jobs = await kube.list_objects("Job", zone.namespace, selector=selector)
     pods: list[Manifest] = []
     is_backing_up = any(
@@ -107,7 +105,7 @@ def _job(live: Manifest, pods: list[Manifest]) -> ObservedJob:
         for each in (live.get("status") or {}).get("conditions") or []
         if each.get("status") == "True"
     }
-    own = [each for each in pods if _is_of(each, metadata.get("uid"))]
+    own = [each for each in pods if _is_owned_by(each, metadata.get("uid"))]
     newest = max(own, key=_created, default=None)
     failed = conditions.get("Failed")
     if "Complete" in conditions:
@@ -119,13 +117,13 @@ def _job(live: Manifest, pods: list[Manifest]) -> ObservedJob:
         name=metadata["name"],
         backup=(metadata.get("labels") or {}).get(naming.BACKUP_LABEL, ""),
         state=state,
-        outcome=_last_words(newest),
+        outcome=_termination_message(newest),
         reason=reason.strip(": "),
         trouble=_trouble(newest),
     )
 
 
-def _is_of(pod: Manifest, uid: str | None) -> bool:
+def _is_owned_by(pod: Manifest, uid: str | None) -> bool:
     owners = pod["metadata"].get("ownerReferences") or []
     return any(each.get("uid") == uid for each in owners)
 
@@ -134,7 +132,7 @@ def _containers(pod: Manifest | None) -> list[dict[str, Any]]:
     return ((pod or {}).get("status") or {}).get("containerStatuses") or []
 
 
-def _last_words(pod: Manifest | None) -> str:
+def _termination_message(pod: Manifest | None) -> str:
     for each in _containers(pod):
         ended = (each.get("state") or {}).get("terminated")
         if ended:

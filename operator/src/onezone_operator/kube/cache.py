@@ -21,8 +21,6 @@ from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.store import Store, version_of
 from onezone_operator.models.observed import Manifest
 
-__all__ = ["CachedKube"]
-
 CATCH_UP_SECONDS = 5.0
 """A watch normally lags by milliseconds.
 
@@ -165,7 +163,7 @@ class CachedKube:
     def _await_version(self, key: Key, written: Manifest) -> None:
         kind, namespace, _ = key
         version = version_of(written)
-        self._tidy()
+        self._prune()
         if self._store.watches(kind, namespace):
             self._awaited[key] = lambda: self._store.version(kind, namespace) >= version
 
@@ -183,7 +181,7 @@ class CachedKube:
             )
         self._awaited.pop(key, None)
 
-    def _tidy(self) -> None:
+    def _prune(self) -> None:
         """Prune obsolete entries, such as those of deleted zones."""
         if len(self._awaited) + len(self._absent) <= REMEMBERED_MAX:
             return

@@ -23,8 +23,6 @@ from onezone_operator.models.observed import (
     ObservedPeers,
 )
 
-__all__ = ["parse_api_certificate", "parse_authority", "parse_peers"]
-
 
 def parse_authority(
     values: Mapping[str, bytes], annotations: Mapping[str, str]

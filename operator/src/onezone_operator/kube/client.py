@@ -13,7 +13,6 @@ import socket
 import time
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
-from types import TracebackType
 from typing import Any, Self
 
 import aiohttp
@@ -33,8 +32,6 @@ from onezone_operator.errors import (
 )
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
-
-__all__ = ["KubeClient"]
 
 _SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 _ERRORS: dict[int, type[KubeError]] = {
@@ -109,12 +106,7 @@ class KubeClient:
                 client_configuration=configuration, persist_config=False
             )
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, *_: object) -> None:
         if self._client is not None:
             await self._client.close()  # type: ignore[no-untyped-call]
 

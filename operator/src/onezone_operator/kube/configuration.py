@@ -24,8 +24,6 @@ from onezone_operator.models.zone_config import (
 from onezone_operator.resources.configuration import render_oned_conf
 from onezone_operator.resources.metadata import digest, is_foreign
 
-__all__ = ["observe_config", "write_config_secret"]
-
 
 async def observe_config(kube: KubeApi, zone: OneZone) -> ObservedConfig:
     """The state of the referenced Secrets and of the copy, without their values."""
@@ -57,7 +55,7 @@ async def _read_copy(kube: KubeApi, zone: OneZone, *, is_needed: bool) -> Manife
     name = naming.config_secret_name(zone.name)
     if not is_needed:
         # The cache answers a list, while a missing object costs a request each time.
-        selector = f"{naming.ZONE_LABEL}={zone.name}"
+        selector = naming.zone_selector(zone.name)
         found = await kube.list_objects("Secret", zone.namespace, selector=selector)
         own = {each["metadata"]["name"]: each for each in found if not is_foreign(zone, each)}
         return own.get(name)

@@ -7,9 +7,8 @@ from datetime import datetime
 
 from onezone_operator import naming
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.base import timestamp
 from onezone_operator.models.onezone import OneZone
-
-__all__ = ["create_event"]
 
 _MESSAGE_MAX = 1024
 """The API server's limit, in bytes."""
@@ -25,7 +24,7 @@ async def create_event(
     now: datetime,
 ) -> None:
     """Record an Event. ``kind`` is Normal or Warning."""
-    moment = now.strftime("%Y-%m-%dT%H:%M:%SZ")
+    moment = timestamp(now)
     manifest = {
         "apiVersion": "v1",
         "kind": "Event",

@@ -9,8 +9,6 @@ from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.importing import secret_keys
 
-__all__ = ["find_secret_problem", "read_imported_key"]
-
 
 async def find_secret_problem(kube: KubeApi, zone: OneZone) -> str:
     """Why a pending import cannot use its Secrets; empty if it can, or if there is none."""
@@ -20,8 +18,7 @@ async def find_secret_problem(kube: KubeApi, zone: OneZone) -> str:
         if not await _value(kube, zone, name, key):
             return f"Waiting for Secret {name} with key {key} (spec.bootstrap.import.{field})"
     imported = await _value(kube, zone, source.one_key_secret_ref.name, naming.ONE_KEY)
-    reference = zone.spec.credentials_secret_ref
-    auth = reference.name if reference else naming.auth_secret_name(zone.name)
+    auth = zone.auth_secret_name
     for name in (auth, naming.peers_secret_name(zone.name)):
         if await _value(kube, zone, name, naming.ONE_KEY) not in {b"", imported}:
             return (

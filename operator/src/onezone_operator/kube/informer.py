@@ -10,7 +10,6 @@ import asyncio
 import random
 import time
 from collections.abc import Callable, Mapping
-from types import TracebackType
 from typing import Self
 
 import structlog
@@ -19,8 +18,6 @@ from onezone_operator import naming
 from onezone_operator.errors import Gone, KubeError, NotFound
 from onezone_operator.kube.client import KubeClient
 from onezone_operator.kube.store import Place, Store
-
-__all__ = ["WATCHED", "Informers"]
 
 _ZONES = [("labelSelector", naming.ZONE_LABEL)]
 """Only objects that belong to a zone are watched and cached."""
@@ -83,12 +80,7 @@ class Informers:
             self._start(place)
         return self
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, *_: object) -> None:
         for task in self._tasks.values():
             task.cancel()
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)

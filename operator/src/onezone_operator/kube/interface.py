@@ -8,8 +8,6 @@ from typing import Any, Protocol
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 
-__all__ = ["KINDS", "KubeApi", "Resource"]
-
 
 @dataclass(frozen=True, slots=True)
 class Resource:

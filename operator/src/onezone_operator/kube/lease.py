@@ -13,8 +13,6 @@ from onezone_operator.kube.client import KubeClient
 from onezone_operator.models.lease import LEASE_SECONDS, LeaseFacts
 from onezone_operator.models.observed import Manifest
 
-__all__ = ["LeaseClient"]
-
 _KIND = "Lease"
 
 

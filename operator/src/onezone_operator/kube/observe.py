@@ -44,8 +44,6 @@ from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY, policy_names
 from onezone_operator.resources.tls import api_secret_name
 
-__all__ = ["Credentials", "Observation", "observe_kubernetes", "read_zone", "secret_data"]
-
 _VOLUME = "PersistentVolumeClaim"
 _RESIZE_CONDITIONS = frozenset(
     {"Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError"}
@@ -93,7 +91,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
             look like a missing one.
     """
     keys = _object_keys(zone)
-    selector = f"{naming.ZONE_LABEL}={zone.name}"
+    selector = naming.zone_selector(zone.name)
     calls: list[Awaitable[Any]] = [_get(kube, zone, key) for key in keys]
     calls += [
         kube.list_objects("Pod", zone.namespace, selector=selector),
@@ -103,7 +101,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         _spare_policies(kube, zone),
         _certificate(kube, zone),
     ]
-    *found, pods, volumes, tasks, (backups, jobs), policies, (certificate, lacks) = await _all(
+    *found, pods, volumes, tasks, (backups, jobs), policies, (certificate, lacks) = await _gather(
         calls
     )
     if certificate is not None:
@@ -114,7 +112,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
     authority_secret = objects.get(("Secret", naming.authority_secret_name(zone.name)))
     peers_secret = objects.get(("Secret", naming.peers_secret_name(zone.name)))
     tls_secret = objects.get(("Secret", api_secret_name(zone))) if zone.spec.tls.enabled else None
-    credentials = _credentials(objects.get(("Secret", _auth_name(zone))), tls_secret)
+    credentials = _credentials(objects.get(("Secret", zone.auth_secret_name)), tls_secret)
     statefulset = objects.get(("StatefulSet", zone.name))
     route = objects.get(("EndpointSlice", naming.leader_slice_name(zone.name)))
     observed = ObservedZone(
@@ -137,7 +135,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         volumes=tuple(_volume(each) for each in sorted(volumes, key=_name)),
         route=None if route is None else _route(route),
         tasks=tasks,
-        backups=_wanted(zone, tasks, backups),
+        backups=_relevant_backups(zone, tasks, backups),
         jobs=jobs,
         import_problem=await find_secret_problem(kube, zone),
         lacks_cert_manager=lacks,
@@ -146,7 +144,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
     return Observation(observed, credentials)
 
 
-async def _all(calls: Sequence[Awaitable[Any]]) -> list[Any]:
+async def _gather(calls: Sequence[Awaitable[Any]]) -> list[Any]:
     """Return all results, or raise the first error once every call has finished."""
     answers = await asyncio.gather(*calls, return_exceptions=True)
     for answer in answers:
@@ -171,7 +169,7 @@ async def _foreign_volumes(
     """
     wanted = {naming.volume_name(zone.name, ordinal) for ordinal in range(zone.spec.replicas)}
     missing = sorted(wanted - set(map(_name, own)))
-    found = await _all([_get(kube, zone, (_VOLUME, name)) for name in missing])
+    found = await _gather([_get(kube, zone, (_VOLUME, name)) for name in missing])
     return {
         (_VOLUME, _name(each)): each for each in found if each and not has_zone_label(zone, each)
     }
@@ -209,7 +207,7 @@ async def _spare_policies(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, Manif
     """
     if zone.spec.network_policy.enabled:
         return {}
-    selector = f"{naming.ZONE_LABEL}={zone.name}"
+    selector = naming.zone_selector(zone.name)
     found = await kube.list_objects(POLICY, zone.namespace, selector=selector)
     own = {each["metadata"]["name"]: each for each in found if not is_foreign(zone, each)}
     return {
@@ -219,12 +217,12 @@ async def _spare_policies(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, Manif
     }
 
 
-def _wanted(
+def _relevant_backups(
     zone: OneZone, tasks: Sequence[OneZoneTask], backups: Sequence[OneZoneBackup]
 ) -> tuple[OneZoneBackup, ...]:
     """Select the zone's backups, and those that it or one of its tasks restores from."""
     names = {task.spec.backup_ref.name for task in tasks if task.spec.backup_ref is not None}
-    restore = zone.spec.bootstrap.restore if zone.spec.bootstrap is not None else None
+    restore = zone.restore
     if restore is not None and restore.backup_ref is not None:
         names.add(restore.backup_ref.name)
     return tuple(each for each in backups if each.zone == zone.name or each.name in names)
@@ -246,7 +244,7 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
         *((POLICY, each) for each in policies),
         ("Secret", naming.authority_secret_name(name)),
         ("Secret", naming.peers_secret_name(name)),
-        ("Secret", _auth_name(zone)),
+        ("Secret", zone.auth_secret_name),
         ("Secret", naming.ssh_secret_name(name)),
         ("ServiceAccount", name),
         ("Role", name),
@@ -260,11 +258,6 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
         ("PodDisruptionBudget", name),
         ("StatefulSet", name),
     ]
-
-
-def _auth_name(zone: OneZone) -> str:
-    reference = zone.spec.credentials_secret_ref
-    return reference.name if reference is not None else naming.auth_secret_name(zone.name)
 
 
 def _credentials(secret: Manifest | None, tls_secret: Manifest | None) -> Credentials | None:

@@ -22,8 +22,6 @@ from onezone_operator.kube.client import KubeClient
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
 
-__all__ = ["KubeReader"]
-
 _CHUNK = 64 * 1024
 _NEEDED = frozenset({naming.KIND, "Pod"})
 _ZONES_MAX = 2000

@@ -12,8 +12,6 @@ from cryptography.hazmat.primitives.serialization import (
 
 from onezone_operator import naming
 
-__all__ = ["create_ssh_files"]
-
 
 def create_ssh_files(comment: str) -> dict[str, bytes]:
     """The values of a new Secret; ``comment`` names the key in a host's ``authorized_keys``."""

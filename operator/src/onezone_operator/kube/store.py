@@ -14,8 +14,6 @@ from dataclasses import dataclass, field
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 
-__all__ = ["Store", "version_of", "zone_of"]
-
 Place = tuple[str, str | None]
 """A kind, and the namespace that is watched: None for all."""
 
@@ -87,7 +85,7 @@ class Store:
         changed += [live for key, live in before.items() if key not in known.objects]
         self._advance(place, known, int(version) if version.isdecimal() else 0)
         for live in changed:
-            self._tell(place[0], live)
+            self._notify(place[0], live)
 
     def handle(self, place: Place, event: Manifest) -> None:
         """Apply a watch event."""
@@ -96,10 +94,10 @@ class Store:
         if event["type"] in {"ADDED", "MODIFIED"}:
             self._put(known, live)
         elif event["type"] == "DELETED":
-            self._take(known, (live["metadata"].get("namespace", ""), live["metadata"]["name"]))
+            self._remove(known, (live["metadata"].get("namespace", ""), live["metadata"]["name"]))
         self._advance(place, known, version_of(live))
         if event["type"] != "BOOKMARK":
-            self._tell(place[0], live)
+            self._notify(place[0], live)
 
     def get(self, kind: str, namespace: str, name: str) -> Manifest | None:
         return self._known[self._place(kind, namespace)].objects.get((namespace, name))
@@ -157,13 +155,13 @@ class Store:
         # This is half of an object's size, and is never read.
         metadata.pop("managedFields", None)
         key = (metadata.get("namespace", ""), metadata["name"])
-        self._take(known, key)
+        self._remove(known, key)
         known.objects[key] = live
         zone = _zone_of(live)
         if zone is not None:
             known.zones.setdefault((key[0], zone), {})[key[1]] = live
 
-    def _take(self, known: _Known, key: tuple[str, str]) -> None:
+    def _remove(self, known: _Known, key: tuple[str, str]) -> None:
         old = known.objects.pop(key, None)
         zone = _zone_of(old) if old is not None else None
         of_zone = known.zones.get((key[0], zone)) if zone is not None else None
@@ -178,7 +176,7 @@ class Store:
         if event is not None:
             event.set()
 
-    def _tell(self, kind: str, live: Manifest) -> None:
+    def _notify(self, kind: str, live: Manifest) -> None:
         zone = zone_of(kind, live)
         if zone and kind not in self._silent:
             self._wake(live["metadata"].get("namespace", ""), zone)

@@ -18,8 +18,6 @@ from onezone_operator.errors import (
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.onezone import OneZone
 
-__all__ = ["delete_stateful_set", "expand_volume"]
-
 
 async def expand_volume(
     kube: KubeApi, zone: OneZone, name: str, *, uid: str, version: str, size: str

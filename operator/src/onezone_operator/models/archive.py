@@ -9,8 +9,6 @@ from pydantic import ConfigDict, Field
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.base import Model, rules
 
-__all__ = ["Archive"]
-
 
 class Archive(Model):
     """An archive of the log, from which the zone can be restored to any point in time."""

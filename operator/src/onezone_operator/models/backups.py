@@ -9,16 +9,6 @@ from pydantic import ConfigDict, Field
 from onezone_operator.models.base import Model, rules
 from onezone_operator.models.recovery import ArchiveSource
 
-__all__ = [
-    "BackupSchedule",
-    "BackupStorage",
-    "NameReference",
-    "RestoreSource",
-    "Retention",
-    "S3Storage",
-    "VolumeStorage",
-]
-
 _PATH = "^[A-Za-z0-9._~/-]*$"
 
 

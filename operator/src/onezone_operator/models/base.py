@@ -2,24 +2,11 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import Annotated, Any
 
 from pydantic import BaseModel, ConfigDict, Field
 from pydantic.alias_generators import to_camel
-
-__all__ = [
-    "ATOMIC",
-    "HostName",
-    "Model",
-    "Moment",
-    "Name",
-    "SecretReference",
-    "StringMap",
-    "Text",
-    "map_list",
-    "rules",
-    "unchanged",
-]
 
 Name = Annotated[str, Field(max_length=253)]
 Text = Annotated[str, Field(max_length=1024)]
@@ -72,3 +59,8 @@ def unchanged(advice: str, *names: str) -> tuple[tuple[str, str], ...]:
 def map_list(key: str) -> dict[str, Any]:
     """Declare a list whose items are identified by a key."""
     return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [key]}
+
+
+def timestamp(moment: datetime) -> str:
+    """Format a UTC time as Kubernetes does."""
+    return moment.strftime("%Y-%m-%dT%H:%M:%SZ")

@@ -9,15 +9,6 @@ from pydantic import ConfigDict, Field
 from onezone_operator.models.backups import BackupStorage, RestoreSource
 from onezone_operator.models.base import ATOMIC, Model, SecretReference, rules
 
-__all__ = [
-    "Bootstrap",
-    "ImportFinding",
-    "ImportSource",
-    "ImportStatus",
-    "MySqlSource",
-    "ObjectCount",
-]
-
 _SEGMENT = r"[A-Za-z0-9_~-][A-Za-z0-9._~-]*"
 
 

@@ -15,8 +15,6 @@ from pydantic import TypeAdapter
 
 from onezone_operator.models.base import Model
 
-__all__ = ["Rule", "find_guard", "find_owner", "find_rule", "load_rules"]
-
 _PORTS = "Services and probes depend on it; see spec.endpoint"
 _OWNED = {
     **dict.fromkeys(("PORT", "SHARED_PORT", "LISTEN_ADDRESS", "PEER", "ADMIN"), _PORTS),

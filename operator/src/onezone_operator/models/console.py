@@ -8,8 +8,6 @@ from pydantic import ConfigDict, Field
 
 from onezone_operator.models.base import Model, SecretReference, StringMap, rules
 
-__all__ = ["Console", "ConsoleIngress", "ConsoleStatus"]
-
 _LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 _DnsName = Annotated[str, Field(max_length=253, pattern=rf"^{_LABEL}(\.{_LABEL})*$")]
 

@@ -21,17 +21,6 @@ from onezone_operator.models.onezonebackup import (
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskSpec, OneZoneTaskStatus
 from onezone_operator.models.status import OneZoneStatus
 
-__all__ = [
-    "BACKUP",
-    "DEFINITIONS",
-    "FILE_NAME",
-    "ONEZONE",
-    "TASK",
-    "Definition",
-    "build_crd",
-    "render_crd",
-]
-
 _Columns = tuple[tuple[str, str, str, int], ...]
 
 _HEADER = "# Generated from the models of onezone-operator: change those, then `make crds`.\n"

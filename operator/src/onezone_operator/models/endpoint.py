@@ -13,8 +13,6 @@ from onezone_operator.models.base import (
     rules,
 )
 
-__all__ = ["Endpoint", "MetalLB"]
-
 
 class MetalLB(Model):
     """How MetalLB chooses the address."""

@@ -5,8 +5,6 @@ from __future__ import annotations
 from onezone_operator.models.backups import NameReference
 from onezone_operator.models.base import Model
 
-__all__ = ["Events", "Hooks"]
-
 
 class Hooks(Model):
     """The scripts that hooks may run in the servers' pods."""

@@ -6,8 +6,6 @@ from typing import Annotated
 
 from pydantic import BaseModel, Field, ValidationError
 
-__all__ = ["ImportReport", "ReportedFinding", "parse_import_report"]
-
 _LOG_TAIL = 500
 
 

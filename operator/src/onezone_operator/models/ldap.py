@@ -9,8 +9,6 @@ from pydantic import Field
 from onezone_operator.models.backups import NameReference
 from onezone_operator.models.base import Model
 
-__all__ = ["Ldap"]
-
 
 class Ldap(Model):
     """The directory that verifies passwords and assigns groups."""

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-__all__ = ["LEASE_SECONDS", "LeaseFacts"]
-
 LEASE_SECONDS = 15.0
 """A Lease that is not renewed for this long may be taken over."""
 

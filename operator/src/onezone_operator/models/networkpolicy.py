@@ -11,8 +11,6 @@ from pydantic import ConfigDict, Field
 
 from onezone_operator.models.base import ATOMIC, Model, rules
 
-__all__ = ["IpBlock", "LabelSelector", "NetworkPeer", "NetworkPolicy"]
-
 _Value = Annotated[
     str, Field(max_length=63, pattern="^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$")
 ]

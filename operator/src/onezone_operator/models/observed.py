@@ -15,24 +15,6 @@ from onezone_operator.config import Allowed
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
 
-__all__ = [
-    "Manifest",
-    "Member",
-    "ObjectKey",
-    "ObservedApiCertificate",
-    "ObservedAuthority",
-    "ObservedConfig",
-    "ObservedJob",
-    "ObservedPeers",
-    "ObservedPod",
-    "ObservedRoute",
-    "ObservedStatefulSet",
-    "ObservedVolume",
-    "ObservedZone",
-    "ReportedCertificate",
-    "ServerReport",
-]
-
 Manifest = dict[str, Any]
 """A Kubernetes object as JSON."""
 
@@ -318,6 +300,11 @@ class ObservedZone:
     allowed: Allowed = EVERYTHING
     default_image: str = ""
     config: ObservedConfig = field(default_factory=ObservedConfig)
+
+    @property
+    def ready_servers(self) -> frozenset[str]:
+        """The servers whose pods are ready and not terminating."""
+        return frozenset(pod.name for pod in self.pods if pod.ready and not pod.is_terminating)
 
     def pod(self, name: str) -> ObservedPod | None:
         return next((each for each in self.pods if each.name == name), None)

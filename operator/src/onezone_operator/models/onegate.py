@@ -8,8 +8,6 @@ from pydantic import Field
 
 from onezone_operator.models.base import Model
 
-__all__ = ["OneGate"]
-
 
 class OneGate(Model):
     """The API through which a guest reads and updates its own VM."""

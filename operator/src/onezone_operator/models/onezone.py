@@ -10,8 +10,9 @@ from typing import Annotated, Any, Literal
 
 from pydantic import ConfigDict, Field, WithJsonSchema
 
+from onezone_operator import naming
 from onezone_operator.models.archive import Archive
-from onezone_operator.models.backups import BackupSchedule
+from onezone_operator.models.backups import BackupSchedule, RestoreSource
 from onezone_operator.models.base import Model, SecretReference, map_list, rules
 from onezone_operator.models.bootstrap import Bootstrap, ImportSource
 from onezone_operator.models.console import Console
@@ -22,27 +23,11 @@ from onezone_operator.models.networkpolicy import NetworkPolicy
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.raft import RaftSettings
-from onezone_operator.models.scheduling import Amounts, Resources, Scheduling
+from onezone_operator.models.scheduling import Resources, Scheduling
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.models.storage import Database, DataRetention, Storage
 from onezone_operator.models.tls import Tls
-from onezone_operator.models.updates import MaintenanceWindow, UpdateStrategy
-
-__all__ = [
-    "Amounts",
-    "Endpoint",
-    "MaintenanceWindow",
-    "Metadata",
-    "OneZone",
-    "OneZoneSpec",
-    "RaftSettings",
-    "Resources",
-    "Scheduling",
-    "Storage",
-    "Tls",
-    "UpdateStrategy",
-]
-
+from onezone_operator.models.updates import UpdateStrategy
 
 ConfigValue = Annotated[
     Any, WithJsonSchema({"x-kubernetes-preserve-unknown-fields": True, "nullable": True})
@@ -239,6 +224,17 @@ class OneZone(Model):
         """spec.bootstrap.import, until the status says that the zone's database exists."""
         bootstrap = self.spec.bootstrap
         return None if bootstrap is None or self.status.bootstrapped else bootstrap.import_
+
+    @property
+    def auth_secret_name(self) -> str:
+        """The Secret with oneadmin's credentials: the user's, or else the generated one."""
+        reference = self.spec.credentials_secret_ref
+        return reference.name if reference else naming.auth_secret_name(self.name)
+
+    @property
+    def restore(self) -> RestoreSource | None:
+        """spec.bootstrap.restore, if there is one."""
+        return self.spec.bootstrap.restore if self.spec.bootstrap else None
 
     @property
     def is_deleted(self) -> bool:

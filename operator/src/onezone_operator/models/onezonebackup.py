@@ -14,8 +14,6 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.base import Name, rules, unchanged
 from onezone_operator.models.request import Request, RequestSpec, RequestStatus
 
-__all__ = ["OneZoneBackup", "OneZoneBackupSpec", "OneZoneBackupStatus"]
-
 
 class OneZoneBackupSpec(RequestSpec):
     """What to back up, and where to. Only deletionPolicy can be changed later."""

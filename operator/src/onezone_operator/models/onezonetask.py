@@ -13,8 +13,6 @@ from onezone_operator.models.base import Model, Name, Text, rules, unchanged
 from onezone_operator.models.recovery import HistoryName, RecoveryTarget
 from onezone_operator.models.request import Request, RequestSpec, RequestStatus
 
-__all__ = ["BackupReference", "OneZoneTask", "OneZoneTaskSpec", "OneZoneTaskStatus"]
-
 
 class BackupReference(Model):
     """A OneZoneBackup in the task's namespace."""

@@ -8,8 +8,6 @@ from pydantic import Field
 
 from onezone_operator.models.base import ATOMIC, Model, SecretReference
 
-__all__ = ["Outbound"]
-
 _Port = Annotated[int, Field(ge=1, le=65535)]
 _Exception = Annotated[str, Field(max_length=253, pattern=r"^[A-Za-z0-9.:/-]+$")]
 _PROXY = r"^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?/?$"

@@ -11,8 +11,6 @@ from onezone_operator.models.base import (
     rules,
 )
 
-__all__ = ["RaftSettings"]
-
 
 class RaftSettings(Model):
     """Raft timeouts and log retention: OpenNebula's RAFT attributes."""

@@ -8,8 +8,6 @@ from pydantic import ConfigDict, Field
 
 from onezone_operator.models.base import Model, rules
 
-__all__ = ["ArchiveSource", "HistoryName", "RecoveryTarget"]
-
 _TIME = (
     r"^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?"
     r"(Z|[+-]([01][0-9]|2[0-3]):[0-5][0-9])$"

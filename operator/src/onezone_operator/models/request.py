@@ -13,15 +13,6 @@ from onezone_operator.models.base import Model, Moment, Text, map_list
 from onezone_operator.models.onezone import Metadata
 from onezone_operator.models.status import Condition
 
-__all__ = [
-    "SUCCEEDED",
-    "Request",
-    "RequestMetadata",
-    "RequestSpec",
-    "RequestStatus",
-    "ZoneReference",
-]
-
 SUCCEEDED = "Succeeded"
 """The only condition: Unknown until the request has finished, then True or False."""
 

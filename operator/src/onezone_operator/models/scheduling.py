@@ -14,8 +14,6 @@ from onezone_operator.models.base import (
 )
 from onezone_operator.models.quantity import Quantity
 
-__all__ = ["Amounts", "Resources", "Scheduling", "Toleration"]
-
 
 class Amounts(Model):
     """Amounts of resources."""

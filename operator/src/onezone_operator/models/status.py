@@ -10,17 +10,6 @@ from onezone_operator.models.base import ATOMIC, Model, Moment, Name, map_list
 from onezone_operator.models.bootstrap import ImportStatus
 from onezone_operator.models.console import ConsoleStatus
 
-__all__ = [
-    "BackupStatus",
-    "CertificateStatus",
-    "Condition",
-    "DiagnosisStatus",
-    "OneZoneStatus",
-    "PastStep",
-    "PlanStatus",
-    "ServerStatus",
-]
-
 
 class Condition(Model):
     """A Kubernetes status condition."""

@@ -12,8 +12,6 @@ from onezone_operator.models.base import (
 )
 from onezone_operator.models.quantity import Quantity
 
-__all__ = ["DataRetention", "Database", "RetentionPolicy", "Storage"]
-
 _Days = Annotated[int, Field(ge=0, le=36500)]
 
 

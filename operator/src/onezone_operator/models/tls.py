@@ -14,8 +14,6 @@ from onezone_operator.models.base import (
     rules,
 )
 
-__all__ = ["IssuerReference", "Tls"]
-
 
 class IssuerReference(Model):
     """An issuer of cert-manager."""

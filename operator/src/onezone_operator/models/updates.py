@@ -11,8 +11,6 @@ from onezone_operator.models.base import (
     Model,
 )
 
-__all__ = ["MaintenanceWindow", "UpdateStrategy"]
-
 
 class MaintenanceWindow(Model):
     """A time in which running servers may be replaced."""

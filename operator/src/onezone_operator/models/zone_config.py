@@ -15,8 +15,6 @@ from typing import Any
 from onezone_operator.errors import BadConfig
 from onezone_operator.models.config_rules import Rule, find_owner, find_rule, load_rules
 
-__all__ = ["SecretKey", "Setting", "check_text", "check_together", "parse_settings", "secret_names"]
-
 VALUES_MAX = 1024
 VALUE_LENGTH_MAX = 4096
 TOTAL_LENGTH_MAX = 65_536
@@ -85,7 +83,7 @@ def check_together(settings: tuple[Setting, ...]) -> None:
         defaults = set((find_rule(path) or Rule()).defaults)
         entries = {each.value.upper() for each in group if isinstance(each.value, str)}
         for missing in sorted(defaults - entries):
-            if any(_is_meant(path, entry, missing) for entry in entries - defaults):
+            if any(_is_typo(path, entry, missing) for entry in entries - defaults):
                 raise BadConfig(f"{path} has an entry that is probably meant to be {missing}")
 
 
@@ -110,7 +108,7 @@ def check_text(path: str, text: str) -> str:
     return text
 
 
-def _is_meant(path: str, entry: str, default: str) -> bool:
+def _is_typo(path: str, entry: str, default: str) -> bool:
     """Whether ``oned check`` would take a list entry for a typo of ``default``."""
     if path.endswith("_ENCRYPTED_ATTR") and default.startswith(f"{entry}/"):
         return True  # A whole vector cannot be encrypted.

@@ -18,8 +18,6 @@ from onezone_operator.kube import KubeReader
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.plugin.session import login_from
 
-__all__ = ["servers", "zones"]
-
 SECONDS = 2.0
 
 _Reader = Callable[[KubeReader, str], Awaitable[list[CompletionItem]]]

@@ -21,8 +21,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.plugin import completion, gather
 from onezone_operator.plugin.session import Login, login_from, login_options, run
 
-__all__ = ["console"]
-
 FAILURES_MAX = 60
 """Port-forwards in a row that may fail to start, once one has worked."""
 
@@ -71,8 +69,7 @@ def console(zone: str, *, port: int | None, no_browser: bool, **options: Any) ->
 
 
 def _show(zone: OneZone, url: str, *, opens_browser: bool) -> None:
-    reference = zone.spec.credentials_secret_ref
-    secret = reference.name if reference else naming.auth_secret_name(zone.name)
+    secret = zone.auth_secret_name
     click.echo(url)
     click.echo(
         f"oneadmin's password: kubectl -n {zone.namespace} get secret {secret}"
@@ -98,7 +95,7 @@ async def _forward(
             show(f"{zone.spec.tls.scheme}://127.0.0.1:{number}{naming.CONSOLE_PATH}/")
 
     while True:
-        selector = f"{naming.ZONE_LABEL}={zone.name}"
+        selector = naming.zone_selector(zone.name)
         try:
             pods = await kube.list_objects("Pod", zone.namespace, selector=selector)
             last = _choose_server(zone, pods, after=last)

@@ -8,14 +8,12 @@ from __future__ import annotations
 from onezone_operator import naming
 from onezone_operator.errors import Forbidden, NotFound, ZoneUnreachable
 from onezone_operator.kube import KubeReader
-from onezone_operator.kube.observe import secret_data
+from onezone_operator.kube.apply import secret_data
 from onezone_operator.plugin.view import Facts
 from onezone_operator.reconcile import diagnose
-from onezone_operator.reconcile.bootstrap.seed import zone_uuid
+from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.steps import BEST_SERVER
 from onezone_operator.zone.codec import decode_answer, encode_call
-
-__all__ = ["hand_over"]
 
 _ZONE_ID = 0
 
@@ -47,8 +45,7 @@ async def hand_over(kube: KubeReader, facts: Facts, server: str | None) -> str:
 
 
 async def _session(kube: KubeReader, facts: Facts) -> str:
-    reference = facts.zone.spec.credentials_secret_ref
-    name = naming.auth_secret_name(facts.zone.name) if reference is None else reference.name
+    name = facts.zone.auth_secret_name
     try:
         secret = await kube.get("Secret", facts.zone.namespace, name)
     except NotFound as error:

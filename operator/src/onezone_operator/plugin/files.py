@@ -7,8 +7,6 @@ from typing import BinaryIO
 
 import click
 
-__all__ = ["name_of", "read_text"]
-
 SIZE_MAX = 2**20
 """Bytes; Kubernetes stores no larger Secret."""
 

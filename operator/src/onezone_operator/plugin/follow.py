@@ -18,8 +18,6 @@ from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.plugin import gather
 from onezone_operator.plugin.session import now, rendered
 
-__all__ = ["EXIT_FAILED", "MANAGER", "create", "follow", "preview_first"]
-
 EXIT_FAILED = 1
 EXIT_LATE = 4
 MANAGER = "kubectl-onezone"
@@ -63,10 +61,10 @@ async def preview_first(
     if task is None:
         task = await create(kube, zone, naming.TASK_KIND, kind.lower(), type=kind, **spec)
     end = time.monotonic() + seconds
-    task = await _until(kube, task, lambda each: bool(each.status.conditions), end)
+    task = await _poll(kube, task, lambda each: bool(each.status.conditions), end)
     assert isinstance(task, OneZoneTask)
     if not task.status.conditions:
-        return _late(task)
+        return _timed_out(task)
     if output == "table":
         for number, sentence in enumerate(task.status.preview, 1):
             click.echo(f"{number}. {sentence}")
@@ -111,12 +109,12 @@ async def follow(kube: KubeReader, asked: Asked, *, wait: bool, seconds: float, 
             click.echo(rendered(_as_data(asked), output))
         return 0
     end = time.monotonic() + seconds
-    asked = await _until(kube, asked, lambda each: each.is_finished, end, tells=True)
+    asked = await _poll(kube, asked, lambda each: each.is_finished, end, tells=True)
     if output != "table":
         click.echo(rendered(_as_data(asked), output))
     outcome = asked.status.outcome
     if outcome is None or outcome.status == "Unknown":
-        return _late(asked)
+        return _timed_out(asked)
     if outcome.status == "False":
         return _failed(asked)
     if output == "table":
@@ -124,7 +122,7 @@ async def follow(kube: KubeReader, asked: Asked, *, wait: bool, seconds: float, 
     return 0
 
 
-async def _until(
+async def _poll(
     kube: KubeReader,
     asked: Asked,
     holds: Callable[[Asked], bool],
@@ -166,7 +164,7 @@ def _failed(asked: Asked) -> int:
     return EXIT_FAILED
 
 
-def _late(asked: Asked) -> int:
+def _timed_out(asked: Asked) -> int:
     message = asked.status.message or "the operator has not picked it up yet"
     click.echo(
         f"error: timed out waiting; it continues: {message}\ntry:   kubectl -n"

@@ -21,8 +21,6 @@ from onezone_operator.plugin.view import Facts
 from onezone_operator.resources.policies import POLICY, find_operator_namespace
 from onezone_operator.zone.codec import parse_report
 
-__all__ = ["Material", "gather", "gather_all", "gather_report", "lines", "parse_zone", "read_one"]
-
 ZONES_AT_ONCE = 8
 """Zones that are read at the same time."""
 
@@ -109,7 +107,7 @@ class Material:
 async def gather_report(kube: KubeReader, zone: OneZone) -> Material:
     """Read objects, events, ``/status`` and logs, and the Secrets whose values must be redacted."""
     found, namespace = Material(), zone.namespace
-    selector = f"{naming.ZONE_LABEL}={zone.name}"
+    selector = naming.zone_selector(zone.name)
     for kind in _OBJECTS:
         try:
             found.objects[kind] = await kube.list_objects(kind, namespace, selector=selector)
@@ -124,12 +122,11 @@ async def gather_report(kube: KubeReader, zone: OneZone) -> Material:
         found.missing["Event"] = str(error)
     for pod in found.objects.get("Pod", []):
         await _read_server(kube, zone, pod, found)
-    reference = zone.spec.credentials_secret_ref
     for name in (
         naming.authority_secret_name(zone.name),
         naming.peers_secret_name(zone.name),
         naming.ssh_secret_name(zone.name),
-        reference.name if reference is not None else naming.auth_secret_name(zone.name),
+        zone.auth_secret_name,
         *_config_secrets(zone),
     ):
         try:

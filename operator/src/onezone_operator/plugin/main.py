@@ -41,8 +41,6 @@ from onezone_operator.plugin.session import (
 )
 from onezone_operator.reconcile.forecast import forecast
 
-__all__ = ["complete", "main"]
-
 WATCH_SECONDS = 2.0
 _CLEAR = "\x1b[H\x1b[2J"
 _HELP = {"help_option_names": ["-h", "--help"]}
@@ -260,7 +258,7 @@ def logs(
     async def call() -> int:
         async with login.open() as (kube, namespace):
             await gather.read_one(kube, namespace, name)
-            selector = f"{naming.ZONE_LABEL}={name}"
+            selector = naming.zone_selector(name)
             pods = await kube.list_objects("Pod", namespace, selector=selector)
             names = sorted(each["metadata"]["name"] for each in pods)
             if server is not None:

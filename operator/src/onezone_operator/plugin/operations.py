@@ -27,8 +27,6 @@ from onezone_operator.plugin.session import (
     run,
 )
 
-__all__ = ["COMMANDS"]
-
 
 def _task_options(command: Callable[..., None]) -> Callable[..., None]:
     for option in (
@@ -294,11 +292,11 @@ def _restored_zone(zone: Manifest, name: str, source: dict[str, Any]) -> Manifes
         "apiVersion": naming.API_VERSION,
         "kind": naming.KIND,
         "metadata": {"name": name, "namespace": zone["metadata"]["namespace"]},
-        "spec": {**_beside(zone["spec"]), "bootstrap": {"restore": source}},
+        "spec": {**_spec_of_copy(zone["spec"]), "bootstrap": {"restore": source}},
     }
 
 
-def _beside(spec: Manifest) -> Manifest:
+def _spec_of_copy(spec: Manifest) -> Manifest:
     """Return the spec for a copy of the zone, without addresses and ports that must be unique.
 
     Its backups are suspended, because their retention would delete those of the original.

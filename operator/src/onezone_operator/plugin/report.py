@@ -17,8 +17,6 @@ import yaml
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 
-__all__ = ["Cleaned", "build_files", "clean", "proof", "secret_values"]
-
 SECRET_MIN = 6
 """Shortest value to redact, in characters. Shorter ones would match by chance."""
 

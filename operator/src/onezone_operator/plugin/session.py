@@ -25,19 +25,6 @@ from onezone_operator.errors import (
 )
 from onezone_operator.kube import KubeReader
 
-__all__ = [
-    "EXIT_UNREAD",
-    "Commands",
-    "Login",
-    "Seconds",
-    "login_from",
-    "login_options",
-    "now",
-    "output_option",
-    "rendered",
-    "run",
-]
-
 EXIT_UNREAD = 3
 
 _HINTS: tuple[tuple[type[OperatorError], str], ...] = (

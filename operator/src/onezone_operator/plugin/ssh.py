@@ -13,14 +13,12 @@ import click
 from onezone_operator import naming
 from onezone_operator.errors import Forbidden, NotFound
 from onezone_operator.kube import KubeReader
-from onezone_operator.kube.observe import secret_data
+from onezone_operator.kube.apply import secret_data
 from onezone_operator.models.observed import Manifest
 from onezone_operator.plugin import completion, gather
 from onezone_operator.plugin.files import read_text
 from onezone_operator.plugin.follow import MANAGER
 from onezone_operator.plugin.session import login_from, login_options, run
-
-__all__ = ["COMMANDS"]
 
 _ENTRY = re.compile(
     r"(@(cert-authority|revoked)\s+)?[^@\s]\S*\s+(ssh|ecdsa|sk)-\S+\s+AAAA[A-Za-z0-9+/]+=*(\s.*)?"
@@ -155,9 +153,7 @@ async def _refresh_pods(kube: KubeReader, namespace: str, zone: str, version: st
     """The kubelet updates the volumes of a changed pod at once, those of others after a minute."""
     change = {"metadata": {"annotations": {naming.SSH_VERSION_ANNOTATION: version}}}
     try:
-        for pod in await kube.list_objects(
-            "Pod", namespace, selector=f"{naming.ZONE_LABEL}={zone}"
-        ):
+        for pod in await kube.list_objects("Pod", namespace, selector=naming.zone_selector(zone)):
             with suppress(NotFound):
                 await kube.patch("Pod", namespace, pod["metadata"]["name"], change, manager=MANAGER)
     except Forbidden:

@@ -15,19 +15,6 @@ from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
 from onezone_operator.reconcile.steps import Nothing, Wait
 
-__all__ = [
-    "Facts",
-    "ServerView",
-    "ZoneView",
-    "as_data",
-    "build_view",
-    "exit_code",
-    "forecast_data",
-    "render_forecast",
-    "render_table",
-    "render_zones",
-]
-
 EXIT_UNHEALTHY = 1
 _COLUMNS = ("SERVER", "ROLE", "VOTE", "TERM", "LAG", "DATABASE", "READY", "NODE", "NOTE")
 

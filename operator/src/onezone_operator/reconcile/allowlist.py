@@ -24,14 +24,6 @@ from onezone_operator.reconcile.steps import Step, Wait
 from onezone_operator.resources.importing import secret_keys
 from onezone_operator.resources.metadata import is_foreign
 
-__all__ = [
-    "NOT_ALLOWED",
-    "find_refused_location",
-    "find_refused_settings",
-    "find_refused_storage",
-    "plan_not_allowed",
-]
-
 NOT_ALLOWED = "NotAllowed"
 """Reason of conditions and events."""
 

@@ -10,10 +10,8 @@ from dataclasses import dataclass
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped
+from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.quorum import Diagnosis, Health, majority
-
-__all__ = ["Finding", "explain"]
 
 
 @dataclass(frozen=True, slots=True)

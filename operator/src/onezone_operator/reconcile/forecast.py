@@ -54,8 +54,6 @@ from onezone_operator.reconcile.steps import (
 )
 from onezone_operator.resources.drift import find_drift
 
-__all__ = ["STEPS_MAX", "forecast"]
-
 STEPS_MAX = 100
 """Longest forecast. Scaling from one server to nine takes half as many steps."""
 

@@ -11,18 +11,6 @@ from dataclasses import dataclass
 
 from onezone_operator.models.lease import LEASE_SECONDS, LeaseFacts
 
-__all__ = [
-    "RENEW_DEADLINE_SECONDS",
-    "RENEW_SECONDS",
-    "RETRY_SECONDS",
-    "Acquire",
-    "Intent",
-    "Renew",
-    "Stand",
-    "decide",
-    "may_write",
-]
-
 RENEW_DEADLINE_SECONDS = 10.0
 """A holder that cannot renew for this long stops.
 

@@ -30,15 +30,9 @@ from onezone_operator.reconcile.bootstrap.restore import (
     plan_missing_backup,
     restore_storage,
 )
-from onezone_operator.reconcile.bootstrap.seed import (
-    initial_replicas,
-    is_bootstrapped,
-    plan_bootstrap,
-    plan_record,
-    plan_secrets,
-    zone_uuid,
-)
+from onezone_operator.reconcile.bootstrap.seed import plan_bootstrap, plan_record, plan_secrets
 from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import (
     plan_certificate_request,
     plan_rotation,
@@ -61,6 +55,7 @@ from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_se
 from onezone_operator.reconcile.servers.hibernation import plan_hibernation
 from onezone_operator.reconcile.servers.level import plan_level
 from onezone_operator.reconcile.servers.membership import (
+    initial_replicas,
     known_size,
     lacks_pods,
     plan_lost_quorum,
@@ -84,8 +79,6 @@ from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY
 from onezone_operator.resources.tls import api_secret_name
 
-__all__ = ["plan"]
-
 _AWAITED = {
     Health.NO_LEADER: "waiting for an election",
     Health.NO_QUORUM: "waiting for them to come back",
@@ -97,7 +90,7 @@ _AWAITED = {
 
 _NEEDED_BY_DRY_RUN = frozenset({"ConfigMap", POLICY})
 
-_FORCED_NEVER = frozenset({Health.SPLIT, Health.UNCERTAIN})
+_UNCLEAR = frozenset({Health.SPLIT, Health.UNCERTAIN})
 """While the zone's state is unclear, not even a pod that seems broken is deleted."""
 
 
@@ -162,7 +155,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
         or plan_task(zone, observed, diagnosis, now)
         or plan_backups(zone, observed, diagnosis, now)
         or plan_membership(zone, observed, diagnosis, shape)
-        or _settle(
+        or _prefer_change(
             plan_rollout(zone, observed, diagnosis, now),
             _plan_certificates(zone, observed, diagnosis, now),
             volumes,
@@ -171,7 +164,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
     )
 
 
-def _settle(*steps: Step | None) -> Step | None:
+def _prefer_change(*steps: Step | None) -> Step | None:
     """Return the first step that changes something, or else the first wait.
 
     A rollout that waits for a maintenance window or an approval must not block certificates.
@@ -183,7 +176,7 @@ def _settle(*steps: Step | None) -> Step | None:
 def _plan_broken(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    if diagnosis.health in _FORCED_NEVER or zone.spec.hibernated:
+    if diagnosis.health in _UNCLEAR or zone.spec.hibernated:
         return None
     return plan_broken_pod(observed, now)
 

@@ -12,8 +12,6 @@ from enum import StrEnum
 
 from onezone_operator.models.observed import Member, ObservedZone, ServerReport
 
-__all__ = ["Diagnosis", "Health", "diagnose", "majority"]
-
 CONTACT_SECONDS = 5.0
 """A follower without contact to the leader for this long counts as down.
 

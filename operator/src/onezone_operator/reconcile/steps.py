@@ -15,45 +15,6 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 
-__all__ = [
-    "BEST_SERVER",
-    "AnnounceAuthority",
-    "ApplyObjects",
-    "CreateAuthority",
-    "CreateCredentials",
-    "CreateObject",
-    "CreateSshKey",
-    "DeleteObject",
-    "DeleteVolume",
-    "DropCertificates",
-    "ExpandVolume",
-    "FenceServer",
-    "HandOver",
-    "HoldLevel",
-    "IssueApiCertificate",
-    "IssueCertificates",
-    "Nothing",
-    "Notice",
-    "PromoteAuthority",
-    "RecordBootstrap",
-    "RecreateStatefulSet",
-    "RegisterMember",
-    "RemoveMember",
-    "RepairRoute",
-    "ReplacePod",
-    "ReportBackup",
-    "ReportTask",
-    "Rest",
-    "RetireAuthority",
-    "SetCredentialsOwner",
-    "SetReplicas",
-    "Step",
-    "Wait",
-    "WaitForCatchUp",
-    "WriteConfigSecret",
-    "rounded_lag",
-]
-
 BEST_SERVER = -1
 """The server ID that lets the leader choose its successor."""
 

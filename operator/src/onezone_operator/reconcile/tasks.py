@@ -8,14 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
-from typing import Any, Literal
+from typing import Any
 
 from onezone_operator import naming
+from onezone_operator.models.base import timestamp
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
-from onezone_operator.models.request import SUCCEEDED
-from onezone_operator.models.status import Condition
 from onezone_operator.reconcile.quorum import Diagnosis, majority
 from onezone_operator.reconcile.servers.membership import build_registration, own_members
 from onezone_operator.reconcile.steps import (
@@ -28,23 +27,10 @@ from onezone_operator.reconcile.steps import (
     Step,
     Wait,
 )
-
-__all__ = [
-    "active_task",
-    "fail",
-    "plan_finished_tasks",
-    "plan_task",
-    "report",
-    "start",
-    "succeed",
-    "timestamp",
-]
+from onezone_operator.reconcile.verdict import TEXT_MAX, Verdict, progress
 
 HAND_OVER_WITHIN = timedelta(minutes=2)
 """A leadership transfer that takes longer fails."""
-
-_TEXT_MAX = 1024
-"""Characters of a sentence in a task's status."""
 
 
 def active_task(observed: ObservedZone) -> OneZoneTask | None:
@@ -148,7 +134,7 @@ def _plan_replacement(
         if leader == server:
             return HandOver(task, leader, None, BEST_SERVER)
         return RemoveMember(server, member.id, leader)
-    step = _plan_emptying(observed, task, ordinal=ordinal, zone=zone, leader=leader)
+    step = _plan_volume_deletion(observed, task, ordinal=ordinal, zone=zone, leader=leader)
     if step is not None:
         return step
     if member is None:
@@ -192,7 +178,7 @@ def _begin_replacement(
     )
 
 
-def _plan_emptying(
+def _plan_volume_deletion(
     observed: ObservedZone, task: OneZoneTask, *, ordinal: int, zone: OneZone, leader: str
 ) -> Step | None:
     """Delete the old PVC, and the pod that blocks its deletion. Return None once it is gone."""
@@ -227,23 +213,18 @@ def _unfinished(diagnosis: Diagnosis, server: str) -> str:
     return f"Waiting until {', '.join(learners)} has caught up" if learners else ""
 
 
-def timestamp(moment: datetime) -> str:
-    """A moment as Kubernetes writes it."""
-    return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
-
-
 def start(task: OneZoneTask, message: str, now: datetime, **record: Any) -> ReportTask:
     """Record the task's parameters, before the zone is changed."""
-    record = {"started_at": timestamp(now), **record}
-    return _written(task, "Unknown", "Running", message, now, record)
+    running = Verdict("Unknown", "Running", message)
+    return _status_step(task, running, now, started_at=timestamp(now), **record)
 
 
 def succeed(task: OneZoneTask, message: str, now: datetime) -> ReportTask:
-    return _over(task, "True", "Done", message, now)
+    return _status_step(task, Verdict("True", "Done", message), now)
 
 
 def fail(task: OneZoneTask, message: str, now: datetime) -> ReportTask:
-    return _over(task, "False", "Failed", message, now)
+    return _status_step(task, Verdict("False", "Failed", message), now)
 
 
 def report(
@@ -252,48 +233,12 @@ def report(
     """Report what the task waits for, or its preview, unless its status already says so."""
     record: dict[str, Any] = {} if preview is None else {"preview": list(preview)}
     reason = "Waiting" if preview is None else "Preview"
-    step = _written(task, "Unknown", reason, message, now, record)
+    step = _status_step(task, Verdict("Unknown", reason, message), now, **record)
     return None if step.status == task.status else step
 
 
-def _over(
-    task: OneZoneTask, status: Literal["True", "False"], reason: str, message: str, now: datetime
-) -> ReportTask:
-    return _written(task, status, reason, message, now, {"completed_at": timestamp(now)})
-
-
-def _written(  # noqa: PLR0917 - the words of a condition
-    task: OneZoneTask,
-    status: Literal["True", "False", "Unknown"],
-    reason: str,
-    message: str,
-    now: datetime,
-    record: dict[str, Any],
-) -> ReportTask:
-    message = message[:_TEXT_MAX]
+def _status_step(task: OneZoneTask, verdict: Verdict, now: datetime, **record: Any) -> ReportTask:
     if "preview" in record:
-        record = {**record, "preview": [each[:_TEXT_MAX] for each in record["preview"]]}
-    before = task.status.outcome
-    same = before is not None and before.status == status
-    condition = Condition(
-        type=SUCCEEDED,
-        status=status,
-        reason=reason,
-        message=message,
-        last_transition_time=before.last_transition_time
-        if before is not None and same
-        else timestamp(now),
-        observed_generation=task.metadata.generation,
-    )
-    return ReportTask(
-        task,
-        OneZoneTaskStatus.model_validate(
-            {
-                **task.status.model_dump(),
-                **record,
-                "observed_generation": task.metadata.generation,
-                "message": message,
-                "conditions": [condition.model_dump()],
-            }
-        ),
-    )
+        record["preview"] = [each[:TEXT_MAX] for each in record["preview"]]
+    fields = task.status.model_dump() | record | progress(task, verdict, now)
+    return ReportTask(task, OneZoneTaskStatus.model_validate(fields))

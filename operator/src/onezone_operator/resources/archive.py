@@ -9,8 +9,6 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.storages import MOUNT, Access, build_access_to, file_location
 
-__all__ = ["archive_location", "build_archive_access", "render_archive", "share_claim"]
-
 _VOLUME = "archive"
 """Differs from the volumes of a restore, which may be of another storage."""
 

@@ -13,12 +13,14 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
-from onezone_operator.resources.containers import build_confinement, build_job_pod
+from onezone_operator.resources.containers import (
+    build_auth_volume,
+    build_confinement,
+    build_job_pod,
+)
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.storages import build_access_to
 from onezone_operator.resources.tls import api_secret_name
-
-__all__ = ["build_backup_job", "build_delete_job", "build_scheduled_backup"]
 
 FINISHED_SECONDS = 86400
 """How long a finished Job is kept.
@@ -157,8 +159,6 @@ def _template(
     assert zone.spec.image is not None, "the default image is filled in before planning"
     access = build_access_to(storage) + build_outbound_access(zone.spec.outbound)
     has_tls = zone.spec.tls.scheme == "https"
-    reference = zone.spec.credentials_secret_ref
-    auth = reference.name if reference else naming.auth_secret_name(zone.name)
     container = {
         "name": naming.BACKUP_CONTAINER,
         "image": zone.spec.image,
@@ -185,14 +185,7 @@ def _template(
         ],
     }
     volumes = [
-        {
-            "name": "auth",
-            "secret": {
-                "secretName": auth,
-                "defaultMode": 0o440,
-                "items": [{"key": naming.AUTH_KEY, "path": naming.AUTH_KEY}],
-            },
-        },
+        build_auth_volume(zone),
         {"name": "scratch", "emptyDir": {}},
         *([_trust_volume(zone)] if has_tls else []),
         *access.volumes,

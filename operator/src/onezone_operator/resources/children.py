@@ -21,8 +21,6 @@ from onezone_operator.resources.services import (
     build_servers_service,
 )
 
-__all__ = ["Shape", "build_children", "build_found_config_map", "build_sized_stateful_set"]
-
 _CLAIMS = "volumeClaimTemplates"
 
 

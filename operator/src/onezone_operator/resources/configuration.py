@@ -14,14 +14,6 @@ from onezone_operator.models.zone_config import Setting, parse_settings
 from onezone_operator.resources.archive import render_archive
 from onezone_operator.resources.metadata import build_metadata, digest
 
-__all__ = [
-    "build_config_map",
-    "build_oned_conf",
-    "config_digest",
-    "is_config_secret",
-    "render_oned_conf",
-]
-
 _LOG_LEVELS = {"error": 0, "warning": 1, "info": 2, "debug": 3}
 _POINTER = "# The servers read the complete file from Secret"
 

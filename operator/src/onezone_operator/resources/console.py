@@ -11,8 +11,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata, with_digest
 from onezone_operator.resources.services import build_console_service
 
-__all__ = ["INGRESS", "build_console", "console_url"]
-
 INGRESS = "Ingress"
 
 _HTTPS_BACKEND = {"nginx.ingress.kubernetes.io/backend-protocol": "HTTPS"}

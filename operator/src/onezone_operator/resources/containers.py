@@ -10,16 +10,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.scheduling import Amounts
 from onezone_operator.resources.configuration import is_config_secret
 
-__all__ = [
-    "CONFIG_MOUNT",
-    "USER_ID",
-    "build_config_volume",
-    "build_confinement",
-    "build_job_pod",
-    "build_pod_basics",
-    "build_resources",
-]
-
 USER_ID = 10001
 """User and group of the image."""
 
@@ -90,3 +80,10 @@ def build_config_volume(zone: OneZone) -> dict[str, Any]:
         secret = {"secretName": naming.config_secret_name(zone.name), "defaultMode": 0o440}
         return {"name": "config", "secret": secret}
     return {"name": "config", "configMap": {"name": naming.config_map_name(zone.name)}}
+
+
+def build_auth_volume(zone: OneZone) -> dict[str, Any]:
+    """The volume with oneadmin's credentials, without the other keys of their Secret."""
+    items = [{"key": naming.AUTH_KEY, "path": naming.AUTH_KEY}]
+    secret = {"secretName": zone.auth_secret_name, "defaultMode": 0o440, "items": items}
+    return {"name": "auth", "secret": secret}

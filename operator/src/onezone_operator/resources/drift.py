@@ -17,8 +17,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.quantity import are_equal
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
 
-__all__ = ["find_drift", "template_difference"]
-
 _IDENTITY = frozenset({"apiVersion", "kind"})
 
 

@@ -26,16 +26,6 @@ from onezone_operator.resources.metadata import build_metadata, digest
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.storages import build_access_to, file_location
 
-__all__ = [
-    "CONVERTED",
-    "SCRATCH_MOUNT",
-    "build_dry_run_job",
-    "build_import_container",
-    "build_import_volumes",
-    "dry_run_name",
-    "secret_keys",
-]
-
 SCRATCH_MOUNT = {"name": "import-scratch", "mountPath": "/import"}
 CONVERTED = "file:///import/zone.bck"
 

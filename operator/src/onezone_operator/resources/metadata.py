@@ -10,8 +10,6 @@ from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 
-__all__ = ["build_metadata", "build_owner", "digest", "has_zone_label", "is_foreign", "with_digest"]
-
 
 def build_owner(zone: OneZone) -> dict[str, Any]:
     """Build the owner reference, by which children are garbage-collected with their zone."""

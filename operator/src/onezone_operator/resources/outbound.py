@@ -8,8 +8,6 @@ from onezone_operator import naming
 from onezone_operator.models.outbound import Outbound
 from onezone_operator.resources.storages import Access
 
-__all__ = ["build_outbound_access"]
-
 _DIRECT = ("localhost", "127.0.0.1", "::1", ".svc", ".cluster.local")
 _DIRECTORY = "/etc/one/outbound"
 

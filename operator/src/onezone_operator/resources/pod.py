@@ -11,6 +11,7 @@ from onezone_operator.resources.archive import build_archive_access, share_claim
 from onezone_operator.resources.configuration import config_digest
 from onezone_operator.resources.containers import (
     CONFIG_MOUNT,
+    build_auth_volume,
     build_config_volume,
     build_confinement,
     build_pod_basics,
@@ -25,8 +26,6 @@ from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.storages import Access, build_access_to
 from onezone_operator.resources.tls import api_secret_name
-
-__all__ = ["build_pod_template"]
 
 GRACE_SECONDS = 30
 """A leader transfers leadership when it is asked to stop; this is far more than it needs."""
@@ -208,19 +207,10 @@ def _environment(zone: OneZone) -> list[dict[str, Any]]:
 
 
 def _volumes(zone: OneZone) -> list[dict[str, Any]]:
-    reference = zone.spec.credentials_secret_ref
-    auth = reference.name if reference else naming.auth_secret_name(zone.name)
     ssh = naming.ssh_secret_name(zone.name)
     return [
         build_config_volume(zone),
-        {
-            "name": "auth",
-            "secret": {
-                "secretName": auth,
-                "defaultMode": 0o440,
-                "items": [{"key": naming.AUTH_KEY, "path": naming.AUTH_KEY}],
-            },
-        },
+        build_auth_volume(zone),
         {
             "name": "peers",
             "secret": {"secretName": naming.peers_secret_name(zone.name), "defaultMode": 0o440},

@@ -16,8 +16,6 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata
 
-__all__ = ["POLICY", "build_policies", "find_operator_namespace", "policy_names"]
-
 POLICY = "NetworkPolicy"
 
 # 5353 is where some clusters' DNS pods listen behind port 53 of their Service, and policies see

@@ -11,8 +11,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata
 from onezone_operator.resources.pod import build_pod_template
 
-__all__ = ["build_disruption_budget", "build_stateful_set", "tolerated_losses"]
-
 
 def build_stateful_set(
     zone: OneZone,
@@ -41,7 +39,7 @@ def build_stateful_set(
     policy = zone.spec.storage.persistent_volume_claim_retention_policy
     claims = [_claim(zone, zone_uuid)]
     if live is not None:
-        claims = [_known_claim(each) for each in live["spec"]["volumeClaimTemplates"]]
+        claims = [_copy_claim(each) for each in live["spec"]["volumeClaimTemplates"]]
     return {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
@@ -109,7 +107,7 @@ def _claim(zone: OneZone, zone_uuid: str) -> dict[str, Any]:
     }
 
 
-def _known_claim(live: dict[str, Any]) -> dict[str, Any]:
+def _copy_claim(live: dict[str, Any]) -> dict[str, Any]:
     metadata = {
         key: value
         for key, value in live["metadata"].items()

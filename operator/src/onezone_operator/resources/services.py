@@ -9,16 +9,6 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata
 
-__all__ = [
-    "build_access",
-    "build_any_service",
-    "build_console_service",
-    "build_leader_service",
-    "build_leader_slice",
-    "build_servers_service",
-    "service_account_name",
-]
-
 _METALLB = "metallb.io"
 
 

@@ -9,8 +9,6 @@ from typing import Any
 
 from onezone_operator.models.backups import BackupStorage
 
-__all__ = ["Access", "build_access_to", "file_location"]
-
 MOUNT = "/backups"
 _CA_MOUNT = "/etc/one/s3"
 _KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")

@@ -9,8 +9,6 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata, with_digest
 
-__all__ = ["api_hosts", "api_secret_name", "build_certificate", "is_address"]
-
 _CLUSTER_DOMAIN = "cluster.local"
 
 

@@ -9,7 +9,6 @@ import asyncio
 import json
 import ssl
 from collections.abc import Callable, Mapping
-from types import TracebackType
 from typing import Any, Self
 
 import aiohttp
@@ -24,8 +23,6 @@ from onezone_operator.zone.codec import (
     parse_report,
 )
 from onezone_operator.zone.interface import ApiAddress
-
-__all__ = ["ZoneClient"]
 
 _ANSWER_MAX = 1024 * 1024
 """Largest response, in bytes. The status of nine servers has a few thousand."""
@@ -60,12 +57,7 @@ class ZoneClient:
         self._session = aiohttp.ClientSession(trust_env=False)
         return self
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, *_: object) -> None:
         if self._session is not None:
             await self._session.close()
 

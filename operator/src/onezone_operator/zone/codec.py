@@ -16,9 +16,6 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 
-__all__ = ["build_server_template", "decode_answer", "encode_call", "parse_report"]
-
-
 _T = TypeVar("_T")
 
 

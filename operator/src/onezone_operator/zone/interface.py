@@ -8,8 +8,6 @@ from typing import Protocol
 
 from onezone_operator.models.observed import ServerReport
 
-__all__ = ["ApiAddress", "ZoneApi"]
-
 
 @dataclass(frozen=True, slots=True)
 class ApiAddress:

@@ -2,27 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from datetime import datetime
-from typing import Literal
 
+from onezone_operator.models.base import timestamp
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.status import BackupStatus
 from onezone_operator.reconcile.backup.backups import zone_backups
 from onezone_operator.reconcile.backup.schedule import read_calendar
-
-__all__ = ["BackupVerdict", "build_backup_status", "judge_backups"]
-
-
-@dataclass(frozen=True, slots=True)
-class BackupVerdict:
-    """The condition BackupReady."""
-
-    status: Literal["True", "False", "Unknown"]
-    reason: str
-    message: str = ""
+from onezone_operator.reconcile.verdict import Verdict
 
 
 def build_backup_status(
@@ -46,21 +35,21 @@ def build_backup_status(
         last_successful_time=good[0].status.started_at if good else None,
         last_verified_time=verified[0].status.started_at if verified else None,
         last_scheduled_time=max(scheduled, default=None),
-        next_time=None if following is None else f"{following:%Y-%m-%dT%H:%M:%SZ}",
+        next_time=None if following is None else timestamp(following),
         failures=len(_failures(own, good[0].status.started_at if good else None)),
     )
 
 
-def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> BackupVerdict:
+def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdict:
     """Whether the zone has a backup as fresh as its schedule says."""
     schedule = zone.spec.backup
     if schedule is None or schedule.schedule is None:
-        return BackupVerdict("Unknown", "NotConfigured", "There is no spec.backup.schedule")
+        return Verdict("Unknown", "NotConfigured", "There is no spec.backup.schedule")
     if schedule.suspend:
-        return BackupVerdict("Unknown", "Suspended", "spec.backup.suspend is set")
+        return Verdict("Unknown", "Suspended", "spec.backup.suspend is set")
     calendar = read_calendar(schedule, now)
     if calendar.trouble:
-        return BackupVerdict("False", "BadSchedule", calendar.trouble)
+        return Verdict("False", "BadSchedule", calendar.trouble)
     own = zone_backups(zone, observed)
     good = _newest_first([each for each in own if each.has_succeeded])
     newest = good[0] if good else None
@@ -70,18 +59,16 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Backu
         last = failures[-1]
         count = f"Scheduled backups that failed since the last success: {len(failures)}"
         text = f"{count}. {last.name}: {last.status.message}"
-        return BackupVerdict("False", "Failing", text[:1024])
+        return Verdict("False", "Failing", text[:1024])
     if newest is None or began is None:
-        return BackupVerdict("False", "NoBackup", "No backup has succeeded yet")
+        return Verdict("False", "NoBackup", "No backup has succeeded yet")
     if calendar.before is not None and datetime.fromisoformat(began) < calendar.before:
         text = (
             f"The newest backup, {newest.name}, is from {began}; two scheduled backups were missed"
         )
-        return BackupVerdict("False", "Stale", text)
+        return Verdict("False", "Stale", text)
     checked = "verified" if newest.status.verified else "not verified"
-    return BackupVerdict(
-        "True", "Fresh", f"The newest backup is {newest.name} from {began}, {checked}"
-    )
+    return Verdict("True", "Fresh", f"The newest backup is {newest.name} from {began}, {checked}")
 
 
 def _newest_first(backups: list[OneZoneBackup]) -> list[OneZoneBackup]:

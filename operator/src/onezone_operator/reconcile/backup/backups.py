@@ -9,14 +9,13 @@ from __future__ import annotations
 
 import json
 from datetime import datetime
-from typing import Any, Literal
+from typing import Any
 
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.base import timestamp
 from onezone_operator.models.observed import ObservedJob, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
-from onezone_operator.models.request import SUCCEEDED
-from onezone_operator.models.status import Condition
 from onezone_operator.naming import BACKUP_KIND, backup_job_name, delete_job_name
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
 from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar
@@ -27,6 +26,7 @@ from onezone_operator.reconcile.steps import (
     ReportBackup,
     Step,
 )
+from onezone_operator.reconcile.verdict import TEXT_MAX, Verdict, progress
 from onezone_operator.resources.backup_job import (
     build_backup_job,
     build_delete_job,
@@ -34,12 +34,9 @@ from onezone_operator.resources.backup_job import (
 )
 from onezone_operator.resources.storages import file_location
 
-__all__ = ["ATTEMPTS_MAX", "active_backup", "plan_backups", "plan_waiting_backup", "zone_backups"]
-
 ATTEMPTS_MAX = 3
 """Attempts per backup, each on another server if there is one."""
 
-_MESSAGE_MAX = 1024
 _SHA256_LENGTH = 64
 
 
@@ -67,7 +64,7 @@ def plan_waiting_backup(
     if diagnosis.is_quorate or backup is None or backup.is_started:
         return None
     message = f"Waiting for a leader: the zone is {diagnosis.health}"
-    return _told(backup, "Waiting", message, now)
+    return _report_waiting(backup, "Waiting", message, now)
 
 
 def plan_backups(
@@ -108,14 +105,16 @@ def _plan_taking(
         )
     if job.state == "Running":
         text = f"Taking the backup from {backup.status.server}"
-        return _told(backup, "Running", f"{text}: {job.trouble}" if job.trouble else text, now)
-    report = _report(job)
+        return _report_waiting(
+            backup, "Running", f"{text}: {job.trouble}" if job.trouble else text, now
+        )
+    report = _parse_result(job)
     if job.state == "Succeeded" and report is not None:
         return _succeed(backup, report, now)
     reason = _failure(job)
     if backup.status.attempts < ATTEMPTS_MAX:
         return _try_again(observed, diagnosis, backup, reason, now)
-    return _over(backup, "False", "Failed", reason, now)
+    return _status_step(backup, Verdict("False", "Failed", reason), now)
 
 
 def _begin(
@@ -130,21 +129,25 @@ def _begin(
         storage = zone.spec.backup.storage
     if storage is None:
         text = "No storage: set spec.storage here, or spec.backup.storage of the zone"
-        return _over(backup, "False", "NoStorage", text, now)
+        return _status_step(backup, Verdict("False", "NoStorage", text), now)
     refused = find_refused_storage(storage, observed.allowed)
     if refused is not None:
-        return _over(backup, "False", NOT_ALLOWED, refused, now)
-    server = _source(observed, diagnosis, ())
+        return _status_step(backup, Verdict("False", NOT_ALLOWED, refused), now)
+    server = _choose_server(observed, diagnosis, ())
     if server is None:
-        return _told(backup, "Waiting", "Waiting for a server that is ready and healthy", now)
+        return _report_waiting(
+            backup, "Waiting", "Waiting for a server that is ready and healthy", now
+        )
     record = {
-        "started_at": _timestamp(now),
+        "started_at": timestamp(now),
         "attempts": 1,
         "server": server,
         "storage": storage,
         "location": _location(zone, backup, storage),
     }
-    return _written(backup, "Unknown", "Running", f"Taking the backup from {server}", now, record)
+    return _status_step(
+        backup, Verdict("Unknown", "Running", f"Taking the backup from {server}"), now, **record
+    )
 
 
 def _try_again(
@@ -155,17 +158,21 @@ def _try_again(
     now: datetime,
 ) -> Step | None:
     tried = [*backup.status.tried, *([backup.status.server] if backup.status.server else [])]
-    server = _source(observed, diagnosis, tuple(tried))
+    server = _choose_server(observed, diagnosis, tuple(tried))
     if server is None:
-        return _told(backup, "Waiting", f"Waiting for a healthy server. {reason}", now)
+        return _report_waiting(backup, "Waiting", f"Waiting for a healthy server. {reason}", now)
     record = {"attempts": backup.status.attempts + 1, "server": server, "tried": tried}
-    return _written(backup, "Unknown", "Running", f"Retrying with {server}. {reason}", now, record)
+    return _status_step(
+        backup, Verdict("Unknown", "Running", f"Retrying with {server}. {reason}"), now, **record
+    )
 
 
-def _source(observed: ObservedZone, diagnosis: Diagnosis, tried: tuple[str, ...]) -> str | None:
+def _choose_server(
+    observed: ObservedZone, diagnosis: Diagnosis, tried: tuple[str, ...]
+) -> str | None:
     """Choose the server to back up: prefer an untried one, then a follower, then the least lag."""
     assert diagnosis.leader is not None
-    ready = {pod.name for pod in observed.pods if pod.ready and not pod.is_terminating}
+    ready = observed.ready_servers
     usable = [each for each in diagnosis.voters if each.name in diagnosis.healthy & ready]
     best = min(
         usable,
@@ -185,7 +192,7 @@ def _location(zone: OneZone, backup: OneZoneBackup, storage: BackupStorage) -> s
     return file_location(storage, zone.name, f"{backup.name}-{backup.uid[:8]}.bck")
 
 
-def _report(job: ObservedJob) -> dict[str, Any] | None:
+def _parse_result(job: ObservedJob) -> dict[str, Any] | None:
     """Parse the result of a successful ``onedb backup``."""
     try:
         found = json.loads(job.outcome)
@@ -202,9 +209,7 @@ def _failure(job: ObservedJob) -> str:
     except ValueError:
         found = None
     said = found.get("error") if isinstance(found, dict) else job.outcome.strip()
-    return str(said or job.reason or "The backup Job left no result; see its log")[
-        -_MESSAGE_MAX // 2 :
-    ]
+    return str(said or job.reason or "The backup Job left no result; see its log")[-TEXT_MAX // 2 :]
 
 
 def _succeed(backup: OneZoneBackup, report: dict[str, Any], now: datetime) -> Step:
@@ -216,7 +221,7 @@ def _succeed(backup: OneZoneBackup, report: dict[str, Any], now: datetime) -> St
         "verified": report.get("verified") is True,
     }
     message = f"Stored in {backup.status.location}, up to entry {record['index']}"
-    return _over(backup, "True", "Done", message, now, record)
+    return _status_step(backup, Verdict("True", "Done", message), now, **record)
 
 
 def _number(value: Any) -> int | None:
@@ -239,7 +244,7 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
         return None
     if any(not each.is_finished for each in own):
         return None
-    manifest = build_scheduled_backup(zone, stamp=f"{latest:%Y%m%d%H%M}", moment=_timestamp(latest))
+    manifest = build_scheduled_backup(zone, stamp=f"{latest:%Y%m%d%H%M}", moment=timestamp(latest))
     return CreateObject(manifest, "as scheduled")
 
 
@@ -275,52 +280,16 @@ def _delete(backup: OneZoneBackup) -> DeleteObject:
     return DeleteObject(BACKUP_KIND, backup.name, backup.uid, "which is beyond the retention")
 
 
-def _timestamp(moment: datetime) -> str:
-    return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
-
-
-def _told(backup: OneZoneBackup, reason: str, message: str, now: datetime) -> ReportBackup | None:
+def _report_waiting(
+    backup: OneZoneBackup, reason: str, message: str, now: datetime
+) -> ReportBackup | None:
     """Report what the backup waits for, unless its status already says so."""
-    step = _written(backup, "Unknown", reason, message, now, {})
+    step = _status_step(backup, Verdict("Unknown", reason, message), now)
     return None if step.status == backup.status else step
 
 
-def _over(  # noqa: PLR0917 - the words of a condition
-    backup: OneZoneBackup,
-    status: Literal["True", "False"],
-    reason: str,
-    message: str,
-    now: datetime,
-    record: dict[str, Any] | None = None,
+def _status_step(
+    backup: OneZoneBackup, verdict: Verdict, now: datetime, **record: Any
 ) -> ReportBackup:
-    done = {"completed_at": _timestamp(now), **(record or {})}
-    return _written(backup, status, reason, message, now, done)
-
-
-def _written(  # noqa: PLR0917 - the words of a condition
-    backup: OneZoneBackup,
-    status: Literal["True", "False", "Unknown"],
-    reason: str,
-    message: str,
-    now: datetime,
-    record: dict[str, Any],
-) -> ReportBackup:
-    before = backup.status.outcome
-    flipped = before is None or before.status != status
-    condition = Condition(
-        type=SUCCEEDED,
-        status=status,
-        reason=reason,
-        message=message[:_MESSAGE_MAX],
-        last_transition_time=_timestamp(now)
-        if flipped or before is None
-        else before.last_transition_time,
-        observed_generation=backup.metadata.generation,
-    )
-    changed: dict[str, Any] = {
-        **record,
-        "observed_generation": backup.metadata.generation,
-        "message": message[:_MESSAGE_MAX],
-        "conditions": [condition],
-    }
-    return ReportBackup(backup, backup.status.model_copy(update=changed))
+    fields = record | progress(backup, verdict, now)
+    return ReportBackup(backup, backup.status.model_copy(update=fields))

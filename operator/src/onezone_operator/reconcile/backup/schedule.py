@@ -12,8 +12,6 @@ from cronsim import CronSim, CronSimError
 from onezone_operator.models.backups import BackupSchedule, Retention
 from onezone_operator.models.onezonebackup import OneZoneBackup
 
-__all__ = ["FAILED_KEPT", "Calendar", "find_expired", "kept", "read_calendar"]
-
 FAILED_KEPT = 3
 """Number of failed scheduled backups that are kept for inspection."""
 

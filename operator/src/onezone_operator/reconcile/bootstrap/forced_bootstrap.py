@@ -30,10 +30,8 @@ from onezone_operator.resources.children import (
     build_sized_stateful_set,
 )
 
-__all__ = ["ForcedBootstrap", "keeps_volumes", "plan_forced_bootstrap", "plan_previews"]
-
 _TYPES = frozenset({"RecoverQuorum", "Restore"})
-_NEVER_OVER = frozenset({Health.SPLIT, Health.UNCERTAIN})
+_UNCLEAR = frozenset({Health.SPLIT, Health.UNCERTAIN})
 """A zone is not overwritten with a backup while it may be healthier than it looks."""
 
 CONFIRM = "Set spec.confirm to true to do this"
@@ -80,7 +78,7 @@ def plan_previews(
     for task in observed.tasks:
         if task.is_finished or task.is_started or task.spec.confirm or not task.shows_first:
             continue
-        fault, sentences = _outlook(zone, observed, diagnosis, task, now)
+        fault, sentences = _preview(zone, observed, diagnosis, task, now)
         step = report(task, fault or CONFIRM, now, preview=() if fault else sentences)
         if step is not None:
             return step
@@ -93,15 +91,15 @@ def plan_forced_bootstrap(
     """Plan the next step of an active RecoverQuorum or Restore. None lets the plan continue."""
     task = active_task(observed)
     if task is None or task.spec.type not in _TYPES:
-        return _plan_left_over(zone, observed, diagnosis, shape)
+        return _plan_abandoned(zone, observed, diagnosis, shape)
     if not task.is_started:
         return _begin(zone, observed, diagnosis, task, now)
     request = ForcedBootstrap(
         task.uid, str(task.status.server), task.status.location, point_in_time.target_of(task)
     )
-    live = _live_request(zone, observed)
+    live = live_request(zone, observed)
     if live == replace(request, server="").text():
-        return _plan_rest(zone, observed, diagnosis, task, now)
+        return _plan_completion(zone, observed, diagnosis, task, now)
     if live != request.text():
         return _plan_stop(zone, observed, request, shape)
     return _plan_start(zone, observed, diagnosis, request, shape)
@@ -112,10 +110,10 @@ def _begin(
 ) -> ReportTask | None:
     if task.spec.type == "RecoverQuorum" and diagnosis.is_quorate:
         return fail(task, f"The zone has a quorum ({diagnosis.health}): nothing to do", now)
-    fault, sentences = _outlook(zone, observed, diagnosis, task, now)
+    fault, sentences = _preview(zone, observed, diagnosis, task, now)
     if fault:
         return report(task, fault, now)
-    server = _founder(zone, observed, diagnosis, task)
+    server = _choose_server(zone, observed, diagnosis, task)
     message = f"Rebuilding the zone from {server}"
     location, history = (
         _source(zone, observed, task),
@@ -126,18 +124,18 @@ def _begin(
     )
 
 
-def _outlook(
+def _preview(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> tuple[str, list[str]]:
     """Return why the task cannot start now, or else the sentences of its preview."""
     if zone.spec.hibernated:
         return "The zone is hibernated: wake it first (spec.hibernated)", []
     if task.spec.type == "RecoverQuorum":
-        return _recovery_outlook(observed, diagnosis, task)
-    return _restore_outlook(zone, observed, diagnosis, task, now)
+        return _recovery_preview(observed, diagnosis, task)
+    return _restore_preview(zone, observed, diagnosis, task, now)
 
 
-def _recovery_outlook(
+def _recovery_preview(
     observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask
 ) -> tuple[str, list[str]]:
     if diagnosis.health is not Health.NO_QUORUM:
@@ -186,10 +184,10 @@ def _recovery_outlook(
     return "", sentences
 
 
-def _restore_outlook(
+def _restore_preview(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> tuple[str, list[str]]:
-    if diagnosis.health in _NEVER_OVER:
+    if diagnosis.health in _UNCLEAR:
         return f"The zone is {diagnosis.health}: nothing is replaced until its state is certain", []
     found = source_of_task(zone, observed, task)
     if found is None and task.spec.archive is not None:
@@ -202,7 +200,7 @@ def _restore_outlook(
         refused = refused or point_in_time.find_unreachable(found.target, diagnosis.leader, now)
     if refused is not None:
         return refused, []
-    server = _founder(zone, observed, diagnosis, task)
+    server = _choose_server(zone, observed, diagnosis, task)
     ordinal = naming.server_ordinal(zone.name, server)
     if ordinal is None or ordinal >= max(known_size(zone, diagnosis), 1):
         return f"{server} is no server of this zone", []
@@ -225,7 +223,9 @@ def _restore_outlook(
     ]
 
 
-def _founder(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask) -> str:
+def _choose_server(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask
+) -> str:
     if task.spec.server is not None:
         return task.spec.server
     if task.spec.type == "RecoverQuorum":
@@ -256,7 +256,8 @@ def _backup_name(task: OneZoneTask) -> str:
     return task.spec.backup_ref.name if task.spec.backup_ref is not None else ""
 
 
-def _live_request(zone: OneZone, observed: ObservedZone) -> str:
+def live_request(zone: OneZone, observed: ObservedZone) -> str:
+    """Return the ``ForcedBootstrap`` that is in the ConfigMap, as JSON; empty if there is none."""
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
     return str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
 
@@ -278,7 +279,7 @@ def _plan_stop(
         manifest = build_forgotten_route(zone, observed.objects)
         name = f"{manifest['kind']}/{manifest['metadata']['name']}"
         return ApplyObjects((manifest,), (f"{name}: no former leader is left",))
-    return _name(zone, request, shape, f"the zone is rebuilt from {request.server}")
+    return _write_request(zone, request, shape, f"the zone is rebuilt from {request.server}")
 
 
 def _plan_start(
@@ -303,14 +304,16 @@ def _plan_start(
         return Wait("Founding", message, is_trouble=bool(trouble))
     # All servers were stopped before the request was written, so any leader belongs to the rebuilt
     # zone. From now on, a server that loses its volume must join, not rebuild again.
-    return _name(zone, replace(request, server=""), shape, f"{request.server} has rebuilt it")
+    return _write_request(
+        zone, replace(request, server=""), shape, f"{request.server} has rebuilt it"
+    )
 
 
-def _plan_rest(
+def _plan_completion(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> Step | None:
     """Finish the task once the membership plan has brought the other servers back."""
-    ready = {pod.name for pod in observed.pods if pod.ready and not pod.is_terminating}
+    ready = observed.ready_servers
     voters = {member.name for member in diagnosis.voters}
     is_complete = (
         diagnosis.health is Health.HEALTHY
@@ -325,20 +328,22 @@ def _plan_rest(
     )
 
 
-def _plan_left_over(
+def _plan_abandoned(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
     """Clear the request of a task that was deleted midway, so that it is not carried out again."""
     try:
-        found = json.loads(_live_request(zone, observed) or "{}")
+        found = json.loads(live_request(zone, observed) or "{}")
         left = ForcedBootstrap(found["id"], found["server"], found["source"])
     except (ValueError, KeyError, TypeError):
         return None
     if not left.server or not diagnosis.is_quorate:
         return None
-    return _name(zone, replace(left, server=""), shape, f"{left.server} has rebuilt it")
+    return _write_request(zone, replace(left, server=""), shape, f"{left.server} has rebuilt it")
 
 
-def _name(zone: OneZone, request: ForcedBootstrap, shape: Shape, reason: str) -> ApplyObjects:
+def _write_request(
+    zone: OneZone, request: ForcedBootstrap, shape: Shape, reason: str
+) -> ApplyObjects:
     manifest = build_found_config_map(zone, replace(shape, forced_bootstrap=request.text()))
     return ApplyObjects((manifest,), (f"ConfigMap/{manifest['metadata']['name']}: {reason}",))

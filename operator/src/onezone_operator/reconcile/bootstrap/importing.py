@@ -16,18 +16,10 @@ from onezone_operator.models.bootstrap import (
 from onezone_operator.models.import_report import ImportReport, parse_import_report
 from onezone_operator.models.observed import ObservedJob, ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped
+from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.steps import CreateObject, Step, Wait
 from onezone_operator.resources.importing import build_dry_run_job, dry_run_name
-
-__all__ = [
-    "approved_digest",
-    "build_import_status",
-    "pending_import",
-    "plan_dry_run",
-    "plan_import_progress",
-]
 
 
 def pending_import(zone: OneZone, observed: ObservedZone) -> ImportSource | None:

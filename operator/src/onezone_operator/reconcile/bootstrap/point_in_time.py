@@ -8,8 +8,6 @@ from onezone_operator.models.observed import ServerReport
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.recovery import RecoveryTarget
 
-__all__ = ["describe_loss", "find_unreachable", "pinned_history", "target_of"]
-
 _ADVICE = '"onedb archive-list" in a server\'s pod shows what can be restored'
 
 

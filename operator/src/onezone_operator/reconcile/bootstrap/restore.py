@@ -12,13 +12,11 @@ from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.bootstrap.forced_bootstrap import ForcedBootstrap
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import ForcedBootstrap, live_request
 from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task, source_of_zone
-from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped
+from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.steps import Step, Wait
 from onezone_operator.reconcile.tasks import active_task
-
-__all__ = ["forced_bootstrap_text", "is_restored", "plan_missing_backup", "restore_storage"]
 
 
 def is_restored(zone: OneZone) -> bool:
@@ -40,7 +38,7 @@ def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
         )
     if source_of_zone(zone, observed) is not None:
         return None
-    restore = zone.spec.bootstrap.restore if zone.spec.bootstrap is not None else None
+    restore = zone.restore
     reference = restore.backup_ref if restore is not None else None
     name = reference.name if reference is not None else ""
     text = f"Waiting for OneZoneBackup {name} to exist and to succeed"
@@ -52,8 +50,7 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
 
     A task's request is kept, because a server whose volume returns late must still read it.
     """
-    live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
-    text = str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
+    text = live_request(zone, observed)
     if is_bootstrapped(zone, observed):
         try:
             found = json.loads(text or "{}")
@@ -67,7 +64,7 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
     if source is None:
         return text
     first = naming.server_name(zone.name, 0)
-    restore = zone.spec.bootstrap.restore if zone.spec.bootstrap is not None else None
+    restore = zone.restore
     inactive = restore is not None and restore.inactive
     return ForcedBootstrap(
         zone.metadata.uid, first, source.location, source.target, inactive
@@ -82,8 +79,7 @@ def restore_storage(zone: OneZone, observed: ObservedZone) -> BackupStorage | No
     task = active_task(observed)
     if task is None or not task.is_started or task.spec.type != "Restore":
         return None
-    live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
-    text = str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
+    text = live_request(zone, observed)
     if text == ForcedBootstrap(task.uid, "", task.status.location).text():
         return None
     source = source_of_task(zone, observed, task)

@@ -12,8 +12,6 @@ from onezone_operator.models.recovery import RecoveryTarget
 from onezone_operator.resources.archive import archive_location
 from onezone_operator.resources.importing import CONVERTED
 
-__all__ = ["Source", "source_of_task", "source_of_zone"]
-
 
 @dataclass(frozen=True, slots=True)
 class Source:
@@ -31,7 +29,7 @@ def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
     """Resolve spec.bootstrap. Return None while the backup that it names has not succeeded."""
     if zone.pending_import is not None:
         return Source(CONVERTED, None)
-    restore = zone.spec.bootstrap.restore if zone.spec.bootstrap is not None else None
+    restore = zone.restore
     if restore is None:
         return None
     if restore.backup_ref is not None:

@@ -12,6 +12,7 @@ from datetime import datetime
 from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import (
     plan_api_certificate,
     plan_peers_certificates,
@@ -28,60 +29,6 @@ from onezone_operator.reconcile.steps import (
 )
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
 from onezone_operator.resources.metadata import is_foreign
-
-__all__ = [
-    "initial_replicas",
-    "is_bootstrapped",
-    "plan_bootstrap",
-    "plan_record",
-    "plan_secrets",
-    "zone_uuid",
-]
-
-
-def zone_uuid(zone: OneZone, observed: ObservedZone) -> str | None:
-    """Return the zone's UUID from the CA's Secret, or else from the status."""
-    if observed.authority is not None and observed.authority.zone_uuid:
-        return observed.authority.zone_uuid
-    return zone.status.zone_uuid
-
-
-def is_bootstrapped(zone: OneZone, observed: ObservedZone) -> bool:
-    """Whether the zone's database was ever created. Either record is enough."""
-    return zone.status.bootstrapped or (
-        observed.authority is not None and observed.authority.bootstrapped
-    )
-
-
-def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
-    """Return the replica count for a StatefulSet that is created or recreated.
-
-    A new zone gets one. Others get as many as they are known to have had, and at least the existing
-    pods: fewer might be no quorum, while pods of non-members do no harm.
-    """
-    if not is_bootstrapped(zone, observed):
-        return 1
-    if zone.spec.hibernated:
-        # Keep the running pods: neither wake stopped servers, nor stop the rest at once.
-        running = [naming.server_ordinal(zone.name, pod.name) for pod in observed.pods]
-        return max((each for each in running if each is not None), default=-1) + 1
-    ordinals = [
-        naming.server_ordinal(zone.name, server.name)
-        for server in zone.status.servers
-        if server.id is not None
-    ]
-    if not ordinals:
-        prefix = f"{naming.DATA_VOLUME}-"
-        ordinals = [
-            naming.server_ordinal(zone.name, volume.name.removeprefix(prefix))
-            for volume in observed.volumes
-        ]
-    ordinals += [
-        naming.server_ordinal(zone.name, pod.name)
-        for pod in observed.pods
-        if not pod.is_terminating
-    ]
-    return max((each for each in ordinals if each is not None), default=0) + 1
 
 
 def plan_secrets(

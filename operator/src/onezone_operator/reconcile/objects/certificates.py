@@ -11,6 +11,7 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 
 from onezone_operator import naming
+from onezone_operator.models.base import timestamp
 from onezone_operator.models.observed import (
     ObservedApiCertificate,
     ObservedAuthority,
@@ -33,16 +34,6 @@ from onezone_operator.reconcile.steps import (
 )
 from onezone_operator.resources.drift import find_drift
 from onezone_operator.resources.tls import api_hosts, build_certificate
-
-__all__ = [
-    "certificate_ends",
-    "certificate_trouble",
-    "plan_api_certificate",
-    "plan_certificate_request",
-    "plan_peers_certificates",
-    "plan_rotation",
-    "plan_spare_certificates",
-]
 
 PEER_RENEW_BEFORE = timedelta(days=365)
 API_RENEW_BEFORE = timedelta(days=60)
@@ -155,7 +146,7 @@ def certificate_ends(observed: ObservedZone) -> list[CertificateStatus]:
         "api": observed.api_certificate.not_after if observed.api_certificate else None,
     }
     return [
-        CertificateStatus(name=name, not_after=end.strftime("%Y-%m-%dT%H:%M:%SZ"))
+        CertificateStatus(name=name, not_after=timestamp(end))
         for name, end in ends.items()
         if end is not None
     ]

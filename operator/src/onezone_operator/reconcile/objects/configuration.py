@@ -16,8 +16,6 @@ from onezone_operator.reconcile.servers.rollout import outdated_pods
 from onezone_operator.reconcile.steps import Step, Wait, WriteConfigSecret
 from onezone_operator.resources.configuration import render_oned_conf
 
-__all__ = ["choose_config", "plan_config_secret", "plan_spare_config_secret"]
-
 
 def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait | None]:
     """The zone with ``oned_conf`` filled in, and why its spec.config is refused, if it is.
@@ -29,12 +27,12 @@ def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait 
     try:
         settings = parse_settings(zone.spec.config)
     except BadConfig as error:
-        return _held(zone, observed), _invalid(str(error))
+        return _with_live_config(zone, observed), _invalid(str(error))
     # This comes first: the status must reveal nothing about a Secret that is not allowed.
     if refused := find_refused_settings(settings, observed.allowed):
-        return _held(zone, observed), Wait(NOT_ALLOWED, refused, is_trouble=True)
+        return _with_live_config(zone, observed), Wait(NOT_ALLOWED, refused, is_trouble=True)
     if observed.config.problem:
-        return _held(zone, observed), _invalid(observed.config.problem)
+        return _with_live_config(zone, observed), _invalid(observed.config.problem)
     text = render_oned_conf(zone, settings, secret_version=observed.config.version)
     return zone.model_copy(update={"oned_conf": text}), None
 
@@ -53,7 +51,7 @@ def plan_spare_config_secret(observed: ObservedZone) -> Step | None:
     return WriteConfigSecret("") if is_current and not outdated_pods(observed) else None
 
 
-def _held(zone: OneZone, observed: ObservedZone) -> OneZone:
+def _with_live_config(zone: OneZone, observed: ObservedZone) -> OneZone:
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
     return zone.model_copy(update={"oned_conf": (live.get("data") or {}).get(naming.CONFIG_KEY)})
 

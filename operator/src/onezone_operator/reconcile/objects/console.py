@@ -14,8 +14,6 @@ from onezone_operator.reconcile.steps import DeleteObject, Step
 from onezone_operator.resources.console import INGRESS, console_url
 from onezone_operator.resources.metadata import is_foreign
 
-__all__ = ["build_console_status", "is_dispensable", "plan_spare_console", "wants_ready_only"]
-
 
 def is_dispensable(zone: OneZone, key: ObjectKey) -> bool:
     """Whether the zone can leave this name to a foreign object.

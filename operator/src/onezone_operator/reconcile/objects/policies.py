@@ -8,8 +8,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.steps import DeleteObject, Step
 from onezone_operator.resources.policies import POLICY, policy_names
 
-__all__ = ["backup_storages", "plan_spare_policy"]
-
 
 def backup_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStorage, ...]:
     """Return the storages that backup Jobs need: of future backups, and of those to be deleted."""

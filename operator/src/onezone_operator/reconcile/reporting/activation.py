@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from onezone_operator.reconcile.quorum import Diagnosis
 
-__all__ = ["ADVICE", "advice", "is_inactive"]
-
 ADVICE = "not activated yet: stop OpenNebula, then run 'onezone activate 0'"
 
 

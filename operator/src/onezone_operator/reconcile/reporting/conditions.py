@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal
 
@@ -10,8 +9,8 @@ from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.backup.backup_status import judge_backups
 from onezone_operator.reconcile.bootstrap.restore import is_restored
-from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped
 from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
@@ -29,9 +28,8 @@ from onezone_operator.reconcile.steps import (
     Wait,
     WaitForCatchUp,
 )
+from onezone_operator.reconcile.verdict import Verdict
 from onezone_operator.resources.drift import template_difference
-
-__all__ = ["CONDITIONS", "Verdict", "judge"]
 
 CONDITIONS = (
     "Ready",
@@ -50,25 +48,11 @@ CONDITIONS = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Verdict:
-    """Status, reason and message of one condition."""
-
-    status: Literal["True", "False", "Unknown"]
-    reason: str
-    message: str = ""
-
-    @property
-    def holds(self) -> bool:
-        return self.status == "True"
-
-
 def judge(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step, now: datetime
 ) -> dict[str, Verdict]:
     """All conditions, in the order in which they are shown."""
     zone, refusal = choose_config(zone, observed)
-    backups = judge_backups(zone, observed, now)
     quorate = _quorate(zone, observed, diagnosis)
     routing = _routing(zone, observed, diagnosis)
     servers = _all_servers_ready(zone, observed, diagnosis)
@@ -82,9 +66,9 @@ def judge(
         "ConfigInSync": _config_in_sync(zone, observed)
         if refusal is None
         else Verdict("False", refusal.reason, refusal.message),
-        VOLUMES: _volumes(zone, observed, diagnosis),
+        VOLUMES: judge_volumes(zone, observed, diagnosis),
         "CertificatesReady": _certificates_ready(observed, now),
-        "BackupReady": Verdict(backups.status, backups.reason, backups.message),
+        "BackupReady": judge_backups(zone, observed, now),
         "Paused": Verdict("True", "SpecPaused", "spec.paused is set")
         if zone.spec.paused
         else Verdict("False", "NotPaused"),
@@ -185,8 +169,7 @@ def _hibernated(zone: OneZone, observed: ObservedZone) -> Verdict:
 
 
 def _is_good(observed: ObservedZone, diagnosis: Diagnosis, name: str) -> bool:
-    pod = observed.pod(name)
-    return pod is not None and pod.ready and not pod.is_terminating and name in diagnosis.healthy
+    return name in observed.ready_servers and name in diagnosis.healthy
 
 
 def _progressing(step: Step) -> Verdict:
@@ -226,11 +209,6 @@ def _certificates_ready(observed: ObservedZone, now: datetime) -> Verdict:
     if trouble is not None:
         return Verdict("False", *trouble)
     return Verdict("True", "AllValid", "No certificate expires soon")
-
-
-def _volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Verdict:
-    found = judge_volumes(zone, observed, diagnosis)
-    return Verdict(found.status, found.reason, found.message)
 
 
 def _config_in_sync(zone: OneZone, observed: ObservedZone) -> Verdict:

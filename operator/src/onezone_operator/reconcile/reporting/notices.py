@@ -10,8 +10,6 @@ from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
 from onezone_operator.reconcile.servers.volumes import REFUSALS
 from onezone_operator.reconcile.steps import Notice
 
-__all__ = ["CHANGES", "notices_of_change"]
-
 CHANGES: dict[str, tuple[str, str, str]] = {
     "Ready": ("ZoneReady", "ZoneNotReady", ""),
     "Quorate": ("QuorumReached", "QuorumLost", "QuorumUnconfirmed"),

@@ -9,10 +9,10 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 
 from onezone_operator import naming
+from onezone_operator.models.base import timestamp
 from onezone_operator.models.observed import Member, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import (
-    Condition,
     DiagnosisStatus,
     OneZoneStatus,
     PastStep,
@@ -21,16 +21,14 @@ from onezone_operator.models.status import (
 )
 from onezone_operator.reconcile.backup.backup_status import build_backup_status
 from onezone_operator.reconcile.bootstrap.importing import build_import_status
-from onezone_operator.reconcile.bootstrap.seed import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import certificate_ends
 from onezone_operator.reconcile.objects.console import build_console_status
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, diagnose
-from onezone_operator.reconcile.reporting.conditions import Verdict, judge
+from onezone_operator.reconcile.reporting.conditions import judge
 from onezone_operator.reconcile.servers.level import build_level_status
 from onezone_operator.reconcile.steps import Rest, Step, rounded_lag
-
-__all__ = ["build_status", "timestamp"]
 
 HISTORY_MAX = 20
 """Steps that the status remembers; older ones are in the log."""
@@ -39,11 +37,6 @@ _MESSAGE_MAX = 1024
 
 _SAME_CONTACT = timedelta(seconds=10)
 """The computed time of one last contact varies by less than this."""
-
-
-def timestamp(moment: datetime) -> str:
-    """A moment as Kubernetes writes it."""
-    return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> OneZoneStatus:
@@ -77,7 +70,10 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         backup=build_backup_status(zone, observed, now),
         import_=build_import_status(zone, observed),
         certificates=certificate_ends(observed),
-        conditions=[_condition(zone, kind, verdict, now) for kind, verdict in verdicts.items()],
+        conditions=[
+            verdict.as_condition(kind, zone.status.condition(kind), zone.metadata.generation, now)
+            for kind, verdict in verdicts.items()
+        ],
     )
 
 
@@ -88,21 +84,6 @@ def _history(before: OneZoneStatus, planned: PlanStatus, now: datetime) -> list[
     message = planned.message[:_MESSAGE_MAX]
     step = PastStep(time=timestamp(now), step=planned.step, message=message)
     return [*before.history, step][-HISTORY_MAX:]
-
-
-def _condition(zone: OneZone, kind: str, verdict: Verdict, now: datetime) -> Condition:
-    before = zone.status.condition(kind)
-    flipped = before is None or before.status != verdict.status
-    return Condition(
-        type=kind,
-        status=verdict.status,
-        reason=verdict.reason,
-        message=verdict.message,
-        last_transition_time=timestamp(now)
-        if flipped or before is None
-        else before.last_transition_time,
-        observed_generation=zone.metadata.generation,
-    )
 
 
 def _servers(
@@ -151,7 +132,7 @@ def _server(
         id=member.id if member is not None else (kept.id if kept is not None else None),
         role=role,
         voter=member.voter if member is not None else (kept.voter if kept is not None else False),
-        ready=pod is not None and pod.ready and not pod.is_terminating,
+        ready=name in observed.ready_servers,
         term=report.term if report is not None and report.initialised else None,
         lag=rounded_lag(member.lag) if member is not None and member.lag is not None else None,
         node=pod.node if pod is not None else None,

@@ -12,8 +12,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis, majority
 from onezone_operator.reconcile.steps import FenceServer, Step, Wait
 
-__all__ = ["explain_fences", "fenced_servers", "plan_fence"]
-
 
 def fenced_servers(observed: ObservedZone) -> frozenset[str]:
     """Return the servers with a fenced pod. They are neither replaced nor removed."""

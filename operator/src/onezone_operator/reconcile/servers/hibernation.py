@@ -15,8 +15,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.steps import Nothing, SetReplicas, Step, Wait
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
 
-__all__ = ["is_asleep", "plan_hibernation"]
-
 
 def is_asleep(zone: OneZone, observed: ObservedZone) -> bool:
     """Whether the zone is hibernated and all its pods are gone."""

@@ -12,8 +12,6 @@ from onezone_operator.models.status import LevelStatus
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import HoldLevel, Wait
 
-__all__ = ["build_level_status", "plan_level", "plan_lone_server"]
-
 _FIRST = 1
 """The level of a server that reports none."""
 

@@ -12,9 +12,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from cronsim import CronSim, CronSimError
 
-from onezone_operator.models.onezone import MaintenanceWindow
-
-__all__ = ["Opening", "find_opening"]
+from onezone_operator.models.updates import MaintenanceWindow
 
 
 @dataclass(frozen=True, slots=True)

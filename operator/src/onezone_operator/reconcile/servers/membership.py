@@ -12,7 +12,7 @@ from dataclasses import replace
 from onezone_operator import naming
 from onezone_operator.models.observed import Member, ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.bootstrap.seed import initial_replicas
+from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.quorum import Diagnosis, majority
 from onezone_operator.reconcile.steps import (
     RegisterMember,
@@ -23,15 +23,6 @@ from onezone_operator.reconcile.steps import (
     WaitForCatchUp,
 )
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
-
-__all__ = [
-    "build_registration",
-    "known_size",
-    "lacks_pods",
-    "own_members",
-    "plan_lost_quorum",
-    "plan_membership",
-]
 
 
 def own_members(zone: OneZone, members: tuple[Member, ...]) -> dict[int, Member]:
@@ -55,6 +46,37 @@ def known_size(zone: OneZone, diagnosis: Diagnosis) -> int:
             and (ordinal := naming.server_ordinal(zone.name, server.name)) is not None
         ]
     return max(ordinals, default=-1) + 1
+
+
+def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
+    """Return the replica count for a StatefulSet that is created or recreated.
+
+    A new zone gets one. Others get as many as they are known to have had, and at least the existing
+    pods: fewer might be no quorum, while pods of non-members do no harm.
+    """
+    if not is_bootstrapped(zone, observed):
+        return 1
+    if zone.spec.hibernated:
+        # Keep the running pods: neither wake stopped servers, nor stop the rest at once.
+        running = [naming.server_ordinal(zone.name, pod.name) for pod in observed.pods]
+        return max((each for each in running if each is not None), default=-1) + 1
+    ordinals = [
+        naming.server_ordinal(zone.name, server.name)
+        for server in zone.status.servers
+        if server.id is not None
+    ]
+    if not ordinals:
+        prefix = f"{naming.DATA_VOLUME}-"
+        ordinals = [
+            naming.server_ordinal(zone.name, volume.name.removeprefix(prefix))
+            for volume in observed.volumes
+        ]
+    ordinals += [
+        naming.server_ordinal(zone.name, pod.name)
+        for pod in observed.pods
+        if not pod.is_terminating
+    ]
+    return max((each for each in ordinals if each is not None), default=0) + 1
 
 
 def lacks_pods(zone: OneZone, diagnosis: Diagnosis, replicas: int) -> bool:

@@ -17,8 +17,6 @@ from onezone_operator.reconcile.servers.level import plan_lone_server
 from onezone_operator.reconcile.servers.maintenance_windows import find_opening
 from onezone_operator.reconcile.steps import BEST_SERVER, HandOver, ReplacePod, Step, Wait
 
-__all__ = ["outdated_pods", "plan_broken_pod", "plan_rollout"]
-
 BROKEN_AFTER = timedelta(seconds=30)
 """How long a pod that is neither ready nor answering may take to start."""
 
@@ -68,7 +66,7 @@ def plan_rollout(
     chosen = candidates[0]
     for member in diagnosis.members:
         pod = observed.pod(member.name)
-        is_ready = pod is not None and pod.ready and not pod.is_terminating
+        is_ready = member.name in observed.ready_servers
         if member.name != chosen.name and pod is not None and pod.is_fenced:
             return Wait(
                 "ServerFenced", f"Cannot replace {chosen.name} yet: {member.name} is fenced"

@@ -13,8 +13,6 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import RepairRoute, Step
 
-__all__ = ["plan_route", "route_difference"]
-
 GRACE = timedelta(seconds=3)
 """Time for the leader's own hook, which retries by itself."""
 

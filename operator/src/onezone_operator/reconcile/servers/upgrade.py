@@ -14,8 +14,6 @@ from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 
-__all__ = ["LAST_MINORS", "LOG_FORMATS", "Version", "find_blocked", "hold_image", "judge_path"]
-
 _VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
 
 LOG_FORMATS: dict[tuple[int, int], int] = {(0, 1): 1, (0, 2): 2, (0, 3): 2, (0, 4): 2}

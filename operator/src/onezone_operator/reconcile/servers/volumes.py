@@ -12,8 +12,6 @@ Servers get it when they are replaced (OneZoneTask ReplaceServer).
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
-from typing import Literal
 
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedVolume, ObservedZone
@@ -22,18 +20,8 @@ from onezone_operator.models.quantity import amount, are_equal
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.servers.membership import known_size
 from onezone_operator.reconcile.steps import ExpandVolume, RecreateStatefulSet, Step, Wait
+from onezone_operator.reconcile.verdict import Verdict
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
-
-__all__ = [
-    "CONDITION",
-    "REFUSALS",
-    "VolumesVerdict",
-    "judge_volumes",
-    "plan_full_volume",
-    "plan_terminating_stateful_set",
-    "plan_volumes",
-    "releases_volumes",
-]
 
 CONDITION = "VolumesInSync"
 REFUSED = "ExpansionRefused"
@@ -48,15 +36,6 @@ _ADVICE = (
     "Set storage.size back, or replace the servers one at a time (OneZoneTask ReplaceServer): new "
     "volumes get the size and the storage class of the spec"
 )
-
-
-@dataclass(frozen=True, slots=True)
-class VolumesVerdict:
-    """What the condition says."""
-
-    status: Literal["True", "False", "Unknown"]
-    reason: str
-    message: str
 
 
 def _template(zone: OneZone, observed: ObservedZone) -> tuple[str, str | None] | None:
@@ -116,11 +95,11 @@ def _must_grow(zone: OneZone, volume: ObservedVolume) -> bool:
     return _is_less(_size(volume), zone.spec.storage.size) and not _has_other_class(zone, volume)
 
 
-def _is_asked(zone: OneZone, volume: ObservedVolume) -> bool:
+def _is_requested(zone: OneZone, volume: ObservedVolume) -> bool:
     return are_equal(volume.requested, zone.spec.storage.size)
 
 
-def _is_shrunk(
+def _shrink_refusal(
     zone: OneZone, observed: ObservedZone, volumes: Iterable[ObservedVolume]
 ) -> str | None:
     """Return a refusal if the spec would shrink the volumes, else None.
@@ -173,7 +152,7 @@ def plan_full_volume(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
     for server, volume in _servers_volumes(zone, observed, diagnosis).items():
         report = observed.reports.get(server)
         is_full = report is not None and report.database == _FULL
-        if is_full and _must_grow(zone, volume) and not _is_asked(zone, volume):
+        if is_full and _must_grow(zone, volume) and not _is_requested(zone, volume):
             return _expand(zone, server, volume)
     return None
 
@@ -190,13 +169,13 @@ def plan_volumes(
     statefulset = observed.statefulset
     if not _is_healthy(observed, diagnosis) or statefulset is None or not statefulset.is_current:
         return None
-    shrunk = _is_shrunk(zone, observed, volumes.values())
+    shrunk = _shrink_refusal(zone, observed, volumes.values())
     if shrunk is not None:
         return Wait(SHRUNK, shrunk, is_trouble=True)
     refused = _refusal(zone, observed)
     growing = _growing(zone, volumes, diagnosis)
     for server, volume in growing.items():
-        if _is_asked(zone, volume):
+        if _is_requested(zone, volume):
             return _await_growth(zone, server, volume)
     if growing and (not refused or observed.asks_again):
         server = next(iter(growing))
@@ -216,11 +195,11 @@ def releases_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
     if _template_difference(zone, observed) is None or not _is_healthy(observed, diagnosis):
         return False
     volumes = _servers_volumes(zone, observed, diagnosis)
-    if _is_shrunk(zone, observed, volumes.values()) is not None:
+    if _shrink_refusal(zone, observed, volumes.values()) is not None:
         return False
     is_refused = bool(_refusal(zone, observed)) and not observed.asks_again
     growing = _growing(zone, volumes, diagnosis)
-    return not growing or (is_refused and not any(_is_asked(zone, v) for v in growing.values()))
+    return not growing or (is_refused and not any(_is_requested(zone, v) for v in growing.values()))
 
 
 def _growing(
@@ -236,7 +215,7 @@ def _is_healthy(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
     statefulset = observed.statefulset
     if diagnosis.health is not Health.HEALTHY or statefulset is None:
         return False
-    pods = {pod.name for pod in observed.pods if pod.ready and not pod.is_terminating}
+    pods = observed.ready_servers
     members = {member.name for member in diagnosis.voters}
     return (
         diagnosis.is_settled
@@ -286,34 +265,34 @@ def _build_new(zone: OneZone, shape: Shape) -> Manifest:
     return build_sized_stateful_set(zone, shape.with_new_claims())
 
 
-def judge_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> VolumesVerdict:
+def judge_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Verdict:
     """Evaluate the condition VolumesInSync: existing and future volumes match the spec."""
     volumes = _servers_volumes(zone, observed, diagnosis)
     if _template(zone, observed) is None and not volumes:
-        return VolumesVerdict("Unknown", "NotCreated", "There are no volumes yet")
-    shrunk = _is_shrunk(zone, observed, volumes.values())
+        return Verdict("Unknown", "NotCreated", "There are no volumes yet")
+    shrunk = _shrink_refusal(zone, observed, volumes.values())
     if shrunk is not None:
-        return VolumesVerdict("False", SHRUNK, shrunk)
+        return Verdict("False", SHRUNK, shrunk)
     size = zone.spec.storage.size
     growing = _growing(zone, volumes, diagnosis)
     if growing:
         refused = _refusal(zone, observed)
-        asked = [each for each in growing.values() if _is_asked(zone, each)]
+        asked = [each for each in growing.values() if _is_requested(zone, each)]
         if refused and not asked:
-            return VolumesVerdict("False", REFUSED, refused)
+            return Verdict("False", REFUSED, refused)
         small = ", ".join(f"{server} {_size(each)}" for server, each in growing.items())
         failed = "; ".join(each.resize for each in asked if each.is_resize_failing)
         trouble = f" ({failed})" if failed else ""
-        return VolumesVerdict("False", "Growing", f"Expanding to {size}: {small}{trouble}")
+        return Verdict("False", "Growing", f"Expanding to {size}: {small}{trouble}")
     difference = _template_difference(zone, observed)
     if difference is not None:
-        return VolumesVerdict("False", "OlderTemplate", difference)
+        return Verdict("False", "OlderTemplate", difference)
     moving = [f"{s} {v.storage_class}" for s, v in volumes.items() if _has_other_class(zone, v)]
     if moving:
-        return VolumesVerdict(
+        return Verdict(
             "False",
             "OlderStorageClass",
             f"Existing volumes keep their storage class: {', '.join(moving)}. Replace these "
             "servers one at a time (OneZoneTask ReplaceServer)",
         )
-    return VolumesVerdict("True", "UpToDate", f"Every volume has {size} or more")
+    return Verdict("True", "UpToDate", f"Every volume has {size} or more")
