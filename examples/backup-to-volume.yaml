@@ -1,4 +1,4 @@
-# A zone that is backed up into a volume every night, and a backup of now.
+# A zone that is backed up into a volume every night, and one backup on demand.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -1,6 +1,6 @@
-# A zone that survives the loss of any two servers. With fewer than five nodes some hold two servers, and the loss
-# of such a node takes both: `spread: Required` keeps that from being more than two on three nodes.
-# The volumes go when the OneZone goes, and when a server is removed.
+# A zone that survives the loss of any two servers. With fewer than five nodes, some hold two servers and
+# take both down when they fail. On three nodes, `spread: Required` allows no more than two on each.
+# Volumes are deleted with the OneZone, and when their server is removed.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
 metadata:

@@ -1,5 +1,5 @@
 # A zone behind NetworkPolicies: pods of the web interface may call it, and Prometheus may read its metrics. Everybody
-# else, but for the zone's own servers and backups and the operator, is cut off. The CNI plugin must enforce NetworkPolicies.
+# else, except the zone's own servers and backups and the operator, is cut off. The CNI plugin must enforce NetworkPolicies.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
 metadata:

@@ -1,5 +1,5 @@
-# A zone of one server: no failover, and the smallest thing to try. `kubectl scale onezone single --replicas 3`
-# makes it highly available later, without a stop.
+# A zone of one server: no failover, for a small trial. `kubectl scale onezone single --replicas 3`
+# makes it highly available later, without downtime.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
 metadata:

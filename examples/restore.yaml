@@ -1,5 +1,5 @@
-# A new zone that begins with what a OneZoneBackup of the namespace holds.
-# It takes the hosts unless the original is alive; with restore.inactive, it leaves them alone.
+# A new zone restored from a OneZoneBackup in the same namespace.
+# It takes over the hosts unless the original is alive; with restore.inactive, it leaves them alone.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
 metadata:

@@ -1,5 +1,5 @@
 # A zone with HTTPS. The zone's own CA issues the certificate and renews it; clients trust ca.crt in
-# Secret secure-tls. With `issuerRef: {name: …}` cert-manager issues it, with `secretRef: {name: …}` somebody else.
+# Secret secure-tls. With `issuerRef: {name: …}` cert-manager issues it; with `secretRef: {name: …}` you supply it.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
 metadata:
