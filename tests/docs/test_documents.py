@@ -202,8 +202,9 @@ def test_notes_of_the_chart_declare_a_zone_that_is_valid():
     assert manifest["kind"] == "OneZone"
 
 
-def test_readme_starts_with_run_and_test():
-    assert commands(ROOT / "README.md")[:2] == ["make run", "make test"]
+def test_readme_shows_both_ways_in_and_then_the_tests():
+    shown = [" ".join(line.split()[:2]) for line in commands(ROOT / "README.md")]
+    assert shown[:5] == ["make run", "helm install", "kubectl apply", "kubectl get", "make test"]
 
 
 def test_readme_quotes_the_measured_failover():
