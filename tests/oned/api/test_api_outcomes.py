@@ -311,8 +311,8 @@ async def test_a_known_session_is_not_throttled_while_it_waits_for_a_barrier(dat
     database.read_barrier = lambda: asyncio.sleep(0)
     one, turns, charged = Client(api.port, ONEADMIN), api._turns, []
     await one("zone.info", 0)
-    pay = turns._pay
-    turns._pay = lambda work, *rest: charged.append(work.is_authenticated) or pay(work, *rest)
+    pay = turns._charge
+    turns._charge = lambda work, *rest: charged.append(work.is_authenticated) or pay(work, *rest)
     await one("zone.info", 0)
     await api.stop()
     assert charged[-2:] == [True, True]  # the turns before and after the barrier

@@ -1,1 +1,13 @@
-"""The public port: HTTP, XML-RPC, authentication, and forwarding to the leader."""
+"""The public port: XML-RPC over HTTP, logins, and forwarding to the leader.
+
+No method is implemented here: those are in ``oned.resources``.
+
+server          HTTP and shutdown; ``bodies`` reads requests within a memory budget
+dispatcher      the way of a call through ``steps``: start here
+xmlrpc          the codec; ``long_answers`` and ``listings`` stream large responses
+logins          checks sessions; ``ldap_logins`` first asks the directory, if there is one
+freshness       waits until this server has every acknowledged write
+leader          finds the leader, and ``forwarding`` sends it a request
+channels        backups, tunnels, uploads, events and OneGate
+services        the state that all calls share, such as ``metrics``
+"""

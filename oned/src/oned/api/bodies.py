@@ -22,11 +22,11 @@ TOTAL = 32 * 2**20
 """Memory budget of all long bodies in progress, in bytes."""
 
 EACH = 8 * 2**20
-"""The same for one user."""
+"""One user's share of ``TOTAL``."""
 
 
 class Refused(Exception):
-    """The body is not read to its end; ``response`` says why."""
+    """A long body is rejected before it is read completely, with ``response``."""
 
     def __init__(self, response: web.Response) -> None:
         super().__init__()
@@ -34,7 +34,7 @@ class Refused(Exception):
 
 
 class Bodies:
-    """Reads the request bodies of one server.
+    """Reads request bodies within the limits on size and time.
 
     Args:
         most: maximum size of a body, in bytes.
@@ -61,7 +61,7 @@ class Bodies:
 
         Raises:
             Refused: the caller could not be authenticated.
-            TimeoutError: it did not arrive in time.
+            TimeoutError: the body did not arrive in time.
         """
         refusal = await self._refusal(start[:SMALL], work)
         if refusal is not None:
@@ -81,7 +81,7 @@ class Bodies:
         """Read a body until it ends or exceeds ``SMALL``; also return whether it is complete.
 
         Raises:
-            TimeoutError: it did not arrive in time.
+            TimeoutError: the body did not arrive in time.
         """
         content = request.content
         if content.is_eof():

@@ -32,17 +32,17 @@ NOT_RUN_HEADER = "X-One-Not-Run"
 """Marks our own HTTP errors: the call did not run. A proxy's error gives no such guarantee."""
 
 HOPS_MAX = 2
-"""Follower to leader, and to the successor of a leader that hands over meanwhile."""
+"""One hop to the leader, and one to its successor if it steps down meanwhile."""
 
 TIMEOUT_SECONDS = 10.0
-"""For the whole exchange, as in OpenNebula."""
+"""Timeout of a whole forwarded call, as in OpenNebula."""
 
 SLOW_METHODS = frozenset({"one.image.allocate", "one.image.clone", "one.zone.activate"})
 SLOW_TIMEOUT_SECONDS = 90.0
 """These methods wait for a host: the leader's own timeout must end first, and give the reason."""
 
 CONNECTIONS_EACH = 64
-"""For one user who is no administrator, so that slow calls leave connections for others."""
+"""Limit for one user who is not an administrator, so that slow calls cannot take them all."""
 
 CONNECT_TIMEOUT_SECONDS = 3.0
 CONNECTIONS_MAX = 256
@@ -130,14 +130,14 @@ class Forwarder:
 
         Args:
             endpoint: its XML-RPC URL.
-            body: the call as it came in.
+            body: the request, unchanged.
             hops: how often it was forwarded before.
             writes: whether it can change anything.
             linearizable: whether the caller requires a linearizable read.
             is_slow: whether it is one of ``SLOW_METHODS``.
 
         Raises:
-            Failure: there is no answer. For a write that may have been carried out it says so.
+            Failure: there is no answer. If a write may have run, the text says so.
         """
         headers = {"Content-Type": "text/xml", HOPS_HEADER: str(hops + 1)}
         if linearizable:

@@ -55,7 +55,7 @@ class Freshness:
             await asyncio.sleep(_POLL_SECONDS)
 
     async def confirm(self) -> Tables:
-        """Catch up with the leader that is known now."""
+        """Catch up with the current leader, without waiting for an election."""
         status = self._database.status()
         if not status.serving:
             has_leader = status.role is Role.FOLLOWER and status.leader_id != NO_SERVER
@@ -70,7 +70,7 @@ class Freshness:
         return Tables.CURRENT
 
     async def catch_up(self) -> Tables:
-        """Like ``confirm``, but wait briefly for a leader that this server has not heard yet."""
+        """Like ``confirm``, but wait briefly for a leader if this server knows of none."""
         tables = await self.confirm()
         if tables is not Tables.UNCONFIRMED:
             return tables

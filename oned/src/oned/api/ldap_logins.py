@@ -1,7 +1,7 @@
-"""Asks the directory before a session is authenticated, without delaying other calls.
+"""Verifies LDAP passwords before a session is authenticated, without delaying other calls.
 
-Each server asks for itself. If the account must be created or changed, a follower passes the
-session to the leader, which asks again: no server takes another's word for a password.
+Each server queries the directory itself. If the account must be created or changed, a follower
+passes the session to the leader, which queries it again: no server trusts another's check.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from oned.transactions.readers import Current
 PATH = "/ldap-login"
 
 LOOKUPS_MAX = 64
-"""Each has its own thread: the loop's shared ones also serve the database and DNS."""
+"""Concurrent lookups. Each gets a thread, since the loop's pool serves the database and DNS."""
 
 WAITING_MAX = 128
 WAITING_EACH = 48

@@ -17,7 +17,7 @@ TOTAL = 64 * 2**20
 """Memory budget of all answers being streamed, in characters."""
 
 EACH = 16 * 2**20
-"""The same for one user."""
+"""One user's share of ``TOTAL``."""
 
 LISTING = 5 * 2**20
 """Memory charged for a streamed list: the maximum size of one object."""

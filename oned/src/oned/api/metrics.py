@@ -8,7 +8,7 @@ CALL_SECONDS = (
     *(0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05),
     *(0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0),
 )
-"""Half a millisecond is a local read, 15 s is where a client gives up."""
+"""Histogram buckets: a local read takes half a millisecond, and a client times out after 15 s."""
 
 BACKUP_SECONDS = (0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 

@@ -1,4 +1,4 @@
-"""The public port: HTTP around the dispatcher of calls."""
+"""The HTTP server of the public port. It passes calls to the dispatcher."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ from oned.transactions.fair_scheduling import Work, pause
 PATH = "/RPC2"
 
 BODY_MAX = 2 * 2**20
-"""Bytes of a request, whatever MESSAGE_SIZE allows.
+"""Maximum bytes of a request, even if MESSAGE_SIZE allows more.
 
 A change is one log entry. A megabyte takes each server about 20 ms, and on a slow disk longer than
 the election timeout. etcd allows 1.5 MiB for the same reason.
@@ -102,9 +102,9 @@ class ApiServer:
         config: oned.conf.
         sources: clocks and random numbers.
         metrics: where calls are counted.
-        registry: the methods; all of this server when not given.
-        forwarder: for calls that the leader must answer.
-        certificates: with them the port speaks https, and nothing else.
+        registry: the methods to serve; by default all.
+        forwarder: sends calls to the leader.
+        certificates: if given, the port accepts only HTTPS.
         keys: files that may hold the key of encrypted attributes.
     """
 
@@ -150,12 +150,12 @@ class ApiServer:
         self._bodies = Bodies(
             min(config.xmlrpc.message_size, BODY_MAX),
             config.xmlrpc.timeout_seconds,
-            self._refuse_long,
+            self._check_long_call,
         )
-        self._under_way: set[asyncio.Task[Any]] = set()
+        self._in_progress: set[asyncio.Task[Any]] = set()
         self._all_answered = asyncio.Event()
         self._stopping = False
-        self._sharing = asyncio.Lock()
+        self._shared_port_lock = asyncio.Lock()
         self._runner: web.ServerRunner | None = None
         self._listener: Listener | None = None
 
@@ -207,7 +207,7 @@ class ApiServer:
 
     async def follow_membership(self) -> None:
         """Listen on SHARED_PORT only while this server has not been removed from its zone."""
-        async with self._sharing:
+        async with self._shared_port_lock:
             if self._listener is not None and not self._stopping:
                 try:
                     await self._listener.share(wanted=not self._database.is_removed)
@@ -218,10 +218,10 @@ class ApiServer:
         """Stop listening, and give calls in progress a short time to finish."""
         if self._runner is not None:
             if self._listener is not None:
-                async with self._sharing:
+                async with self._shared_port_lock:
                     self._listener.stop()
             self._tunnels.stop()
-            await self._settle_calls()
+            await self._drain_calls()
             await self._onegate.stop()
             await self._runner.cleanup()
             self._runner = None
@@ -229,8 +229,8 @@ class ApiServer:
         if self._certificates is not None:
             await self._certificates.stop()
 
-    async def _settle_calls(self) -> None:
-        """Wait for calls in progress, then cancel the rest, which report a lost answer."""
+    async def _drain_calls(self) -> None:
+        """Wait for calls in progress, then cancel the rest, which report an unknown outcome."""
         assert self._runner is not None
         self._stopping = True
         self._dispatcher.refuse_queued_calls()
@@ -243,18 +243,18 @@ class ApiServer:
                     if server is None or not server.connections:
                         break
                     await asyncio.sleep(_POLL_SECONDS)
-                while self._under_way:
+                while self._in_progress:
                     self._all_answered.clear()
                     await self._all_answered.wait()
         self._dispatcher.answer_cancelled_calls()
-        for task in list(self._under_way):
+        for task in list(self._in_progress):
             task.cancel()
-        if self._under_way:
-            await asyncio.wait(list(self._under_way), timeout=_GRACE_SECONDS)
+        if self._in_progress:
+            await asyncio.wait(list(self._in_progress), timeout=_GRACE_SECONDS)
 
     @property
     def port(self) -> int:
-        """The port in use, also when it was chosen by the system."""
+        """The bound port, which the system chooses if PORT is 0."""
         assert self._listener is not None
         return self._listener.port
 
@@ -268,15 +268,15 @@ class ApiServer:
                 headers={"Allow": "POST", **_NOT_RUN},
             )
         task = request.task
-        # It keeps running if the client disconnects.
-        self._under_way.add(task)
+        # The task keeps running if the client disconnects.
+        self._in_progress.add(task)
         address = request.remote or ""
         work = Work(self._turns.account(address), address=address)
         try:
             response = await self._turns.run(work, self._answer(request, work))
         finally:
-            self._under_way.discard(task)
-            if not self._under_way:
+            self._in_progress.discard(task)
+            if not self._in_progress:
                 self._all_answered.set()
         if self._stopping or self._database.is_removed:
             response.force_close()
@@ -306,7 +306,7 @@ class ApiServer:
             )
 
     async def _call(self, request: web.BaseRequest, body: bytes, work: Work) -> web.StreamResponse:
-        """Answer a request that has arrived."""
+        """Dispatch a complete body, and build the HTTP response."""
         headers = request.headers
         consistency = headers.get(CONSISTENCY_HEADER, "").lower()
         listener, protocol = self._listener, request.protocol
@@ -371,7 +371,7 @@ class ApiServer:
                 request.transport.abort()
         return response
 
-    async def _refuse_long(self, start: bytes, work: Work) -> web.Response | None:
+    async def _check_long_call(self, start: bytes, work: Work) -> web.Response | None:
         refusal = await self._dispatcher.check_start(Envelope(start, work))
         if refusal is None:
             return None

@@ -53,7 +53,7 @@ class Services(TransactionServices):
             tickets=self.tickets,
         )
         self.ask_directory: Callable[[str, str], Awaitable[None]] | None = None
-        """With LDAP: await it with the session and address before you authenticate them."""
+        """Set if LDAP is used. Await it with a session and address before ``caller``."""
 
     def caller(self, session: str, address: str) -> Caller | None:
         """Check a session against this server's tables: see ``Authenticator.caller``."""

@@ -1,8 +1,8 @@
-"""XML-RPC as OpenNebula's clients speak it: bytes to calls, answers to bytes. No I/O.
+"""Parses XML-RPC calls and writes responses, in OpenNebula's dialect. No I/O.
 
-Whatever arrives is either a ``MethodCall`` or a ``Fault``. A body is refused before it can cost
-anything: no document type (and so no entities), bounded depth, parameters and strings. The
-server bounds the size of the body before it reads it.
+Any input yields either a ``MethodCall`` or a ``Fault``. Parsing stays cheap, because document types
+(and so entities) are rejected, and depth, parameters and strings are limited. The server limits the
+size of the body.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ LIMITS = Limits()
 
 
 class MethodCall(Struct, frozen=True):
-    """A parsed call. A multicall has ``calls``: each as a request of its own, or its fault."""
+    """A parsed call. For a multicall, ``calls`` has each item as a request body, or its fault."""
 
     name: str
     parameters: tuple[Value, ...]
@@ -94,7 +94,7 @@ def parse_call(body: bytes, limits: Limits = LIMITS) -> MethodCall:
 
 
 def parse_in_pieces(body: bytes, limits: Limits = LIMITS) -> Generator[None, None, MethodCall]:
-    """``parse_call`` for a long body: yields between pieces, so that others can go on.
+    """Like ``parse_call``, but yield between the pieces of a long body.
 
     Raises:
         Fault: as ``parse_call`` does.
@@ -298,7 +298,7 @@ _SUCCESS = f"{_PARAM}{_ARRAY}<value><boolean>1</boolean></value>"
 _SUCCESS_END = f"<value><i4>0</i4></value>{_ARRAY_END}{_PARAM_END}"
 
 RESULTS_START, RESULTS_END = f"{_PARAM}{_ARRAY}".encode(), f"{_ARRAY_END}{_PARAM_END}".encode()
-"""Around the results of a multicall."""
+"""The bytes before and after the results of a multicall."""
 
 
 def _escape(text: str) -> str:
@@ -320,12 +320,12 @@ def _write(value: Answer) -> str:
 
 
 def write_success(value: Answer) -> bytes:
-    """OpenNebula's answer array for a success."""
+    """Encode a success as OpenNebula's result array."""
     return "".join((_SUCCESS, _write(value), _SUCCESS_END)).encode()
 
 
 def write_success_in_pieces(text: Iterable[str]) -> Generator[bytes, None, None]:
-    """The same for one long string that comes in parts."""
+    """Like ``write_success``, for one long string that is generated in parts."""
     yield f"{_SUCCESS}<value><string>".encode()
     for part in text:
         for start in range(0, len(part) or 1, PIECE):  # The sender pauses after an empty one too.
@@ -336,17 +336,16 @@ def write_success_in_pieces(text: Iterable[str]) -> Generator[bytes, None, None]
 
 
 def write_failure(text: str, code: int, object_id: int = -1) -> bytes:
-    """OpenNebula's answer array for a failure."""
+    """Encode a failure as OpenNebula's result array."""
     return write_answer((False, text, code, object_id, Int64(-1)))
 
 
 def write_answer(value: Answer) -> bytes:
-    """A plain answer, as introspection gives it."""
+    """Encode a response with this one value, as introspection does."""
     return "".join((_PARAM, _write(value), _PARAM_END)).encode()
 
 
 def write_fault(fault: Fault) -> bytes:
-    """An XML-RPC fault."""
     return (
         f"{_HEAD}<fault><value><struct>"
         f"<member><name>faultCode</name><value><int>{fault.code:d}</int></value></member>"
@@ -369,7 +368,7 @@ def _pieces(response: bytes) -> Iterator[bytes]:
 
 
 def long_result(pieces: Iterator[bytes]) -> Iterator[bytes]:
-    """The same for a success whose first and last pieces have the response's outer tags."""
+    """Like ``result``, for a success whose first and last pieces contain the outer tags."""
     last = _ARRAY.encode() + next(pieces).removeprefix(_PARAM.encode())
     for piece in pieces:
         yield last

@@ -2,12 +2,13 @@
 
 It has no rights of its own: each read and action passes the API's checks as the logged-in user.
 
-routes     the HTTP paths; ``guards`` has the checks and headers, and ``assets`` the files
-logins     logging in and out, with the tickets of ``oned.api.logins.tickets``
-live       the WebSocket of a page, which gets a view again whenever it changes
-views      what pages show, read by a ``viewer`` from this server's tables
-journal    which objects have changed, so that a ``selection`` need not read a long list again
-peers      asks other servers for what only they know
-actions    what buttons do; ``outcomes`` finds out what a lost answer would have said
-static     the pages: plain ES modules and CSS
+routes            the HTTP paths; ``guards`` has the checks and headers, and ``assets`` the files
+logins            logging in and out, with the tickets of ``oned.api.logins.tickets``
+live              the WebSocket of a page, which resends a view when it changes; ``ticks`` times it
+views             what pages show, read by a ``viewer`` from this server's tables
+changed_objects   what has changed, so that a ``selection`` need not read a long list again
+peers             asks other servers for what only they know
+problems          turns the servers' reports into warnings
+actions           what buttons do; ``outcomes`` checks whether one worked after its answer was lost
+static            the pages: plain ES modules and CSS, which ``bundle`` joins
 """

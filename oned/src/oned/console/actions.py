@@ -28,7 +28,7 @@ class Action(Struct, forbid_unknown_fields=True):
         name: of a new VM or snapshot.
         target: a host, or a snapshot.
         inputs: the answers to a template's USER_INPUTS.
-        since: when the action was sent, by a server's clock; only to find its outcome.
+        since: when the action was sent, by a server's clock. Only ``outcomes`` uses it.
     """
 
     action: str
@@ -106,7 +106,7 @@ def _answers(viewer: Viewer, template: etree._Element, given: dict[str, str]) ->
 
 
 async def _flush(viewer: Viewer, oid: int) -> list[str]:
-    """Disable a host, and mark its VMs for the scheduler. Repeating it does no harm."""
+    """Disable a host, and mark its VMs for the scheduler. It is idempotent."""
     await viewer.write("one.host.status", oid, DISABLE)
     refusals = []
     for found in viewer.document("one.host.info", oid).findall("VMS/ID"):

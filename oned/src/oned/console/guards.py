@@ -1,4 +1,4 @@
-"""Keeps other sites out: the checks of requests, and the headers of responses."""
+"""Protects against cross-site attacks, with checks of requests and headers of responses."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ HEADERS = {
 
 
 def check_origin(request: web.BaseRequest) -> None:
-    """Raise ``Refusal`` unless the request comes from a page of this very host and port."""
+    """Raise ``Refusal`` unless the request comes from a page of the same host and port."""
     headers = request.headers
     scheme, _, origin = headers.get("Origin", "").lower().partition("://")
     # Browsers do not let a page of another site set X-Forwarded-Host.

@@ -48,9 +48,9 @@ VIEWS_PER_PAGE = 8
 MESSAGE_BYTES = 16 * 1024
 
 REREAD_SECONDS = 15.0
-"""A view is read again after this in any case, for what its stamp does not cover."""
+"""A view is read again at least this often, to catch changes that its stamp misses."""
 REST_FACTOR = 5
-"""After a read, a view rests this many times as long as it has computed, if that exceeds a tick."""
+"""A view pauses for this multiple of the CPU time of its last read, if that exceeds a tick."""
 STALL_SECONDS = 10.0
 SILENCE_SECONDS = 60.0
 
@@ -62,8 +62,6 @@ _log = structlog.get_logger()
 
 
 class Pages:
-    """The open pages of one server."""
-
     def __init__(self, services: Services, shared: Shared) -> None:
         self._services, self._shared = services, shared
         self._most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_PAGE, 1)
@@ -71,7 +69,7 @@ class Pages:
         self._open: set[_Page] = set()
 
     def stop(self) -> None:
-        """Send all pages to another server."""
+        """Close all pages, which then reconnect to another server."""
         for page in self._open:
             page.end(WSCloseCode.GOING_AWAY, "The server stops")
 
@@ -89,7 +87,7 @@ class Pages:
                 async with asyncio.timeout(STALL_SECONDS):
                     await socket.close(code=code, message=reason.encode()[:120])
         if request.transport is not None and request.transport.get_write_buffer_size():
-            request.transport.abort()  # It does not read.
+            request.transport.abort()  # The client has stopped reading.
         return socket
 
     @contextmanager
@@ -123,7 +121,7 @@ class _Page:
         """Run until the page has ended; return the close code and its reason."""
         if self._ended.done():
             return self._ended.result()
-        tasks = [self._start(self._listen()), self._start(self._beat())]
+        tasks = [self._start(self._receive_queries()), self._start(self._send_heartbeats())]
         try:
             return await self._ended
         finally:
@@ -157,7 +155,7 @@ class _Page:
         async with asyncio.timeout(STALL_SECONDS):
             await self._socket.send_frame(message, WSMsgType.TEXT)
 
-    async def _beat(self) -> None:
+    async def _send_heartbeats(self) -> None:
         services = self._viewer.services
         while True:
             self._viewer.rights()  # raises once the login has ended
@@ -167,7 +165,7 @@ class _Page:
             await self._send(msgspec.json.encode(beat))
             await self._shared.ticks.next()
 
-    async def _listen(self) -> None:
+    async def _receive_queries(self) -> None:
         async for message in self._socket:
             if message.type is not WSMsgType.TEXT:
                 return

@@ -26,7 +26,7 @@ COOKIE = "onezone_session"
 
 RETRY_SECONDS = 2.0
 UNRECORDED_MAX = 256
-"""Logouts that wait for a leader. Further ones hold on this server only."""
+"""Logouts that wait for a leader. Further ones take effect on this server only."""
 
 _log = structlog.get_logger()
 
@@ -37,8 +37,6 @@ class _Credentials(Struct, forbid_unknown_fields=True):
 
 
 class Logins:
-    """The logins of one server."""
-
     def __init__(self, api: Internals) -> None:
         self._api, self._services = api, api.services
         self._unrecorded: set[asyncio.Task[None]] = set()
@@ -101,7 +99,7 @@ class Logins:
         if ticket and (holder := services.tickets.check(session, services.database.reader)):
             services.tickets.end(ticket)
             if len(self._unrecorded) < UNRECORDED_MAX:
-                # The ended ticket can make no call. This one never leaves the servers.
+                # The ended ticket cannot record its own logout, so use an internal one.
                 own = services.tickets.issue(holder, ticket.expires - services.now())
                 task = asyncio.create_task(self._record(own, ticket.login_id))
                 self._unrecorded.add(task)
@@ -112,7 +110,7 @@ class Logins:
         return response
 
     async def _record(self, ticket: Ticket, login_id: str) -> None:
-        """Try until it has worked, or the ticket has expired."""
+        """Record a logout in the zone. Retry until that succeeds or the ticket expires."""
         with suppress(Refusal, StorageError):
             while True:
                 with suppress(Failure):

@@ -13,13 +13,13 @@ from oned.model.common import lists
 from oned.model.common.lists import Listing
 
 NEWEST_VMS = 200
-"""Of the user's own, among which a new VM is looked for."""
+"""How many of the user's newest VMs are searched for one that the action created."""
 
 _ANY_STATE = -2
 
 
 async def find(viewer: Viewer, asked: Action) -> Json:
-    """Look for the action's traces. The caller has caught up with the leader.
+    """Check the tables for the action's effect. Catch up with the leader first.
 
     Raises:
         Failure: the object cannot be read.

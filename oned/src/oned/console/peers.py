@@ -19,7 +19,7 @@ TIMEOUT_SECONDS = 1.0
 INTERVAL_SECONDS = 0.4
 """All pages of a server share one report of each peer for this long."""
 PATIENCE_SECONDS = 0.1
-"""How long a page waits for newer reports, before it shows those that there are."""
+"""How long a page waits for newer reports, before it shows the previous ones."""
 
 
 class Question(Struct, forbid_unknown_fields=True):

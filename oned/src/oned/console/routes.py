@@ -106,7 +106,7 @@ class Console:
         viewer = await self._logins.viewer(request)
         result = await actions.carry_out(viewer, await guards.read_json(request, actions.Action))
         with suppress(StorageError):
-            await catch_up(self._api)  # The page goes on to show what it has changed.
+            await catch_up(self._api)  # The page will next show the changed object.
         return json_response(result)
 
     async def _find_outcome(self, request: web.BaseRequest) -> web.Response:
@@ -117,7 +117,7 @@ class Console:
         return json_response(await viewer.charged(outcomes.find(viewer, asked)))
 
     async def _answer_peer(self, request: web.BaseRequest) -> web.Response:
-        """The ticket is in the body, not in a cookie, so no other site can forge this request."""
+        """Compute a view for a peer. The ticket is in the body, so other sites cannot forge it."""
         asked = await guards.read_json(request, peers.Question)
         viewer = await self._logins.viewer(request, asked.session)
         if asked.view not in _FOR_PEERS:
@@ -126,7 +126,7 @@ class Console:
         return json_response(await viewer.charged(view.read()))
 
     async def _open_screen(self, request: web.BaseRequest, name: str) -> web.StreamResponse:
-        """Hand over to the API's tunnel, which checks the rights, also while it is open."""
+        """Delegate to the API's tunnel, which checks the rights for as long as it is open."""
         guards.check_origin(request)
         viewer = await self._logins.viewer(request)
         headers = request.headers.copy()

@@ -99,7 +99,7 @@ class Selection:
         return {name: self._counts[code] for code, name in enumerate(self._pool.groups)}
 
     async def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
-        """Return the rows of a page; of one group, or with an empty name of all."""
+        """Return the rows of a page of one group, or of all groups if ``group`` is empty."""
         in_order = reversed if self._pool.newest_first else iter
         ids: Iterator[int] = in_order(self._ids)
         if group:

@@ -1,6 +1,9 @@
-"""Converts the database of an OpenNebula into a zone.
+"""Converts an OpenNebula database into a zone, for ``onedb import``.
 
-``sources`` copies the rows of a file or a server into ``staging``. ``conversion`` runs the
-``steps`` that write them into a scratch database, and collects their ``findings``. A dry run is the
-same conversion, whose result is thrown away.
+``conversion`` runs an import. A dry run is the same conversion, whose result is discarded.
+
+sources     copy the rows of a file or a MySQL server into ``staging``; ``versions`` checks them
+steps       convert the objects, which ``bodies`` parses, and write them to a ``scratch`` database
+workspace   the state that the steps share; ``workers`` spreads VMs over processes
+findings    the report, to which ``settings``, ``drivers`` and ``key_check`` add their checks
 """

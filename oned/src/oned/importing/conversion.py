@@ -64,7 +64,7 @@ def convert(
     """Convert the source in the empty directory ``scratch``, which the caller deletes.
 
     Raises:
-        OnedError: the source cannot be read, or is no whole database of a supported version.
+        OnedError: the source cannot be read, is incomplete, or has an unsupported version.
     """
     attributes, old = settings.load(request.old_config) if request.old_config else (None, None)
     source = _source(request, old)
@@ -99,7 +99,7 @@ def convert(
 
 
 def _encrypted_paths(attributes: Template) -> dict[str, tuple[str, ...]]:
-    """Return the lists as the old daemon read them: without our defaults."""
+    """Return the encrypted attributes as the old daemon saw them, without our defaults."""
     return {
         name.removesuffix(ENCRYPTED_SUFFIX): tuple(map(str, attributes.values(name)))
         for name in attributes.names()

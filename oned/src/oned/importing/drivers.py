@@ -1,4 +1,4 @@
-"""Finds the settings files of the old drivers near its oned.conf, and names what they change."""
+"""Finds the old drivers' settings files near the old oned.conf, and reports what they change."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from oned.resources.zone.activation import old_settings
 from oned.template import Template
 
 _REMOTES = ("remotes", "../var/remotes", "../../var/lib/one/remotes")
-"""From the directory of oned.conf: a copy, a self-contained installation, and the packages."""
+"""Relative to oned.conf: in a copy, in a self-contained installation, and in the packages."""
 
 
 def compare(space: Workspace, old_config: Path) -> Iterator[Finding]:
-    """These are notes: the new zone can take the settings over, and its activation checks that."""
+    """Yield notes, not errors: the new zone can adopt the settings, and activation checks that."""
     etc = old_config.parent
     remotes = [etc / it for it in _REMOTES]
     folders = {name: [etc / it] for name, it in old_settings.IN_ETC.items()}

@@ -9,13 +9,13 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 SHORT_BYTES = 3000
-"""The short report fits into the termination message of a pod."""
+"""Maximum size of the short report, which must fit into a pod's termination message."""
 
 _SHORT_TEXT = 240
 
 
 class Severity(StrEnum):
-    """The worst comes first."""
+    """Ordered from the most to the least severe."""
 
     ERROR = "error"
     UNSUPPORTED = "unsupported"

@@ -1,4 +1,4 @@
-"""Checks that the given ``one_key`` opens the source's encrypted attributes."""
+"""Checks that the given ``one_key`` decrypts the source's encrypted attributes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ OF_OPENNEBULA = {
     "USER": ("SSH_PRIVATE_KEY", "SSH_PASSPHRASE"),
     "DATASTORE": ("RESTIC_PASSWORD", "NETAPP_PASS", "PUREFA_API_TOKEN"),
 }
-"""What its packaged oned.conf encrypts."""
+"""The attributes that OpenNebula's packaged oned.conf encrypts."""
 
 _KEY_BYTES_MAX = 4096
 _WHERE = "Give --one-key with the old front-end's /var/lib/one/.one/one_key."
@@ -43,7 +43,7 @@ def read_key(path: Path) -> str:
 
 @dataclass(slots=True)
 class Trials:
-    """Whether the key has opened any value, and a finding for each that it has not."""
+    """Whether the key has decrypted any value, and a finding for each that it could not."""
 
     has_opened: bool = False
     closed: list[Finding] = field(default_factory=list)
@@ -81,7 +81,7 @@ class KeyCheck:
                 )
 
     def findings(self) -> Iterator[Finding]:
-        """A key that opens no value is the wrong one. Single values may predate the right one."""
+        """Yield an error if the key decrypts nothing, else notes: some values may predate it."""
         if self.trials.has_opened or not self.trials.closed:
             yield from self.trials.closed
             return

@@ -57,7 +57,7 @@ class Scratch:
 
 
 class NoRows(Scratch):
-    """The same without any row, and without a connection, which a forked process must not use."""
+    """An empty ``Scratch`` for forked workers, which must not use the parent's connection."""
 
     def __init__(self, of: Scratch) -> None:
         self.cipher, self.observed = of.cipher, of.observed

@@ -1,4 +1,4 @@
-"""Brings the documents of OneFlow and OneKS to the format that their servers of 7.4 read."""
+"""Converts the documents of OneFlow and OneKS to the format of OpenNebula 7.4."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def _service(content: dict[str, Any]) -> None:
 
 
 def _contents(text: str) -> dict[str, Any]:
-    """Convert a template's text: a single value stays a text, and all else becomes a list."""
+    """Convert a template's text: a single value stays a string, anything else becomes a list."""
     found: dict[str, list[Any]] = {}
     for name, value in _ASSIGNMENT.findall(text):
         items = {key: _unquoted(it) for key, it in _ASSIGNMENT.findall(value[1:-1])}

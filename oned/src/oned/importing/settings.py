@@ -19,7 +19,7 @@ from oned.model.common import checks
 from oned.template import Template
 
 _KIND = "SETTING"
-_OF_THE_SERVER = frozenset(
+_DAEMON_SETTINGS = frozenset(
     {
         *("PORT", "LISTEN_ADDRESS", "LOG", "DB", "FEDERATION", "RAFT", "HM_MAD"),
         *("MAX_CONN", "MAX_CONN_BACKLOG", "KEEPALIVE_TIMEOUT", "TIMEOUT", "MESSAGE_SIZE"),
@@ -27,7 +27,7 @@ _OF_THE_SERVER = frozenset(
         *names.WITHOUT_EFFECT,
     }
 )
-"""They describe the old daemon rather than its cloud."""
+"""Settings that describe the old daemon rather than its cloud, and are not compared."""
 _LEADER_HOOKS = ("RAFT_LEADER_HOOK", "RAFT_FOLLOWER_HOOK")
 
 
@@ -37,7 +37,7 @@ def load(path: Path) -> tuple[Template, Config]:
         attributes = Template.parse(textfiles.read_text(path, MAXIMUM_SIZE), literal=True)
         if not attributes:
             raise SourceError(f"{path} has no settings")
-        left_out = (_OF_THE_SERVER - {"DB"}).union(_LEADER_HOOKS)
+        left_out = (_DAEMON_SETTINGS - {"DB"}).union(_LEADER_HOOKS)
         policy = Template.stored(it for it in attributes if it.name not in left_out)
         return attributes, parse_config(policy.to_text(), path=path)
     except OSError as error:
@@ -58,7 +58,7 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
     """Yield the settings that would stop applying."""
     pairs = {name: (before, after) for name, before, after in _pairs(old, new)}
     for name, (before, after) in pairs.items():
-        if before != after and name in attributes and name not in _OF_THE_SERVER:
+        if before != after and name in attributes and name not in _DAEMON_SETTINGS:
             text = " ".join(Template.stored(attributes.attributes(name)[:1]).to_text().split())
             problem, action = "It differs in the new oned.conf.", f"To keep it, set: {text}"
             yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
@@ -72,7 +72,7 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
                 action = f"Copy all its lines: a {name} in oned.conf replaces the default list."
                 problem = f"{effect}: {', '.join(lost)}."
                 yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
-    yield from _of_the_zone(attributes)
+    yield from _zone_findings(attributes)
     before, after = old.database, new.database
     if before.backend == after.backend == "mysql" and (
         before.server,
@@ -107,7 +107,7 @@ def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
                 pass
 
 
-def _of_the_zone(attributes: Template) -> Iterator[Finding]:
+def _zone_findings(attributes: Template) -> Iterator[Finding]:
     mode = checks.given(attributes.vector("FEDERATION")).get("MODE", "").upper()
     if mode == "SLAVE":
         problem, action = "The zone is a slave of a federation.", "Federations are not supported."

@@ -23,7 +23,7 @@ _INTEGERS = range(-(2**63), 2**63)
 
 
 class SourceError(OnedError):
-    """The source cannot be read, or is no whole database of OpenNebula."""
+    """The source cannot be read, or is not a complete OpenNebula database."""
 
 
 class Shape(NamedTuple):
@@ -62,7 +62,7 @@ DISPOSABLE = frozenset(
         *("host_monitoring", "vm_monitoring", "logdb"),
     }
 )
-"""OpenNebula's other tables: samples, its Raft log, and what follows from the objects."""
+"""OpenNebula's other tables: samples, its Raft log, and derived data."""
 
 
 class Staging:

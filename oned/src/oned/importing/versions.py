@@ -1,4 +1,4 @@
-"""Decides whether staged rows are a whole database of a version that can be imported."""
+"""Decides whether staged rows are a complete database of a supported version."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def check(staging: Staging) -> str:
 
 
 def number(version: str) -> tuple[int, int]:
-    """Return the major and minor number; zeros for a text that is no version."""
+    """Return the major and minor number; zeros if the text is not a version."""
     found = _VERSION.match(version)
     return (int(found[1]), int(found[2])) if found else (0, 0)
 

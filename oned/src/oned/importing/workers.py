@@ -29,7 +29,9 @@ def mapped(function: Callable[[B], R], batches: Iterable[B], *, is_large: bool) 
         yield from map(function, batches)
         return
     pending: deque[Future[R]] = deque()
-    pool = ProcessPoolExecutor(count, multiprocessing.get_context("fork"), _begin, (function,))
+    pool = ProcessPoolExecutor(
+        count, multiprocessing.get_context("fork"), _initialize_worker, (function,)
+    )
     try:
         for batch in batches:
             pending.append(pool.submit(_call, batch))
@@ -43,14 +45,14 @@ def mapped(function: Callable[[B], R], batches: Iterable[B], *, is_large: bool) 
         pool.shutdown(cancel_futures=True)
 
 
-def _begin(function: Callable[[Any], Any]) -> None:
+def _initialize_worker(function: Callable[[Any], Any]) -> None:
     _inherited.append(function)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    threading.Thread(target=_end_with_parent, daemon=True).start()
+    threading.Thread(target=_exit_with_parent, daemon=True).start()
 
 
-def _end_with_parent() -> None:
+def _exit_with_parent() -> None:
     parent = multiprocessing.parent_process()
     assert parent is not None
     parent.join()

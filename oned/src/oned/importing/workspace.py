@@ -31,7 +31,7 @@ from oned.model.tables.table import Layout
 
 T = TypeVar("T", bound=PoolObject)
 Progress: TypeAlias = Callable[[str, int, int], None]
-"""Is told what is being counted, how much of it is done, and the total; 0 if that is unknown."""
+"""Called with what is counted, how much is done, and the total (0 if unknown)."""
 
 NO_ACTION = "Nothing to do."
 REPAIR = "Repair it in OpenNebula, with 'onedb fsck' or 'onedb update-body'."
@@ -54,7 +54,7 @@ class Workspace:
 
     Attributes:
         config: the settings of the old daemon if they are known, else those of this server.
-        names: those of users and groups, which other objects repeat.
+        names: the names of users and groups, which other objects' bodies repeat.
         usage: what each user and group together use, counted from the objects.
     """
 
@@ -84,7 +84,7 @@ class Workspace:
         return self._held[model]
 
     def view(self, model: type[T], oid: int) -> T:
-        """Return a held object that another one needs."""
+        """Return a held object that another one refers to, or raise ``ValueError``."""
         if (found := self.held(model).get(oid)) is None:
             raise ValueError(f"its {model.KIND.word} {oid} does not exist")
         return found
@@ -204,7 +204,7 @@ class Workspace:
             self.unsupported(about, failure.text, action)
 
     def depends(self, about: PoolObject, on: PoolObject | None) -> None:
-        """Make an object read-only if one that it needs is."""
+        """Make an object read-only if it depends on a read-only one."""
         if on is not None and on.read_only and not about.read_only:
             other = f"{on.KIND.word} {on.oid}"
             self.unsupported(about, f"It needs {other}, which is not supported", f"See {other}.")
@@ -233,7 +233,7 @@ class Workspace:
         return self.staging.keys(kind.table)
 
     def recount(self, owner: PoolObject, name: str, members: Iterable[int]) -> None:
-        """Set a list of IDs that follows from other objects, with a note if it was wrong."""
+        """Set a list of IDs that is derived from other objects, with a note if it was wrong."""
         stored, counted = getattr(owner, name), set(members)
         if wrong := sorted(counted ^ set(stored)):
             shown = ", ".join(map(str, wrong[:8])) + (", ..." if len(wrong) > 8 else "")  # noqa: PLR2004

@@ -1,4 +1,12 @@
 """Runs decisions for the API and the controller: read, decide, propose, and retry on conflict.
 
-Start with ``changes``.
+What a decision does is defined in ``oned.resources``. This package decides when it runs.
+
+changes           the write path: start here
+readers           the tables as a decision sees them; ``row_locks`` queues conflicting decisions
+reservations      memory for large changes, from a ``budget``; ``throttle`` limits their rate
+fair_scheduling   shares the event loop among users; ``slicing`` and ``templates`` pause long work
+outbox            adds the jobs of hooks to a change; ``feed`` reports applied changes
+effects           what a call does besides its change, such as granting ``restart_permits``
+services          the shared state: the ``database``, the ``vault`` and ``streams`` to hosts
 """

@@ -72,7 +72,7 @@ class Decision(Struct, frozen=True):
     event: CallEvent | None = None
 
 
-async def _no_hosts(target: Target, _query: Query, _uid: int) -> Result:
+async def _ask_without_driver(target: Target, _query: Query, _uid: int) -> Result:
     return Result(outcome="failed", message=f"this server has no driver {target.driver}")
 
 
@@ -85,12 +85,12 @@ class Changes:
 
     def __init__(self, services: TransactionServices) -> None:
         self.services = services
-        self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _no_hosts
+        self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _ask_without_driver
         self.outbox = Outbox(services)
         self._effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
         self._zone = Key(zones.KIND.table, "oid", services.config.federation.zone_id)
-        self._room = WriteBudget()
+        self._write_budget = WriteBudget()
         rate = services.config.xmlrpc.bulk_write_rate * 1024
         self._throttle = Throttle(rate, services.sources.now, services.count_rejection)
         self._ids_valid_in = (Term(-1), 0)
@@ -140,7 +140,9 @@ class Changes:
             request = Request(method, tuple(arguments), arguments)
         try:
             decision = await self._commit(method, arguments, caller, authenticate, request)
-            if decision.event and decision.call.changes:  # its entry has the hooks' jobs
+            if (
+                decision.event and decision.call.changes
+            ):  # The entry already contains the hooks' jobs.
                 self.outbox.publish(decision.event)
                 request = None
             effect = decision.call.effect
@@ -155,7 +157,7 @@ class Changes:
         return with_warnings(response, decision.call.warnings)
 
     async def _wait_while_asking(self, method: Method) -> None:
-        """Keep the first calls after a restore from being refused, or from missing their hooks."""
+        """Wait until a restored zone knows its phase, so that calls run, and run their hooks."""
         if method.name.startswith("one.zone."):  # servers may be added meanwhile
             return
         with suppress(TimeoutError):
@@ -168,7 +170,7 @@ class Changes:
         self.outbox.publish(event)
         if event.name in self.outbox.triggers:
             method = Method.internal("report", partial(self.outbox.add, event=event))
-            with suppress(Failure, ProposalError):  # the caller is owed its own answer
+            with suppress(Failure, ProposalError):  # the call's own answer must still be sent
                 await self.carry_out(method, [], caller, lambda: caller)
 
     async def _commit(
@@ -181,7 +183,7 @@ class Changes:
     ) -> Decision:
         """Decide until nothing conflicts, and wait until the change is applied."""
         replies: dict[str, Result] = {}
-        hold = Hold(self._pending, self._room, self._throttle, caller)
+        hold = Hold(self._pending, self._write_budget, self._throttle, caller)
         with LongWork(self.services, caller.uid) as long_work, hold:
             if hold.is_throttled and (size := characters(arguments)) > BULK:
                 await hold.admit(size)
@@ -195,7 +197,9 @@ class Changes:
                     method, arguments, caller, hold, replies, request=request, long_work=long_work
                 )
                 if isinstance(decision, Key):
-                    self._pending.note_conflict(_kind(method, arguments, caller), decision)
+                    self._pending.note_conflict(
+                        _conflict_group(method, arguments, caller), decision
+                    )
                     await hold.wait_for(decision)
                 elif isinstance(decision, NeedsHostQuery):
                     hold.release()
@@ -220,7 +224,7 @@ class Changes:
             if change is not None:
                 hold.keep_room(change)
         if change is not None:
-            await _outcome(change)
+            await _wait_for(change)
         return decision
 
     def _hot_row(
@@ -229,7 +233,7 @@ class Changes:
         """Return the row for which similar calls queue: deciding now would be wasted."""
         if not self._pending.has_queues or hold.ticket != NO_TICKET or caller is SERVER:
             return None
-        return self._pending.likely_conflict(_kind(method, arguments, caller))
+        return self._pending.likely_conflict(_conflict_group(method, arguments, caller))
 
     def _decide(
         self,
@@ -248,7 +252,7 @@ class Changes:
             raise NotLeader("leadership was lost while the call waited")
         term, zone = services.database.term, self._zone
         if (level_change := services.database.level_change()) is not None:
-            self._pending.touch([zone], level_change)  # every decision rests on this row
+            self._pending.touch([zone], level_change)  # every decision depends on this row
             return zone
         if (current := (term, services.level)) != self._ids_valid_in:
             # Earlier ids are either applied or lost by now. Raising the level also allocates ids.
@@ -315,21 +319,21 @@ class Changes:
 
 
 def _check_orders(call: Call, phase: activation.Phase) -> None:
-    """Refuse a change that has work for a host, in a zone that is not activated."""
+    """Refuse a change that contains orders for a host, unless the zone is active."""
     is_early = phase is not activation.Phase.ACTIVE and call.caller is not SERVER
     if is_early and any(Key(orders.TABLE) in rows.written(each) for each in call.changes):
         raise activation.refusal(call.reader)
 
 
-def _kind(method: Method, arguments: list[Any], caller: Caller) -> Hashable:
+def _conflict_group(method: Method, arguments: list[Any], caller: Caller) -> Hashable:
     """Group the calls that probably need the same rows: same method, user and object ids."""
     return method.name, caller.uid, *[each for each in arguments if isinstance(each, int)]
 
 
-async def _outcome(change: asyncio.Future[None]) -> None:
-    """Wait for a change, which goes on if its call is cancelled.
+async def _wait_for(change: asyncio.Future[None]) -> None:
+    """Wait for a change, without cancelling it if its call is cancelled.
 
-    Not ``asyncio.shield``: newer Pythons log it as a bug when such a change then fails.
+    ``asyncio.shield`` would do, but newer Pythons log an error if the change then fails.
     """
     ended = change.get_loop().create_future()
     change.add_done_callback(lambda _: None if ended.done() else ended.set_result(None))

@@ -17,7 +17,7 @@ class ReplicatedDatabase(Protocol):
 
     @property
     def reader(self) -> Reader:
-        """This server's own tables, at its applied index. Not to be kept across an await."""
+        """This server's own tables, at its applied index. Do not keep it across an await."""
         ...
 
     @property
@@ -73,7 +73,7 @@ class ReplicatedDatabase(Protocol):
         ...
 
     async def transfer_leadership(self, to: ServerId | None = None) -> bool:
-        """Hand over to ``to`` or the best follower; False when nobody took over in time."""
+        """Transfer leadership to ``to`` or the best follower. Return False on a timeout."""
         ...
 
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:
@@ -105,5 +105,5 @@ class ReplicatedDatabase(Protocol):
         ...
 
     async def reset_server(self, server_id: ServerId) -> None:
-        """Send a server a fresh snapshot whatever its log holds; an unknown id is no error."""
+        """Send a server a new snapshot, regardless of its log. An unknown ID is ignored."""
         ...

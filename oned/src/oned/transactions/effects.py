@@ -28,8 +28,6 @@ class PassToNewLeader(Exception):
 
 
 class Effects:
-    """Carries out effects on one server."""
-
     def __init__(self, database: ReplicatedDatabase, now: Callable[[], float]) -> None:
         self._now = now
         self._database = database

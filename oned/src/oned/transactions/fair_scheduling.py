@@ -30,7 +30,7 @@ ROUND_SECONDS = 0.003
 """Time that calls may use before the loop serves timers, peers and the disk again."""
 
 BATCH_SECONDS = 0.02
-"""The same while no modest user calls: the writes of a round share a frame and an fsync."""
+"""Replaces ``ROUND_SECONDS`` while no modest user calls, so that more writes share an fsync."""
 
 HALF_LIFE_SECONDS = 2.0
 """Half-life of a caller's recorded usage."""
@@ -40,7 +40,7 @@ CALLERS_MAX = 4096
 
 BACKLOG = 3
 LONG_CALL_SECONDS = 0.025
-"""A caller is greedy with so many turns waiting, or with a call that has computed so long."""
+"""A caller is greedy if this many turns wait, or if one call has computed this long."""
 
 GREEDY_SECONDS = 2.0
 """How long a caller stays marked as greedy, so that the mark covers its next burst."""
@@ -50,7 +50,7 @@ FAVOUR_SECONDS = 0.1
 """Greedy callers' total share of the loop, and how long it applies after a modest user's turn."""
 
 ANONYMOUS_WEIGHT = 4
-"""How many times a turn without a login counts. Most of what a flood costs is outside of turns:
+"""Factor on the cost of unauthenticated turns. Most of what a flood costs is outside of turns:
 accepting, parsing HTTP, and discarding the rest of each rejected request."""
 
 LONG_CALLS_EACH = 4
@@ -100,7 +100,7 @@ class _Queue:
     """Calls that wait for a turn.
 
     Attributes:
-        left: seconds that those who were woken last may still use.
+        left: seconds that the most recently woken calls may still use.
     """
 
     def __init__(self) -> None:
@@ -120,7 +120,7 @@ class _Queue:
 
 
 class Turns:
-    """Gives out turns. One for each server.
+    """The scheduler of turns. One for each server.
 
     Attributes:
         exclusive: held by the call whose exclusive work is running, or is about to be used.
@@ -128,13 +128,13 @@ class Turns:
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self.exclusive = asyncio.Lock()
-        self._places: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
+        self._long_call_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._clock = clock
         self._accounts: dict[Hashable, Account] = {}
         self._modest, self._greedy = _Queue(), _Queue()
         self._favour_until = self._rest_until = -math.inf
         self._rest: asyncio.TimerHandle | None = None
-        self._last_payer: Account | None = None
+        self._last_account: Account | None = None
         self._shared_until = -math.inf
         self._number = 0
         self._spent = 0.0
@@ -145,15 +145,15 @@ class Turns:
         found = self._accounts.get(caller)
         if found is None:
             if len(self._accounts) >= CALLERS_MAX:
-                self._forget()
+                self._evict_idle_accounts()
             found = self._accounts[caller] = Account(at=self._clock())
         return found
 
     def places(self, uid: int) -> asyncio.Semaphore:
-        """Return the places for a user's calls with sliced work."""
-        return self._places.setdefault(uid, asyncio.Semaphore(LONG_CALLS_EACH))
+        """Return the semaphore that enforces ``LONG_CALLS_EACH`` for a user."""
+        return self._long_call_slots.setdefault(uid, asyncio.Semaphore(LONG_CALLS_EACH))
 
-    def _forget(self) -> None:
+    def _evict_idle_accounts(self) -> None:
         now = self._clock()
         by_use = sorted(self._accounts.items(), key=lambda item: item[1].used_at(now))
         self._accounts = dict(by_use[len(by_use) // 2 :])
@@ -167,7 +167,7 @@ class Turns:
             if self._must_wait(account, started):
                 try:
                     queue = yield from self._wait(account, started)
-                except BaseException as cancelled:  # noqa: BLE001  # it is the call's to handle
+                except BaseException as cancelled:  # noqa: BLE001  # passed on to the call
                     error = cancelled
                 started = self._clock()
             try:
@@ -176,16 +176,16 @@ class Turns:
                 result: T = stop.value
                 return result
             finally:
-                seconds = self._pay(work, account, started)
+                seconds = self._charge(work, account, started)
                 if queue is not None:
                     queue.left -= seconds
             error = None
             try:
                 yield awaited
-            except GeneratorExit:  # its loop is gone
+            except GeneratorExit:  # The event loop was closed.
                 call.close()
                 raise
-            except BaseException as raised:  # noqa: BLE001  # so is this
+            except BaseException as raised:  # noqa: BLE001  # passed on to the call
                 error = raised
 
     async def until_due(self, caller: Hashable) -> None:
@@ -200,7 +200,7 @@ class Turns:
             return True
         return (bool(self._greedy.waiting) or now < self._rest_until) and account.is_greedy(now)
 
-    def _pay(self, work: Work, account: Account, started: float) -> float:
+    def _charge(self, work: Work, account: Account, started: float) -> float:
         """Charge a turn to the ``account`` that got it, and to the user who logged in during it."""
         now = self._clock()
         seconds = now - started
@@ -211,8 +211,8 @@ class Turns:
             work.account.add(seconds, now)
         if work.seconds > LONG_CALL_SECONDS:
             work.account.greedy_until = now + GREEDY_SECONDS
-        if work.account is not self._last_payer or not work.is_authenticated:
-            self._last_payer, self._shared_until = work.account, now + FAVOUR_SECONDS
+        if work.account is not self._last_account or not work.is_authenticated:
+            self._last_account, self._shared_until = work.account, now + FAVOUR_SECONDS
         if not work.account.is_greedy(now):
             if work.is_authenticated:
                 self._favour_until = now + FAVOUR_SECONDS

@@ -31,11 +31,11 @@ class CallListener(Protocol):
 
 
 class Outbox:
-    """One for each server.
+    """The hooks and the event listener of one server.
 
     Attributes:
         hooks: by trigger. Decisions do not wait for a change of a hook that is still in flight.
-        backlog: the size of each hook's waiting jobs, which the leader's controller keeps.
+        backlog: the size of each hook's waiting jobs, which the leader's controller updates.
         listener: set while somebody subscribes to events.
     """
 
@@ -56,7 +56,7 @@ class Outbox:
         return method in self.triggers or bool(self.listener and self.listener.wants(method))
 
     def view(self) -> Call:
-        """Return a call for rendering events. Its reads make no decision wait."""
+        """Return a call for rendering events. Its reads are not tracked for conflicts."""
         return self._services.call("event", bodies.SUBSCRIBER, Current(self._services))
 
     def add(self, call: Call, event: CallEvent | None) -> int:

@@ -1,7 +1,7 @@
-"""The views through which calls read the zone: direct for reads, tracked for writes.
+"""How calls read the tables: directly for reads, and with conflict detection for writes.
 
-A decision reads on demand from the local SQLite file, with either backend. Restarting it for each
-missing row would take quadratic time: 70 ms for a typical VM, and seconds for a hostile one.
+A decision reads on demand from the local SQLite file, even with a MySQL mirror. Restarting it for
+each missing row would take quadratic time: 70 ms for a typical VM, and seconds for a hostile one.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ A log entry must fit into one frame of the peer protocol.
 """
 
 OVERSIZED_CHANGE_MAX = 15 * 2**20
-"""The same for objects that release 0.1 stored: at four bytes a character it fits in a frame."""
+"""The limit for objects that are already larger. At four bytes a character it fits a frame."""
 
 LARGE_CHANGE = 4 * 1024
 """Larger changes need a reservation. Even a small request can rewrite a large object."""
@@ -30,7 +30,7 @@ LARGE_CHANGES = 24 * 2**20
 """Characters of large changes that wait or are in flight."""
 
 LARGE_CHANGES_EACH = 12 * 2**20
-"""The same for one user."""
+"""One user's share of ``LARGE_CHANGES``."""
 
 IN_FLIGHT = CHANGE_MAX
 """Maximum characters of large changes in flight, which servers write in one batch."""
@@ -39,7 +39,7 @@ IN_FLIGHT = CHANGE_MAX
 def change_limit(stored: Iterable[int]) -> int:
     """Return the characters that a change may have, given the sizes of the values that it read.
 
-    Only release 0.1 can have stored a value above ``CHANGE_MAX``. It must stay writable.
+    A stored value above ``CHANGE_MAX`` can no longer be created, but must stay writable.
     """
     room = sum(ceiling(size, CHANGE_MAX) for size in stored if size > CHANGE_MAX)
     return min(room, OVERSIZED_CHANGE_MAX) or CHANGE_MAX
@@ -85,20 +85,20 @@ class Hold:
 
     Attributes:
         row: the row that this call has locked.
-        ticket: its place in the queue of any row.
+        ticket: its position in the queue of any row; lower goes first.
         size: characters reserved for its change.
         is_throttled: it must be admitted before it makes a bulk write.
     """
 
     def __init__(
-        self, pending: Pending, room: WriteBudget, throttle: Throttle, caller: Caller
+        self, pending: Pending, budget: WriteBudget, throttle: Throttle, caller: Caller
     ) -> None:
         self.is_throttled = not caller.is_admin
         self.row: Key | None = None
         self.ticket = NO_TICKET
         self.size = LARGE_CHANGE
         self._pending = pending
-        self._room = room
+        self._budget = budget
         self._throttle = throttle
         self._caller = caller
         self._uid = caller.uid
@@ -119,7 +119,7 @@ class Hold:
         Raises:
             Busy: too many calls wait.
         """
-        self._leave_row()
+        self._unlock_row()
         self.ticket = min(self.ticket, self._pending.new_ticket())
         await self._pending.turn(row, self.ticket)
         self.row = row
@@ -127,8 +127,8 @@ class Hold:
     def try_room(self, size: int) -> bool:
         """Try to reserve ``size`` without waiting. On failure, wait and repeat the decision."""
         if size > self.size:
-            self._give_room()
-            if self._room.try_take(self._uid, size):
+            self._release_reservation()
+            if self._budget.try_take(self._uid, size):
                 self.size = size
         return size <= self.size
 
@@ -139,28 +139,28 @@ class Hold:
             Busy: too many calls wait.
         """
         self.release()
-        await self._room.take(self._uid, size)
+        await self._budget.take(self._uid, size)
         self.size = size
 
     def keep_room(self, change: asyncio.Future[None]) -> None:
         """Keep the reservation until ``change`` has an outcome, even if the call is cancelled."""
         uid, size, self.size = self._uid, self.size, LARGE_CHANGE
         if size > LARGE_CHANGE:
-            change.add_done_callback(lambda _: self._room.give(uid, size))
+            change.add_done_callback(lambda _: self._budget.give(uid, size))
 
     def release(self) -> None:
         """Release the row lock and the reservation."""
-        self._leave_row()
-        self._give_room()
+        self._unlock_row()
+        self._release_reservation()
 
-    def _leave_row(self) -> None:
+    def _unlock_row(self) -> None:
         if self.row is not None:
             self._pending.leave(self.row)
             self.row = None
 
-    def _give_room(self) -> None:
+    def _release_reservation(self) -> None:
         if self.size > LARGE_CHANGE:
-            self._room.give(self._uid, self.size)
+            self._budget.give(self._uid, self.size)
             self.size = LARGE_CHANGE
 
     def __enter__(self) -> Self:

@@ -22,10 +22,10 @@ class Restarts:
 
     def __init__(self) -> None:
         self._term: Term | None = None
-        self._since = 0.0
-        self._gone: ServerId | None = None
-        self._let_go = 0.0
-        self._was_away = False
+        self._leading_since = 0.0
+        self._holder: ServerId | None = None
+        self._granted_at = 0.0
+        self._was_down = False
 
     def refusal(
         self, server: ServerId, unwell: Mapping[ServerId, str], term: Term, now: float
@@ -39,15 +39,15 @@ class Restarts:
             now: monotonic time in seconds.
         """
         if term != self._term:
-            self._term, self._since, self._gone = term, now, None
-        if now < self._since + SETTLE_SECONDS:
+            self._term, self._leading_since, self._holder = term, now, None
+        if now < self._leading_since + SETTLE_SECONDS:
             return "the leader does not know yet whether another server restarts"
-        if self._gone not in (None, server):
-            self._was_away = self._was_away or self._gone in unwell
-            is_back = self._was_away or now >= self._let_go + AWAY_SECONDS
+        if self._holder not in (None, server):
+            self._was_down = self._was_down or self._holder in unwell
+            is_back = self._was_down or now >= self._granted_at + AWAY_SECONDS
             if not is_back:
-                return f"server {self._gone} restarts"
+                return f"server {self._holder} restarts"
         if unwell:
             return "; ".join(unwell.values())
-        self._gone, self._let_go, self._was_away = server, now, False
+        self._holder, self._granted_at, self._was_down = server, now, False
         return ""

@@ -27,11 +27,11 @@ class LongWork:
     def __init__(self, services: TransactionServices, uid: int) -> None:
         self._services, self._turns, self._uid = services, services.turns, uid
         self._results: dict[Hashable, Any] = {}
-        self._place: asyncio.Semaphore | None = None
+        self._slot: asyncio.Semaphore | None = None
         self._has_lock, self._has_ended, self._fresh = False, False, ""
 
     def join(self, call: Call) -> Call:
-        """Make ``call`` the next attempt. All have the same random digits, and so the same keys."""
+        """Make ``call`` the next attempt. Attempts share ``fresh``, so that their keys match."""
         call.fresh = self._fresh = self._fresh or call.fresh
         call.long_work = self
         return call
@@ -51,7 +51,7 @@ class LongWork:
             rest = self._run(key, work(own))
             for _ in rest:
                 raise _NeedsLock(iter(())) if is_unlocked else Unfinished(rest)
-            found = self._results.pop(key)  # It is cheap to repeat, and then up to date.
+            found = self._results.pop(key)  # Short work is not cached: each attempt repeats it.
         else:  # A list that is being sent needs each result once.
             found = self._results.pop(key) if self._has_ended else self._results[key]
         if isinstance(found, Failure):
@@ -67,9 +67,9 @@ class LongWork:
 
     async def resume(self, unfinished: Unfinished) -> None:
         """Do the rest of the work, after which the decision can be repeated."""
-        if self._place is None:
-            await (place := self._turns.places(self._uid)).acquire()
-            self._place = place
+        if self._slot is None:
+            await (slot := self._turns.places(self._uid)).acquire()
+            self._slot = slot
         if isinstance(unfinished, _NeedsLock):
             self._has_lock = await self._turns.exclusive.acquire()
         await pause()
@@ -85,8 +85,8 @@ class LongWork:
         self._has_ended = True
         if self._has_lock:
             self._turns.exclusive.release()
-        if self._place:
-            self._place.release()
+        if self._slot:
+            self._slot.release()
 
 
 async def read(

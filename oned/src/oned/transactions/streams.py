@@ -41,7 +41,7 @@ class Streams(Protocol):
 
 
 class NoStreams:
-    """For a server without drivers."""
+    """Implements ``Streams`` for a server without drivers, by refusing."""
 
     def open(
         self, target: Target, program: str, request: Mapping[str, object]

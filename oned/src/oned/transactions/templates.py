@@ -32,7 +32,7 @@ def parse_short(method: Method, arguments: list[Any]) -> list[int]:
 
 
 def notes(arguments: list[Any]) -> list[str]:
-    """The warnings about the text of the parsed templates."""
+    """Return the parser's warnings about the templates."""
     return [note for it in arguments if isinstance(it, TemplateArgument) for note in it.notes]
 
 

@@ -26,7 +26,7 @@ WAIT_SECONDS = 5.0
 
 
 def characters(values: Iterable[object]) -> int:
-    """The size of a row or of parameters: numbers hardly count."""
+    """Return the size of a row or of parameters, counting only strings."""
     size = 0
     for value in values:
         if isinstance(value, str):
@@ -48,7 +48,7 @@ class Schedule:
         self._last = self._other = (-1, -math.inf)
 
     def record(self, caller: Caller, size: int, now: float) -> None:
-        """Count a change. It may be counted again when its size is known better."""
+        """Count a change. It may be counted twice: by its estimated size, then by its real one."""
         if size <= BULK:
             if self._last[0] != caller.uid:
                 self._other = self._last
@@ -75,7 +75,6 @@ class Throttle:
         self._by_user: WeakValueDictionary[int, asyncio.Lock] = WeakValueDictionary()
 
     def record(self, caller: Caller, size: int) -> None:
-        """Count a change."""
         self._schedule.record(caller, size, self._clock())
 
     async def admit(self, caller: Caller, size: int) -> None:

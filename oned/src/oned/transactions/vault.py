@@ -22,16 +22,16 @@ def _read_key(path: Path) -> str:
 
 
 class Vault:
-    """Finds the key.
+    """Loads the key.
 
     Args:
-        places: files that may hold it; the first that exists counts.
+        places: files that may hold it; the first usable one is taken.
     """
 
     def __init__(self, places: Sequence[Path]) -> None:
         self._places = places
         self._cipher: AttributeCipher | None = None
-        self._is_missed = False
+        self._has_warned = False
 
     def cipher(self) -> AttributeCipher | None:
         """Return the cipher. The key is loaded on demand, since it may appear after startup."""
@@ -44,7 +44,7 @@ class Vault:
                     continue
                 except (OSError, ValueError) as error:
                     _log.error("a key cannot be used", file=str(place), error=str(error))
-            if self._cipher is None and not self._is_missed:
-                self._is_missed = True
+            if self._cipher is None and not self._has_warned:
+                self._has_warned = True
                 _log.warning("no key for encrypted attributes", places=[*map(str, self._places)])
         return self._cipher

@@ -38,36 +38,34 @@ _log = structlog.get_logger()
 
 
 class Backups:
-    """Answers requests for backups of one server."""
-
     def __init__(self, services: Services) -> None:
         self._database = services.database
         self._services = services
         self._metrics = services.metrics
         self._now = services.sources.now
-        self._under_way = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
         """Stream a backup, or return an HTTP error."""
         try:
-            await self._admit(request)
+            await self._authorize(request)
         except Refusal as refusal:
             return refusal.response
-        async with self._under_way:
-            return await self._make(request)
+        async with self._lock:
+            return await self._export_and_send(request)
 
-    async def _admit(self, request: web.BaseRequest) -> None:
+    async def _authorize(self, request: web.BaseRequest) -> None:
         if request.method != "GET":
             raise Refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
-        # Without a leader, a backup of what this server has is better than none.
+        # Without a leader this gives up: a backup of stale tables is better than none.
         await self._services.freshness.catch_up()
         caller = await authenticate(self._services, session_of(request), request.remote or "")
         if not caller.is_admin or caller.restricted:
             raise Refusal(403, "Only oneadmin, or a user of its group, may take a backup")
-        if self._under_way.locked():
+        if self._lock.locked():
             raise Refusal(503, "Another backup is being made here", {"Retry-After": "10"})
 
-    async def _make(self, request: web.BaseRequest) -> web.StreamResponse:
+    async def _export_and_send(self, request: web.BaseRequest) -> web.StreamResponse:
         started, size = self._now(), 0
         try:
             async with self._database.backup() as (path, export):
@@ -86,7 +84,7 @@ class Backups:
 async def _send(
     request: web.BaseRequest, path: Path, export: Export, server_id: int
 ) -> tuple[web.StreamResponse, bool]:
-    """The response, and whether all of it was sent."""
+    """Stream the file. Return the response, and whether it was sent completely."""
     response = web.StreamResponse(
         headers={
             CHECKSUM_HEADER: export.checksum,
@@ -118,8 +116,8 @@ async def _write(response: web.StreamResponse, file: BinaryIO, size: int) -> Non
     """Send a file to its end.
 
     Raises:
-        OSError: the client is gone, or the file has another size than ``size``.
-        TimeoutError: the client takes nothing.
+        OSError: the client has disconnected, or the file's size differs from ``size``.
+        TimeoutError: the client has stopped reading.
     """
     loop = asyncio.get_running_loop()
     while block := await loop.run_in_executor(None, file.read, BLOCK):

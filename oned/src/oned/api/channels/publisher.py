@@ -130,7 +130,7 @@ class Publisher:
                     message = b64encode(event.message(self._outbox.view()).encode())
                     for topic in topics:
                         await port.send_multipart([topic.encode(), message])
-            except Exception:  # noqa: BLE001  # one event must not end the others
+            except Exception:  # noqa: BLE001  # one bad event must not stop the publisher
                 _log.exception("an event cannot be published")
             if now() > deadline:
                 await asyncio.sleep(0)

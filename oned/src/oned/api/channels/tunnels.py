@@ -1,6 +1,6 @@
 """``GET /tunnel/vm/ID/...``: a WebSocket to a VM's console, or to a TCP port of its guest.
 
-Each server connects to the host itself, so a change of leader does not affect a tunnel. A block is
+Each server connects to the host itself, so a failover does not affect a tunnel. A block is
 read only after the previous one was passed on, so a slow end slows the other one down.
 """
 
@@ -39,7 +39,7 @@ MESSAGE_BYTES = 2**20
 PING_SECONDS = 10.0
 """Keeps proxies from closing an idle tunnel."""
 SILENCE_SECONDS = 60.0
-"""A silent client is pinged once more after this, and dropped after half as long again."""
+"""A silent client is pinged after this, and dropped if it stays silent half as long again."""
 RECHECK_SECONDS = 5.0
 UNCONFIRMED_SECONDS = 60.0
 """A server without a leader cannot know of revoked rights, and closes its tunnels after this."""
@@ -59,8 +59,6 @@ class _End(NamedTuple):
 
 
 class Tunnels:
-    """The tunnels of one server."""
-
     def __init__(self, services: Services) -> None:
         self._services = services
         self._most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_TUNNEL, 1)
@@ -110,7 +108,7 @@ class Tunnels:
                     raise Refusal(400, "The client has disconnected") from None
                 log.info("tunnel opened")
                 charged = partial(self._charged, caller)
-                end = await self._first_end(
+                end = await self._run_until_one_ends(
                     _to_guest(socket, stream, charged),
                     _to_client(stream, socket, charged),
                     _ping(socket),
@@ -151,8 +149,7 @@ class Tunnels:
         turns = self._services.turns
         await turns.run(Work(turns.account(caller.uid), is_authenticated=True), sending)
 
-    async def _first_end(self, *parts: Coroutine[Any, Any, _End]) -> _End:
-        """Run the parts of a tunnel until one of them ends."""
+    async def _run_until_one_ends(self, *parts: Coroutine[Any, Any, _End]) -> _End:
         tasks = [asyncio.create_task(part) for part in parts]
         try:
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -196,7 +193,7 @@ def _parse(request: web.BaseRequest) -> Wanted:
 
 
 def _check_origin(request: web.BaseRequest) -> None:
-    """Browsers send their stored credentials with a WebSocket that any site opens."""
+    """Reject other sites: browsers add stored credentials to a WebSocket that any page opens."""
     origin = request.headers.get("Origin")
     if (
         origin is not None

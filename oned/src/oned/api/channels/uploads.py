@@ -39,8 +39,6 @@ _USAGE = f"Use GET {PATH}/IMAGE_ID, or PUT {PATH}/IMAGE_ID?offset=BYTES"
 
 
 class Uploads:
-    """Serves the uploads that pass through one server."""
-
     def __init__(self, services: Services) -> None:
         self._services = services
         self._streams: Counter[int] = Counter()

@@ -1,12 +1,15 @@
 """Authenticates session strings: passwords, login tokens, and services that act for users.
 
-A session is ``user:secret``. The driver of the *first* name decides what the secret is:
-``core`` compares SHA-256 sums (SHA-1 as old databases hold it), a ``server_cipher`` user sends
-``service:user[:egid]:token`` and acts for that user, if it is in group oneadmin: it may then do
-as much as any user that it acts for. Login tokens count for every driver, and
-``public`` never logs in with a password. Secrets are compared in constant time and never kept:
-the cache knows sessions by a keyed hash. Passwords of ``ldap`` users are verified beforehand, by
-``oned.api.ldap_logins``. A session may also be a ticket of the console: see ``tickets``.
+A session is ``user:secret``, or a ticket of the console (see ``tickets``). The secret may be one of
+the user's login tokens. Otherwise the driver of the first name decides how it is checked:
+
+core            against a SHA-256 sum, or a SHA-1 sum from an old database
+ldap            beforehand, by ``oned.api.ldap_logins``
+server_cipher   ``service:user[:egid]:token`` acts with all rights of that user, if the service is
+                in group oneadmin
+public          never: it has no password
+
+Secrets are compared in constant time, and never stored: the caches use a keyed hash.
 """
 
 from __future__ import annotations
@@ -74,7 +77,7 @@ class Accepted:
 
 
 class NoUsers(StorageError):
-    """This server waits for a snapshot, and cannot tell a right password from a wrong one."""
+    """This server has no user table until it gets a snapshot, so it cannot check passwords."""
 
 
 class TooManyGuesses(Exception):
@@ -140,11 +143,11 @@ class Authenticator:
         if len(session) > _SESSION_LENGTH_MAX:
             return None
         if ":" not in session and session.startswith(PREFIX):
-            return self._holder(session, reader)
+            return self._ticket_caller(session, reader)
         key, now = self._hash(session), self._clock()
         if self._guesses:
             # Before the cache lookup, since a hit would reveal that the guess is right.
-            self._refuse_guess(session, address, now)
+            self._check_throttle(session, address, now)
         known = self._sessions.get(key)
         if known is not None:
             if now < known.expires and self._unchanged(known, reader, version):
@@ -159,7 +162,7 @@ class Authenticator:
             self._count_guess(session, address, reader, now)
             return None
         if accepted.is_password:
-            self._guesses.right(*self._pairs(session, address))
+            self._guesses.right(*self._throttle_keys(session, address))
         caller = self._caller_of(accepted, reader)
         if self._expiration > 0:
             expires = min(now + self._expiration, accepted.expires)
@@ -195,7 +198,7 @@ class Authenticator:
         verdict, now = self._verdicts.get(self._hash(session)), self._clock()
         if verdict and user and verdict.uid == user.oid and now < verdict.expires and not again:
             return None
-        return None if self._guesses.pause(*self._pairs(session, address), now) else name
+        return None if self._guesses.pause(*self._throttle_keys(session, address), now) else name
 
     def note_verdict(self, session: str, user: User | None) -> None:
         """Record that the directory accepted a session as ``user``, or refused it."""
@@ -205,8 +208,8 @@ class Authenticator:
         if user:
             self._verdicts.add(key, Verdict(user.name, user.oid, self._clock() + self._expiration))
 
-    def _holder(self, ticket: str, reader: Reader) -> Caller | None:
-        """Check a ticket. It cannot be guessed, so wrong passwords do not slow it down."""
+    def _ticket_caller(self, ticket: str, reader: Reader) -> Caller | None:
+        """Check a ticket. Tickets cannot be guessed, so the login throttle does not apply."""
         if self._tickets is None or (holder := self._tickets.check(ticket, reader)) is None:
             return None
         user, token = holder
@@ -218,15 +221,15 @@ class Authenticator:
         keyed.update(text.encode())
         return keyed.digest()
 
-    def _pairs(self, session: str, address: str) -> tuple[bytes, bytes]:
+    def _throttle_keys(self, session: str, address: str) -> tuple[bytes, bytes]:
         """Return keyed hashes of the user name and of the session, each with the address."""
         name = session.partition(":")[0]
         if name not in self._users:  # all spellings of an LDAP name share one count
             name = account_name(name) or name
         return self._hash(f"{name}:{address}"), self._hash(f"{session}:{address}")
 
-    def _refuse_guess(self, session: str, address: str, now: float) -> None:
-        pause = self._guesses.pause(*self._pairs(session, address), now)
+    def _check_throttle(self, session: str, address: str, now: float) -> None:
+        pause = self._guesses.pause(*self._throttle_keys(session, address), now)
         if pause > 0:
             if self._refused is not None:
                 self._refused("wrong_passwords")
@@ -241,7 +244,7 @@ class Authenticator:
             or any(t.token == secret for t in user.tokens)
         ):
             return
-        count = self._guesses.wrong(self._pairs(session, address)[0], now)
+        count = self._guesses.wrong(self._throttle_keys(session, address)[0], now)
         if count == FREE or (count > FREE and count.bit_count() == 1):
             # Do not log an unknown name: it may be a password typed into the wrong field.
             _log.warning(
@@ -263,7 +266,7 @@ class Authenticator:
         return True
 
     def _user(self, name: str, reader: Reader) -> User | None:
-        """The user called ``name``; the same object as long as the row is the same."""
+        """Load a user by name. The same object is returned until the row changes."""
         body = users.body_of(reader, name)
         if body is None:
             self._users.pop(name, None)
@@ -313,7 +316,7 @@ class Authenticator:
         if group and not _EGID.fullmatch(group):
             return None
         egid = int(group or users.NO_EGID)
-        # OpenNebula's services write the group into the token as well. It cannot be left out then.
+        # OpenNebula's services also put the group into the token, which then requires it.
         expires = max(
             open_cipher_token(service.password, token, f"{service.name}:{name}") or 0
             for name in {whom, target_name}
@@ -369,10 +372,10 @@ def _core_matches(stored: str, password: str) -> bool:
 
 
 def open_cipher_token(stored: str, token: str, prefix: str) -> int | None:
-    """When a ``server_cipher`` token expires (seconds since the epoch); None when it is bad.
+    """Return a ``server_cipher`` token's expiry in seconds since the epoch; None if it is invalid.
 
-    The key is made from what PASSWORD of the service holds: the first 32 characters, and the
-    first 16 as initialisation vector. The text inside is ``prefix:<expiration>``.
+    The AES key is the first 32 characters of the service's ``stored`` password, and the
+    initialisation vector its first 16. The plaintext is ``prefix:<expiration>``.
     """
     key = stored.encode()
     try:
@@ -393,7 +396,7 @@ def open_cipher_token(stored: str, token: str, prefix: str) -> int | None:
 
 
 def seal_cipher_token(stored: str, prefix: str, expires: int) -> str:
-    """The token that a service with the stored password ``stored`` sends."""
+    """Create a token as a service does: see ``open_cipher_token``."""
     key = stored.encode()
     plain = f"{prefix}:{expires}".encode()
     count = _BLOCK_BITS // 8 - len(plain) % (_BLOCK_BITS // 8)

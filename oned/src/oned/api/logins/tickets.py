@@ -2,7 +2,7 @@
 
 A ticket is signed with the zone's ``one_key``, so a login needs neither a leader nor a log entry.
 The signature covers the user's stored password and driver, and the login token if one was used:
-changing any of them ends the ticket. It has no colon, which sets it apart from ``user:secret``.
+changing any of them invalidates the ticket. Unlike ``user:secret``, a ticket has no colon.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ NO_KEY = (
     " server of the zone, into the directory of one_auth"
 )
 ENDED_MAX = 4096
-"""Logouts that a server remembers by itself, for as long as the zone cannot record them."""
+"""Logouts that a server keeps in memory, in case the zone cannot record them."""
 
 _TICKET = re.compile(
     rf"ticket\.([0-9]{{1,10}})\.({logouts.LOGIN_ID})\.([0-9]{{1,11}})\.([0-9a-f]+)"

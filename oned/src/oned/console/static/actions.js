@@ -1,4 +1,4 @@
-// Sends actions, asks before dangerous ones, and reports what came of them.
+// Sends actions, asks before dangerous ones, and reports their outcomes.
 
 import { request } from "./connection.js";
 import { h, patch } from "./dom.js";
@@ -6,7 +6,7 @@ import { h, patch } from "./dom.js";
 const NOTICE_MS = 5000;
 const OUTCOME_PAUSE_MS = 1000;
 
-/** Show a message. One that is not good news stays until it is dismissed. */
+/** Show a message. Warnings and errors stay until they are dismissed. */
 function notice(tone, title, ...lines) {
   const element = h("div");
   const show = (newTone, newTitle, ...newLines) => {

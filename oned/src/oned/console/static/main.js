@@ -52,7 +52,7 @@ function leave() {
   live.want({});
 }
 
-/** Bring `page` in line with the address. Its `has` keeps what the page remembers while it is open. */
+/** Update `page` from the URL. `page.has` holds the page's state while it is open. */
 function route(account) {
   if (location.hash.length < 3) history.replaceState(null, "", account.sees_zone ? "#/zone" : "#/vms");
   const [path, query] = location.hash.slice(2).split("?");
@@ -69,7 +69,7 @@ function route(account) {
   Object.assign(page, { account, params, offset: /^\d{1,9}$/.test(params.offset) ? Number(params.offset) : 0 });
 }
 
-/** Change parameters in the address, so that a reload or a link shows the same. */
+/** Change parameters in the URL, so that a reload or a link shows the same view. */
 function set(changes) {
   const kept = Object.entries({ ...page.params, ...changes }).filter(([, value]) => value);
   history.replaceState(null, "", `#/${page.path}${kept.length ? "?" : ""}${new URLSearchParams(kept)}`);

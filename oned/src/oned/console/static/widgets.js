@@ -103,7 +103,7 @@ export const searchBox = (page, label) =>
     },
   });
 
-/** The query for a list, from the page's address. */
+/** The query for a list, from the page's URL. */
 export const listQuery = (view, page) =>
   ({ view, search: (page.params.search ?? "").slice(0, 200), group: page.params.group ?? "", offset: page.offset });
 

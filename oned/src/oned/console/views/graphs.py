@@ -16,7 +16,7 @@ Point = tuple[float, float]
 
 
 class _Series(NamedTuple):
-    """``is_counter``: the value only grows, and the graph shows its change in a second."""
+    """A value in a sample. For a counter, the graph shows its change per second."""
 
     path: str
     is_counter: bool = False
@@ -50,7 +50,7 @@ NAMES = tuple(_GRAPHS)
 
 
 def rates(points: Sequence[Point]) -> list[Point]:
-    """Turn a counter into its change per second. A step back is a restart, and gives no point."""
+    """Turn a counter into its change per second. A decrease means a reset, and is skipped."""
     return [
         (time, (value - before) / (time - then))
         for (then, before), (time, value) in pairwise(points)

@@ -19,7 +19,7 @@ from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.transactions.fair_scheduling import pause
 
 SHOWN = 50
-"""Objects of each kind, the lowest IDs first."""
+"""How many objects of each kind are shown, lowest IDs first."""
 
 PROGRESS_SECONDS = 0.9
 
@@ -28,7 +28,7 @@ _PERCENT = re.compile(r"\b(\d{1,3})(?:\.\d+)? ?%")
 
 
 class LocalOperationsView(View):
-    """The operations by this server's tables. Only the leader knows their progress."""
+    """The operations according to this server's tables. Only the leader knows their progress."""
 
     _is_busy = False
 

@@ -93,7 +93,7 @@ class VmView(_OfVm):
 
 
 class PlacementView(_OfVm):
-    """Where a VM could go, and the other hosts by the reason that excludes them."""
+    """The hosts that fit a VM, and the others grouped by the reason that excludes them."""
 
     async def read(self) -> Json:
         found = await self.viewer.streamed("one.vm.why", self.query.id)

@@ -79,7 +79,7 @@ def _server(member: Json, reports: dict[int, Json | None], own: Json) -> Json:
     is_heard = silence is not None and silence < SILENCE_SECONDS_MAX
     shown["is_cut_off"] = member.get("lag") is not None and not is_heard
     if (report := reports.get(oid)) is None:
-        # It may be well, and merely run an earlier release or no console.
+        # It may be healthy, and merely serve no console.
         staleness = own["staleness_seconds"]
         if (
             oid == own["leader_id"]
@@ -106,7 +106,7 @@ def _seconds(moment: str) -> int:
 
 
 def _elections(reports: list[Json], names: dict[int, str], now: int) -> list[Json]:
-    """Merge what the servers remember; whoever saw an election first knows its time best."""
+    """Merge the servers' lists of elections: the earliest observation gives each one's time."""
     seen = sorted(
         (it for report in reports for it in report["elections"]), key=lambda it: it["age_seconds"]
     )

@@ -1,1 +1,1 @@
-"""Reads OpenNebula's rows from an SQLite file, an SQL dump or a MySQL server. It writes to none."""
+"""Reads OpenNebula's rows from an SQLite file, an SQL dump or a MySQL server. All read-only."""

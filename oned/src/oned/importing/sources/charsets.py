@@ -21,8 +21,8 @@ _BYTES = {ord(character): byte for byte, character in enumerate(_CHARACTERS)}
 def decode(data: bytes, *, table: str = "", connection: str = "") -> str:
     """Decode a value, given the character sets of its table and of the transfer.
 
-    Either is ``UNKNOWN`` if a dump does not state it. Text that is valid UTF-8 again after the
-    reversal has hardly become so by chance.
+    Either is ``UNKNOWN`` if a dump does not state it. Text that is valid UTF-8 after the
+    reversal is taken as doubly encoded, since that rarely happens by chance.
     """
     try:
         text = data.decode()

@@ -1,7 +1,7 @@
 """Reads the output of mysqldump, mariadb-dump, or ``.dump`` of sqlite3.
 
 No statement is executed. CREATE TABLE gives the order of the columns, and INSERT the rows.
-Statements that hold no data are passed over, and any other is refused.
+Statements that hold no data are skipped, and any other is refused.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _BRACKETS = {
         re.compile(rb"/\*!\d+ SET CHARACTER_SET_CLIENT=@OLD"),
     ),
 }
-"""Comments at the beginning of a dump, and those that a whole one then has at its end."""
+"""Comments that open a dump, and the ones that must close it unless it is truncated."""
 
 
 def read(source: Callable[[int], bytes], new_staging: Callable[[], Staging]) -> Staging:
@@ -133,7 +133,7 @@ class _Parser:
             yield token
 
     def _skip_routines(self) -> None:
-        """Pass over triggers and procedures, up to ``DELIMITER ;``."""
+        """Skip triggers and procedures, up to ``DELIMITER ;``."""
         while (token := self.tokens.next()).lower() != b"delimiter":
             if token == END:
                 raise unexpected(token, "DELIMITER")

@@ -27,7 +27,7 @@ _COLUMNS = (
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """A database, and how to reach it. With ``ca``, the server must prove its name by TLS."""
+    """A database, and how to reach it. With ``ca``, the connection uses verified TLS."""
 
     host: str
     port: int
@@ -63,7 +63,7 @@ class Server:
 
     @classmethod
     def of(cls, settings: DatabaseSettings, password: str) -> Self:
-        """Take the DB of an oned.conf."""
+        """Build it from the DB setting of an oned.conf."""
         socket = settings.server if settings.server.startswith("/") else ""
         host = "localhost" if socket else settings.server
         return cls(host, settings.port, settings.user, settings.schema, password, socket)

@@ -22,7 +22,7 @@ _TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND sql NOT LIKE 
 
 
 def copy(original: Path, to: Path) -> None:
-    """Copy a database with its journal, in a moment when nothing writes to it."""
+    """Copy a database with its journal, at a moment when nothing writes to it."""
     original = original.resolve()
     for _ in range(_ATTEMPTS):
         before = _stamps(original)

@@ -60,7 +60,7 @@ class Tokens:
         return self._lines_before + self._buffer.count(b"\n", 0, self._position) + 1
 
     def next(self) -> bytes:
-        """Return the next token that is no comment."""
+        """Return the next token that is not a comment."""
         while True:
             found = _TOKEN.match(self._buffer, self._position)
             assert found is not None

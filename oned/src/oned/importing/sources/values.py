@@ -43,7 +43,7 @@ def row(tokens: Tokens, wanted: Container[int]) -> list[Literal]:
 
 
 def _skip(tokens: Tokens) -> bytes:
-    """Pass over a value, and return the token after it."""
+    """Skip a value, and return the token after it."""
     depth = 0
     while (token := tokens.next()) not in (END, b";") and (depth or token not in (b",", b")")):
         depth += (token == b"(") - (token == b")")
@@ -110,4 +110,4 @@ _FUNCTIONS: dict[bytes, Callable[..., bytes]] = {
     b"char": _char,
     b"unistr": _unistr,
 }
-"""With these, sqlite3 writes the line breaks in a text."""
+"""The SQL functions with which sqlite3 dumps the line breaks in a text."""

@@ -80,7 +80,7 @@ def _rules_and_vdcs(space: Workspace, group_ids: set[int]) -> None:
 
     def vdc(found: Vdc, _element: Element) -> None:
         space.recount(found, "groups", set(found.groups) & group_ids)
-        # No rule changes. An administrator may have deleted one that a VDC had added.
+        # Leave the ACL rules alone: an administrator may have deleted one that a VDC added.
         for gid in found.groups:
             wanted = grants.wanted(space.config, found, gid)
             space.insert(grants.GRANTS, [it for it in wanted if known.equal_to(it.rule())])

@@ -32,7 +32,7 @@ _OF_VM = {
 _COUNTERS = ("NETRX", "NETTX")
 _KEPT = frozenset({*ledger.KEPT, "LABELS"})
 
-# The forms that the daemon writes. Any other is left to the XML parser.
+# The forms that OpenNebula writes. Any other is left to the XML parser.
 _PLAIN_RECORD = re.compile(
     "<HISTORY>"
     + "".join(

@@ -62,7 +62,7 @@ def read(space: Workspace) -> None:
 
 
 def _check_template(space: Workspace, holder: Host | Cluster, schema: Schema | None) -> None:
-    """Name what would not apply. The object stays writable, so that it can be corrected here."""
+    """Report attributes without effect. The object stays writable, so that they can be fixed."""
     command = f"one{holder.KIND.word} update {holder.oid}"
     concerns = list(old_settings.of_template(holder.template, command))
     for each in concerns:

@@ -1,4 +1,4 @@
-"""Leases. Those of VMs, routers and reservations follow from their holders; holds are kept."""
+"""Rebuilds the leases of VMs, routers and reservations from their holders, and keeps holds."""
 
 from __future__ import annotations
 

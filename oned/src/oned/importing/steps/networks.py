@@ -66,7 +66,7 @@ def _complete_range(element: Element, items: Mapping[str, str]) -> None:
 
 
 def _check(network: Network) -> None:
-    """Validate what hosts act on. What only guests read is passed on as it is."""
+    """Validate the attributes that hosts act on. Those that only guests read stay unchecked."""
     own = {name: network.template.get(name) for name in attributes.NETWORK.fields}
     checks.validate(
         attributes.NETWORK,
@@ -84,7 +84,7 @@ def _check(network: Network) -> None:
 
 
 def _note_lost_filters(space: Workspace, network: Network) -> None:
-    """OpenNebula filters ARP on Open vSwitch by default, and more on request."""
+    """Report lost filters: on Open vSwitch, OpenNebula filters ARP by default, and more if set."""
     if any(it["BRIDGE_TYPE"] == OPEN_VSWITCH for it in links.by_range(network).values()):
         problem = "On Open vSwitch, guests get no filters against ARP, MAC or IP spoofing here"
         space.note(network, problem, "Use the driver 802.1Q or vxlan for guests that need them.")

@@ -1,4 +1,4 @@
-"""Places a VM where it is, and books what it has there."""
+"""Records a VM's current host and datastore, and books its capacity and console port."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _NO_HOST = -2
 
 def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
     """Give a VM that has not ended the placement of its last history record, if that applies."""
-    _name_selectors(vm)
+    _record_pci_selectors(vm)
     if vm.lifecycle_state in stored_files.STORED and not stored_files.is_stored(vm):
         is_stopped = vm.lifecycle_state is stored_files.STORED[0]
         vm.current_history.action = stored_files.STOP if is_stopped else stored_files.UNDEPLOY
@@ -80,8 +80,8 @@ def _take_port(space: Workspace, draft: Draft, vm: Vm) -> int:
     return other
 
 
-def _name_selectors(vm: Vm) -> None:
-    """OpenNebula does not record which items of a PCI vector its owner wrote."""
+def _record_pci_selectors(vm: Vm) -> None:
+    """Infer which items of each PCI vector its owner wrote. OpenNebula does not record it."""
     if devices := [dict(each) for each in vm.spec.vectors("PCI")]:
         for device in devices:
             given = [key for key in PCI_IDS if device.get(key)]

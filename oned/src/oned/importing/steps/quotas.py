@@ -21,7 +21,7 @@ from oned.model.pools.objects import Kind
 from oned.model.tables import attributes
 
 _COUNTED = ("VMS", "RUNNING_VMS", "MEMORY", "IMAGES", "LEASES", "RVMS")
-"""The amounts that OpenNebula counts in the same way, so that a difference is a fault."""
+"""Amounts that OpenNebula counts as we do, so that a difference means a wrong counter."""
 
 
 def convert(space: Workspace) -> None:

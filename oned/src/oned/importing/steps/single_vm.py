@@ -40,7 +40,7 @@ class Converted(NamedTuple):
 
 
 class VmConverter:
-    """Has all that the conversion of a VM looks up."""
+    """Converts batches of VMs, with the lookup tables that workers inherit."""
 
     def __init__(
         self, space: Workspace, leases: Leases, backups: Backups, actions: schedules.Actions
@@ -75,7 +75,7 @@ class VmConverter:
             history.convert(space, draft, vm, rows.history)
             yield
             if not is_done:
-                self._hold(space, draft, vm, uses)
+                self._book_resources(space, draft, vm, uses)
             yield
             space.store(vm, draft)
 
@@ -87,7 +87,7 @@ class VmConverter:
         if vm.oid in self._wild:
             action = f"Release it with 'onevm recover --delete-db {vm.oid}'."
             space.unsupported(vm, "It is a wild VM that was imported from its host", action)
-        vm.spec.remove("SECURITY_GROUP_RULE")  # They are shown from the groups.
+        vm.spec.remove("SECURITY_GROUP_RULE")  # Rules are rendered from the security groups.
         for fault in vm_attributes.normalize(vm, space.config.encrypted_attributes.get("VM", ())):
             if fault.is_refused:
                 space.unsupported(vm, fault.text, _CHANGE)
@@ -99,12 +99,12 @@ class VmConverter:
         for problem, action in imported.obstacles(vm, space.view):
             space.unsupported(vm, problem, action)
 
-    def _hold(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
+    def _book_resources(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         state = vm.lifecycle_state
         References(space, draft, vm, uses).add(self._leases, self._files)
         placements.place(space, draft, vm, uses)
         schedules.store(space, vm, self._actions.get((Vm.KIND.root, vm.oid), []))
-        if vm.read_only:  # The scheduler must pass it by.
+        if vm.read_only:  # The scheduler must skip it.
             vm.resched = 0
             vm.state = State.HOLD.value[0] if state is State.PENDING else vm.state
         space.charge(vm, demand.usage(vm))
@@ -122,7 +122,7 @@ def _read(body: str) -> Vm:
 
 
 def _check_state(space: Workspace, vm: Vm) -> None:
-    """A read-only VM has no operation, so it gets the steady state that holds the same."""
+    """Make a VM in an unsteady state read-only, in a steady state with the same bookings."""
     state = _STATES.get((vm.state, vm.lcm_state))
     if state in _STEADY:
         return

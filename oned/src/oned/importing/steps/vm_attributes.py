@@ -1,7 +1,7 @@
 """Checks the attributes of a VM against our types, and puts them into canonical form.
 
 OpenNebula has already resolved them, so they include items that no user may write. Each item is
-judged by itself, which lets thousands of VMs share the results.
+checked separately, so that thousands of VMs can share cached results.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _RESOLVED = {
     "DISK": frozenset({"SIZE"}),
 }
 """Items that are checked with the network or not at all, because the old daemon has set them."""
-_JUDGED = {
+_CHECKED = {
     name: frozenset(schema.fields).difference(_RESOLVED.get(name, ()))
     for name, schema in attributes.VECTORS.items()
 }
@@ -43,14 +43,14 @@ _SINGLES = Schema(attributes.SINGLES)
 
 
 class Fault(NamedTuple):
-    """Something that does not apply here. A VM can do without it unless it ``is_refused``."""
+    """An attribute that has no effect here. The VM works without it, unless ``is_refused``."""
 
     text: str
     is_refused: bool
 
 
 def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
-    """Make a VM's TEMPLATE canonical, and return what in it does not apply."""
+    """Make a VM's TEMPLATE canonical, and return its faults."""
     spec, faults, respelt = vm.spec, list[Fault](), list[Attribute]()
     for name in spec.names():
         if name in attributes.VECTORS:
@@ -60,7 +60,7 @@ def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
                 canonical = [_applied(*each) for each in changes]
                 bodies.replace(spec, name, [each for each in canonical if each])
         elif name in attributes.SINGLES:
-            text, fault = _judge("", name, spec.get(name))
+            text, fault = _check_item("", name, spec.get(name))
             faults += [fault] if fault else []
             if text != spec.get(name) and name not in ("CPU", "MEMORY"):
                 spec.set(name, text)
@@ -86,8 +86,8 @@ def template_faults(template: Template, *, vectors: bool = True) -> Iterator[str
 def _changes(name: str, vector: Mapping[str, str], faults: list[Fault]) -> dict[str, str]:
     """Return the canonical form of the items that are written otherwise, or are empty."""
     changes = {}
-    for key in sorted(_JUDGED[name].intersection(vector)):
-        text, fault = _judge(name, key, given := vector[key])
+    for key in sorted(_CHECKED[name].intersection(vector)):
+        text, fault = _check_item(name, key, given := vector[key])
         if fault:
             faults.append(fault)
         if text != given or not text:
@@ -100,7 +100,7 @@ def _applied(vector: Mapping[str, str], changes: Mapping[str, str]) -> dict[str,
 
 
 @lru_cache(maxsize=4096)
-def _judge(name: str, key: str, text: str) -> tuple[str, Fault | None]:
+def _check_item(name: str, key: str, text: str) -> tuple[str, Fault | None]:
     """Return the canonical form of an item, and its fault if it has one."""
     schema = attributes.VECTORS[name] if name else _SINGLES
     if text in _DUMMY or not bare(text):

@@ -33,13 +33,13 @@ _CONTEXT_FILE = re.compile(r"(\S+):'([^']*)'")
 
 
 class References:
-    """Those of one VM that has not ended."""
+    """Collects the references of one VM that is not DONE."""
 
     def __init__(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         self._space, self._draft, self._vm, self._uses = space, draft, vm, uses
 
     def add(self, leases: Leases, files: Mapping[str, Image]) -> None:
-        """Record them. ``files`` has the images of file datastores by their SOURCE."""
+        """Record the references. ``files`` has the images of file datastores by their SOURCE."""
         vm = self._vm
         self._disks(vm)
         self._file_images(vm, files)
@@ -69,7 +69,7 @@ class References:
                     self._space.note(vm, problem, action)
 
     def _file_images(self, vm: Vm, files: Mapping[str, Image]) -> None:
-        """OpenNebula has resolved these to paths, and does not keep the images from deletion."""
+        """Find file images by their paths. OpenNebula does not protect them from deletion."""
         system, context = hardware.section(vm, "OS"), hardware.section(vm, "CONTEXT")
         named = [(use, system.get(f"{use}_DS_SOURCE")) for use in ("KERNEL", "INITRD")]
         named += [("CONTEXT", it[1]) for it in _CONTEXT_FILE.finditer(context.get("FILES_DS", ""))]

@@ -1,4 +1,4 @@
-"""What one VM is read from, and what it takes of other objects."""
+"""The input of one VM's conversion, and its claims on other objects."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class VmRows(NamedTuple):
 
 @dataclass(slots=True)
 class Uses:
-    """A VM is converted without changing any other object. This is booked on them afterwards.
+    """What a VM uses. The parent process books it on the other objects after the conversion.
 
     Attributes:
         leases: the network, range and index of each.

@@ -49,7 +49,7 @@ def begin(space: Workspace, version: str) -> None:
         if zone.oid == LOCAL_ZONE:
             mark = activation.Import(version=version, front_ends=tuple(_front_ends(zone)))
             space.insert(attributes.ROWS, [mark.row()])
-            _take_over(space, zone)
+            _adapt_local_zone(space, zone)
         else:
             action = "Federations are not supported: move that zone to a master of its own."
             space.note(zone, "This other zone stays listed, but no longer gets changes", action)
@@ -69,7 +69,7 @@ def _front_ends(zone: Zone) -> Iterator[str]:
                 yield host
 
 
-def _take_over(space: Workspace, zone: Zone) -> None:
+def _adapt_local_zone(space: Workspace, zone: Zone) -> None:
     if zone.servers:
         names = ", ".join(each.get("NAME", "") for each in zone.servers.values())
         action = "Add the new servers with 'onezone server-add'."
@@ -84,7 +84,7 @@ def _take_over(space: Workspace, zone: Zone) -> None:
 
 
 def finish(space: Workspace) -> None:
-    """Keep every ID from being given again, and name what no step has read."""
+    """Raise the counters so that no ID is reused, and report what was not imported."""
     staging, last = space.staging, dict(space.staging.rows("pool_control"))
     for theirs, ours in _COUNTERS.items():
         highest = min(max([last.get(theirs, -1), *staging.keys(theirs)]), counters.OID_MAX)

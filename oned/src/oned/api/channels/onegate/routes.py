@@ -29,7 +29,7 @@ from oned.transactions.fair_scheduling import Work
 from oned.transactions.readers import Current
 
 PATH = "/onegate"
-"""On the API's port, where the leader takes the requests that followers pass on."""
+"""The path on the API port at which the leader accepts requests forwarded by followers."""
 
 _ID = re.compile("[0-9]{1,9}")
 _STATUS = {Code.AUTHORIZATION: 403, Code.NO_EXISTS: 404}

@@ -32,7 +32,7 @@ class OneGate:
         self._listener: Listener | None = None
 
     async def start(self) -> None:
-        """Listen, if configured. A taken port is not fatal: OpenNebula's OneGate may have it."""
+        """Listen, if configured. A port in use is not fatal: OpenNebula's OneGate may have it."""
         config = self._services.config
         if not (config.onegate.endpoint and config.onegate.port):
             return
@@ -93,7 +93,7 @@ class OneGate:
 
 
 def _parse(http: web.BaseRequest, body: str) -> Request:
-    """The attributes are in the parameter ``data``, or else they are the whole body."""
+    """Take the attributes from the parameter ``data``, or else from the whole body."""
     form = dict(parse_qsl(body)) if body.startswith(("data=", "type=")) else {}
     return Request(
         http.method,

@@ -1,4 +1,4 @@
-"""Reads the changes that a guest asks for, and refuses those that are not the guest's to make."""
+"""Parses a guest's update of its VM, and rejects attributes that guests may not change."""
 
 from __future__ import annotations
 

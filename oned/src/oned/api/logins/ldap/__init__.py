@@ -1,1 +1,1 @@
-"""Logins that an LDAP directory verifies."""
+"""The LDAP client, and the cache of its results. ``oned.api.ldap_logins`` uses them."""

@@ -11,7 +11,7 @@ from oned.model.pools import names
 VERDICTS_MAX = 4096
 
 GRACE_SECONDS = 120.0
-"""A call is authenticated again after each wait, and must not fail as its verdict expires."""
+"""How long an expired entry still serves calls in progress, which recheck after each wait."""
 
 
 class Verdict(NamedTuple):

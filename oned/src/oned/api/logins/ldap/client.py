@@ -47,7 +47,7 @@ def verify(path: Path, name: str, password: str) -> Entry | None:
         ConfigError: the file at ``path`` is invalid.
         ConnectionError: no directory accepted the login, and one could not be asked.
     """
-    if not password:  # LDAP would take it for an anonymous login
+    if not password:  # LDAP would treat it as an anonymous bind
         return None
     name, directories = ldap.load(path).select(name)
     is_complete = True
@@ -130,7 +130,7 @@ def _search(link: Any, base: str, field: str, value: str, wanted: list[str]) -> 
     operator = ":=" if ":" in field else "="  # with a matching rule
     condition = f"({field}{operator}{escape_filter_chars(value)})"
     link.search(base, condition, attributes=wanted, size_limit=GROUPS_MAX)
-    if link.result["result"]:  # a partial result would take groups away
+    if link.result["result"]:  # a partial result would remove the user from groups
         raise ConnectionError(f"the search in {base} failed: {link.result['description']}")
     return [each for each in link.response if each["type"] == "searchResEntry"]
 
