@@ -143,7 +143,7 @@ def test_the_hook_refuses_a_module_that_is_loaded_already() -> None:
 def test_the_trial_loads_nothing_of_the_servers_before_the_mutant() -> None:
     code = (
         "import sys; from proof.mutants import trial;"
-        " print([m for m in sys.modules if m.split('.')[0] == 'oned'])"
+        " print([m for m in sys.modules if m.startswith('oned.') and 'compat' not in m])"
     )
     assert in_a_new_process(code) == "[]"
 

@@ -1,4 +1,4 @@
-"""Certificates as the servers expect them (contract: ARCHITECTURE.md)."""
+"""Certificates as the servers expect them (docs/development/contracts.md)."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 ``oned.net.tls`` reads certificates here, ``oned.node.transport`` identifies its peers here, and
 ``oned pki`` and a local zone issue certificates here. The operator issues the same certificates
-with its own code: the contract is the URI in the certificate and the file names (ARCHITECTURE.md).
+with its own code: the contract is the URI in the certificate and the file names (contracts.md).
 
 Host names are not checked, because a server's address can change (a pod's IP, a forwarded port).
 Its identity is ``URI:onezone://<zone uuid>/<server name>``, which only the zone's CA can grant, and
