@@ -1,4 +1,4 @@
-"""Certificates as the servers expect them (docs/development/contracts.md)."""
+"""The certificates have the form that the servers expect."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which connections are cleaned: those that lead to nobody, and no others."""
+"""The cleaner drops connections to dead servers, and no others."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def knowing(*flows: Flow) -> Cleaner:
 
 
 def gone_at(cleaner: Cleaner, answers: list[bool]) -> list[int]:
-    """The probes of ``SERVER`` after which it is gone."""
+    """Return the probes after which ``SERVER`` is reported as gone."""
     return [at for at, answer in enumerate(answers) if cleaner.probed({SERVER: answer}).gone]
 
 
@@ -104,7 +104,7 @@ def test_probes_of_a_dead_server_are_no_reason_for_more():
     )
 )
 def test_answering_server_never_loses_a_connection(rounds):
-    """Whatever became of another server."""
+    """Regardless of what happens to other servers."""
     cleaner, now = Cleaner(), 0.0
     for pause, flows, server_answers in rounds:
         now += pause

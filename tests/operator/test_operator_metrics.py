@@ -1,4 +1,4 @@
-"""The operator's numbers: what passes, wake-ups, conditions and calls of the API leave behind."""
+"""The operator's metrics of reconciliations, wake-ups, conditions and API calls."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def condition(kind, status):
 
 
 async def run_until(outcomes, *, zone):
-    """Passes with these outcomes, the last of which stays; ends when all were given."""
+    """Reconcile with these outcomes, repeating the last, until all have been used."""
     given = asyncio.Event()
     left = list(outcomes)
 

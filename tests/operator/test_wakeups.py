@@ -1,4 +1,4 @@
-"""The queue: one reconciliation at a time for a zone, whatever wakes it; errors wait longer."""
+"""The work queue runs one reconciliation at a time per zone, and backs off after errors."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ async def test_gone_zone_is_forgotten_and_can_come_back():
 
 @pytest.mark.parametrize("turns", range(6))
 async def test_stop_meets_a_wakeup(turns):
-    """However far a wake-up has come in the event loop, a task that is cancelled ends."""
+    """A cancelled task ends, whenever a wake-up coincides with the cancellation."""
     passes = Passes()
     wakeups = queue(passes)
     wakeups.wake("default", "zone")

@@ -60,7 +60,7 @@ STATUS = {
 
 @pytest.fixture
 async def server(unused_tcp_port_factory, monkeypatch):
-    """One HTTP server that stands for both ports of a server."""
+    """One HTTP server for both the API port and the admin port."""
     calls = []
     answers = {"status": STATUS, "call": [True, 7, 0]}
 
@@ -139,7 +139,7 @@ async def test_refusal_carries_the_servers_words_and_not_the_password(server, cl
 
 @pytest.fixture
 async def https_server(tmp_path, unused_tcp_port, monkeypatch):
-    """A server with a certificate of a CA; the calls that came, and the CA."""
+    """An HTTPS server. Yields the calls that it received, and its CA."""
     calls = []
 
     async def call(request):

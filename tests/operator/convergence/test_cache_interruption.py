@@ -1,7 +1,7 @@
-"""The operator reads from a cache that is behind, is killed at its writes, and breaks nothing.
+"""The operator stays correct when its cache lags and it is killed at its writes.
 
-As ``test_interruption``, with the operator's own cache between it and the model, some or many
-events late. What it plans on is old then; what it does must be right all the same.
+Like ``test_interruption``, but with the operator's own cache in between, a few or many events
+behind.
 """
 
 from __future__ import annotations
@@ -25,18 +25,18 @@ from tests.operator.support.operations import OPERATIONS, Operation
 pytestmark = pytest.mark.spread
 
 LATE_PASSES_MAX = 40
-"""Passes more that old facts, and being killed, may cost."""
+"""Extra passes that stale facts and a kill may cost."""
 
 LOOP = asyncio.new_event_loop()
 threading.Thread(target=LOOP.run_forever, daemon=True).start()
 
 LAGS = (2, 40)
-"""Events. A pod that is replaced makes about ten."""
+"""Cache lags, in events. Replacing a pod causes about ten."""
 
 
 @pytest.fixture(autouse=True)
 def quiet():
-    """Thousands of reconciliations have little to tell."""
+    """Silence the log of thousands of reconciliations."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.ERROR))
 
 
@@ -48,7 +48,7 @@ def prepared(operation: Operation, ticks: int) -> bytes:
 
 
 def start(operation: Operation, behind: int, ticks: int = 1) -> CachedWorld:
-    """The world right after the operation was started, with an operator that starts now."""
+    """Return the world right after the operation has started, with a new operator."""
     world: CachedWorld = pickle.loads(prepared(operation, ticks))
     world.behind = behind
     return world
@@ -78,11 +78,11 @@ async def test_killed_at_a_write_with_old_facts(operation):
             if not request.startswith(("get", "list", "read"))
         ]
         assert writes
-        # A seventh of them with each lag: every one of them is in test_interruption.
+        # Try a seventh of the writes with each lag; test_interruption tries all of them.
         for number, call in list(enumerate(writes))[behind % 7 :: 7]:
             moment = ("cut_before", "cut_after")[(number + behind) % 2]
             world = await run(operation, behind, **{moment: call})
-            if not world.cuts:  # planned on old facts and refused: it has no effect to come after
+            if not world.cuts:  # The write was stale and refused, so cut before it instead.
                 world = await run(operation, behind, cut_before=call)
             assert world.cuts == 1
 
@@ -112,7 +112,7 @@ async def test_a_step_costs_few_calls_of_the_api_server():
             before = len(world.requests)
             await world.run_pass()
             calls = [each for each in world.requests[before:] if not each.startswith("read")]
-            # The first reconciliation of a new zone asks for each name that it is going to take.
+            # The first reconciliation of a new zone looks up every name that it will use.
             if not (number == 0 and operation.servers == 0):
                 worst = max(worst, len(calls))
             world.step()
@@ -140,9 +140,9 @@ def test_killed_anywhere_with_old_facts(*, operation, behind, ticks, cut):
 
 
 async def test_unconditional_writes_on_old_facts_are_noticed(monkeypatch):
-    """The model is strict enough: an operator without both rules does not get through it.
+    """The model catches an operator that lacks both safeguards.
 
-    Either is enough in this model: waiting for its own writes, or writes that name a version.
+    Either one suffices here: reading its own writes, or writing with a version precondition.
     """
     apply = CachedKube.apply
 

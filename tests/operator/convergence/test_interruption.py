@@ -1,16 +1,16 @@
-"""The operator is killed at every single call, and the next one finishes what it began.
+"""The operator is killed at every API call, and its successor finishes the operation.
 
-For each operation a first run counts the calls, reading ones too. What is covered then:
+For each operation, a first run counts the calls, including reads. The tests then cover:
 
-- *killed*: one run for each world that a killed operator can leave behind (see ``Course.kills``):
-  as a pass begins, and when a writing call has taken effect and its answer is lost. A new operator
-  without memory starts at once, a second later, or long after.
-- *late*: the same calls arrive when the next operator is at work for some passes already.
-- *killed twice*, at random calls, in clusters and zones that are quick or slow.
+- killed: one run for each state that a killed operator can leave (see ``Course.kills``), at the
+  start of a pass and after a write whose response is lost. A new operator starts at once, a second
+  later, or much later.
+- late: the same calls arrive after the successor has run some passes.
+- killed twice, at random calls, in fast and slow clusters and zones.
 
-``operator_convergence`` says what must hold. Each run is followed until it comes to a world from
-which another one has come to a good end (``operator_futures``). With ONEZONE_EVERY_CALL set, every
-call counts, and each run goes to its own end. ``pytest -s`` prints a line an operation.
+``support.convergence`` has the invariants. A run ends when it reaches a state from which another
+run has succeeded (``support.futures``). With ONEZONE_EVERY_CALL set, every call is tried and every
+run is completed. ``pytest -s`` prints a line for each operation.
 """
 
 from __future__ import annotations
@@ -64,17 +64,16 @@ from tests.operator.support.world import Wire, World
 pytestmark = pytest.mark.spread
 
 OUTAGES = (0, 1, 7)
-"""Seconds without an operator: none at all, a moment, and long enough for everything else to
-happen meanwhile."""
+"""Seconds without an operator: none, a moment, and long enough for everything else to settle."""
 
 DELAYS = (1, 2, 4, 5)
-"""Passes of the next operator until the last call of the one before arrives."""
+"""Passes of the successor before its predecessor's last call arrives."""
 
 KILLED_SECONDS = 900
-"""For the hundreds of runs of one operation, on a machine that has other things to do."""
+"""Timeout for the hundreds of runs of one operation, on a busy machine."""
 
 REPAIR_PASSES_MAX = 4
-"""Passes in which what a late call changed back is put right again."""
+"""Passes within which the effect of a late call must be repaired."""
 
 
 EVERY_CALL = bool(os.environ.get("ONEZONE_EVERY_CALL"))
@@ -82,12 +81,12 @@ EVERY_CALL = bool(os.environ.get("ONEZONE_EVERY_CALL"))
 
 @pytest.fixture(autouse=True)
 def quiet():
-    """Thousands of reconciliations have little to tell."""
+    """Silence the log of thousands of reconciliations."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.ERROR))
 
 
 def changes_something(request: str) -> bool:
-    """Whether a call leaves another world: reading does not, nor does telling of a step."""
+    """Whether a call changes the state. Reads and Events do not."""
     return not request.startswith(READING) and (request != "create Event" or EVERY_CALL)
 
 
@@ -106,11 +105,10 @@ class Course:
         self.futures = Futures(self.operation, is_kept=not EVERY_CALL)
 
     def kills(self) -> Iterator[tuple[int, str]]:
-        """The call and the moment of each kill.
+        """Yield the call and the moment of each kill.
 
-        Within a pass an operator that is killed before a call leaves the same world as one that is
-        killed after the call before it, and after a read the same as before it. So each world is
-        left once, unless ONEZONE_EVERY_CALL is set.
+        Within a pass, a kill before a call leaves the same state as a kill after the previous one,
+        and reads change nothing. So each state is tried once, unless ONEZONE_EVERY_CALL is set.
         """
         begins = {calls + 1 for calls, _ in self.before_pass}
         for call, request in enumerate(self.requests, start=1):
@@ -120,7 +118,7 @@ class Course:
                 yield call, "after"
 
     def world_before(self, call: int) -> tuple[int, World]:
-        """How many reconciliations there were before the one of this call, and the world then."""
+        """Return the number of passes before the one with this call, and the world at that point."""
         found = max(number for number, (calls, _) in enumerate(self.before_pass) if calls < call)
         return found, pickle.loads(self.before_pass[found][1])
 
@@ -144,7 +142,7 @@ async def run_undisturbed(operation: Operation) -> Course:
 
 
 async def run_killed(course: Course, call: int, moment: str, outage: int) -> int:
-    """Kill the operator at this call, and let others finish; how many passes it took in all."""
+    """Kill the operator at this call, let its successors finish, and return the total passes."""
     before, world = course.world_before(call)
     setattr(world, f"cut_{moment}", call)
     bound = course.passes + RECOVERY_PASSES_MAX - before
@@ -175,9 +173,9 @@ async def test_killed_at_every_call(operation):
 
 
 async def run_late(course: Course, call: int, delays: Sequence[int]) -> None:
-    """Kill the operator at this call, and let the call arrive when the next one is at work.
+    """Kill the operator at this call, and deliver the call while its successor runs.
 
-    The next one's passes are the same for all delays: a copy of the world is made at each of them.
+    The successor's passes are the same for all delays, so the world is copied after each.
     """
     before, world = course.world_before(call)
     wire = Wire(world)
@@ -195,7 +193,7 @@ async def run_late(course: Course, call: int, delays: Sequence[int]) -> None:
         late = world.fork()
         try:
             await wire.deliver(late)
-            # One that is refused changes nothing: how that goes on, the runs above have shown.
+            # A refused call changes nothing, and the runs above cover that case.
             if identify(late) != identify(world) or EVERY_CALL:
                 await course.futures.follow(late, bound)
         except AssertionError as error:
@@ -210,13 +208,13 @@ async def test_last_call_arrives_late(operation):
     course = await run_undisturbed(operation)
     for call, request in enumerate(course.requests, start=1):
         if changes_something(request):
-            # What is in a Secret is made once, so that all delays matter.
+            # A Secret's values are generated only once, so every delay matters.
             delays = DELAYS if " Secret" in request else (DELAYS[call % len(DELAYS)],)
             await run_late(course, call, delays)
 
 
 def _pod_before_member(step: Step) -> Step:
-    """Shrinks the wrong way round."""
+    """A bug: scale down by removing the pod before the member."""
     if isinstance(step, RemoveMember):
         ordinal = int(step.server.rpartition("-")[2])
         manifest = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": ZONE}}
@@ -225,7 +223,7 @@ def _pod_before_member(step: Step) -> Step:
 
 
 def _leaves_the_pod(step: Step) -> Step:
-    """Thinks that a server is gone when it is no member."""
+    """A bug: keep the pod of a removed member."""
     return Nothing("AsDesired", "") if isinstance(step, SetReplicas) else step
 
 
@@ -234,7 +232,7 @@ def _leaves_the_route(step: Step) -> Step:
 
 
 def _keeps_the_volume(step: Step) -> Step:
-    """Thinks that a server which is no member is as good as new."""
+    """A bug: replace a server without deleting its volume."""
     if not isinstance(step, DeleteVolume):
         return step
     host = f"{step.server}.{ZONE}-servers.front.svc"
@@ -248,7 +246,7 @@ def _takes_the_volume_first(step: Step) -> Step:
 
 
 def _lets_the_volumes_go(step: Step) -> Step:
-    """Stops the pods under a policy by which their PVCs go with them."""
+    """A bug: stop all pods under a policy that deletes their PVCs."""
     if not isinstance(step, SetReplicas) or step.after:
         return step
     policy = {"whenDeleted": "Retain", "whenScaled": "Delete"}
@@ -263,7 +261,7 @@ def _forgets_who_founded(step: Step) -> Step:
 
 
 def _leaves_the_file(step: Step) -> Step:
-    """Deletes a backup and forgets what it stands for."""
+    """A bug: delete a backup but not its file."""
     if isinstance(step, CreateObject) and step.manifest["metadata"]["name"].endswith("-drop"):
         owner = step.manifest["metadata"]["ownerReferences"][0]
         return DeleteObject(owner["kind"], owner["name"], owner["uid"], "")
@@ -297,7 +295,7 @@ def _writes_at_rest(step: Step) -> Step:
     ],
 )
 async def test_mistakes_are_noticed(monkeypatch, name, mistake):
-    """The model is strict enough: an operator with a mistake does not get through."""
+    """The model catches an operator with a bug."""
     operation = next(each for each in OPERATIONS if each.name == name)
     world = pickle.loads(await prepare(operation))
     monkeypatch.setattr(reconciler, "plan", lambda *args, **kinds: mistake(plan(*args, **kinds)))
@@ -311,7 +309,7 @@ async def test_mistakes_are_noticed(monkeypatch, name, mistake):
 
 
 async def test_rotation_that_does_not_wait_is_noticed(monkeypatch):
-    """A certificate of a CA that not all trust yet is shown to those that do not."""
+    """The model catches a certificate from a CA that some servers do not trust yet."""
     operation = next(each for each in OPERATIONS if each.name == "rotate the authority")
     world = pickle.loads(await prepare(operation))
     monkeypatch.setattr(certificates, "_lagging", lambda *_: [])
@@ -320,7 +318,7 @@ async def test_rotation_that_does_not_wait_is_noticed(monkeypatch):
 
 
 class Applies(Wire):
-    """Keeps every apply that was sent through it."""
+    """Records every apply request."""
 
     def __init__(self, world: World) -> None:
         super().__init__(world)
@@ -332,7 +330,7 @@ class Applies(Wire):
 
 
 async def test_what_made_the_zone_changes_nothing_when_the_zone_has_grown():
-    """However late: with its one pod the first StatefulSet would take two servers of three."""
+    """If it were applied late, the first StatefulSet's single replica would stop two servers."""
     world = pickle.loads(await prepare(next(e for e in OPERATIONS if e.name == "make a new zone")))
     wire = Applies(world)
     world.start_operator_on(wire)

@@ -1,8 +1,8 @@
-"""Passes in a model of the world: they converge, whatever is cut off, and break nothing on the way.
+"""Reconciliation in a model world converges despite interruptions, and violates no invariant.
 
-``support.world`` raises ``ViolationError`` when two changes are in flight, when a member's pod is
-taken, when a removal or a replacement costs the quorum, or when a second zone is made. Operators
-that are killed are in ``test_interruption``.
+``support.world`` raises ``ViolationError`` if two changes are in flight, a member loses its pod, a
+removal or replacement costs the quorum, or a second zone is created. ``test_interruption`` covers
+killed operators.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ PASSES_MAX = 120
 
 
 async def settle(world: World, passes: int = PASSES_MAX) -> int:
-    """Run passes until all is as desired; how many it took."""
+    """Reconcile until the zone is as desired, and return the number of passes."""
     for count in range(passes):
         with contextlib.suppress(OperatorError):
             await world.run_pass()
@@ -352,7 +352,7 @@ EVENTS = st.sampled_from(
 @settings(max_examples=40, deadline=None)
 @given(data=st.data())
 def test_anything_may_happen_and_it_converges(data):
-    """Random sizes, kills, lost volumes (one at a time) and cut-offs; then peace."""
+    """Random sizes, kills, lost volumes (one at a time) and interruptions; then no more faults."""
 
     async def run() -> None:
         world = World(pod_stays=data.draw(st.integers(0, 3)))
@@ -371,7 +371,7 @@ def test_anything_may_happen_and_it_converges(data):
                     world.down = set()
                 case "lose":
                     name = f"{ZONE}-{data.draw(st.integers(0, 4))}"
-                    # More lost volumes than the zone can bear is no promise of anybody's.
+                    # Lose only as many volumes as the zone tolerates.
                     if len(world.voters()) >= 3 and world.has_quorum(without=name):
                         world.lose_volume(name)
                 case "size":

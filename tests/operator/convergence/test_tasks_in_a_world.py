@@ -1,4 +1,4 @@
-"""OneZoneTasks from beginning to end; operators that are killed: ``test_interruption``."""
+"""OneZoneTasks from start to finish. ``test_interruption`` covers killed operators."""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ async def settle(world):
 
 
 async def assert_rests(world):
-    """Passes that come to nothing write nothing."""
+    """Assert that idle passes write nothing."""
     writes, calls = world.writes, world.calls
     for _ in range(30):
         world.step(2)

@@ -1,4 +1,4 @@
-"""The CRD: ``crds/`` is what the models say, it is structural, and the models agree with it."""
+"""``crds/`` is up to date, its schemas are structural, and the models agree with them."""
 
 from __future__ import annotations
 

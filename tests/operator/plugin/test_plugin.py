@@ -245,7 +245,7 @@ async def test_report_says_when_it_could_not_look_for_secrets(run, server, tmp_p
 
 @pytest.fixture
 def interruptible():
-    """A shell that runs the tests in the background has them ignore interrupts, and so a child."""
+    """Restore SIGINT, which background jobs and their children ignore."""
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     yield
     signal.signal(signal.SIGINT, before)

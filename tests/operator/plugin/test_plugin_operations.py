@@ -1,6 +1,6 @@
-"""``kubectl onezone promote``, ``replace``, ``recover``, ``restore``: asked for and carried out.
+"""``kubectl onezone promote``, ``replace``, ``recover`` and ``restore``, from start to finish.
 
-The operator's own passes run beside the command, over the same world.
+The operator reconciles the same model world while the command runs.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ STORAGE = {"storage": {"volume": {"claimName": "backups"}}}
 
 @pytest.fixture(autouse=True)
 def quiet():
-    """The operator's log would stand among what the command prints."""
+    """Keep the operator's log out of the command's output."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.ERROR))
 
 
@@ -48,7 +48,7 @@ async def server(tmp_path, unused_tcp_port_factory, monkeypatch):
 
 @pytest.fixture
 def run(server):
-    """Run the command in a thread, with the operator at work until it ends."""
+    """Run the command in a thread, and the operator until it ends."""
 
     async def operator():
         while True:
@@ -136,7 +136,7 @@ async def test_replace_tells_its_steps(run, server):
     answer = await run("replace", "zone", "1")
     assert answer.exit_code == 0, answer.output
     assert "zone-1 was replaced and votes again" in answer.stdout
-    # Which of them are seen depends on who is quicker, the operator or the eye.
+    # Which of these are printed depends on when the command polls.
     told = ("Replacing zone-1", "Removing server", "Deleting the volume", "Adding server", "caught")
     assert any(each in answer.stderr for each in told)
     assert server.world.replaced == {"zone-1"}
@@ -295,7 +295,7 @@ async def test_fence_and_unfence_change_the_spec_and_nothing_else(run, server):
 
 
 async def _take(server, outcome):
-    """What the operator does with a backup: it is taken, or not."""
+    """Finish a backup with this outcome, as the operator would."""
     while True:
         for (kind, _), live in server.world.objects.items():
             if kind == naming.BACKUP_KIND and "status" not in live:

@@ -1,4 +1,4 @@
-"""A OneZone names nothing that the operator's administrator does not allow."""
+"""A OneZone may refer only to what the administrator's allowlist has."""
 
 from __future__ import annotations
 
@@ -137,9 +137,9 @@ def _models(annotation: object) -> set[type[BaseModel]]:
 
 
 def test_no_field_that_names_something_is_forgotten():
-    """A new reference needs a line in ``allowance``, or here with the reason why not."""
+    """A new reference needs a line in ``allowlist``, or here with the reason why not."""
     harmless = {
-        # Of the cluster, made to be used by everybody.
+        # Cluster-wide, and meant for everybody.
         "spec.storage.storageClassName",
         # The operator reads a OneZoneBackup, whose own storage was allowed.
         "spec.bootstrap.restore.backupRef",

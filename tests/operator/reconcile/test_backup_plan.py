@@ -1,4 +1,4 @@
-"""One situation of a backup, one step: which server, how often, what is said, what is deleted."""
+"""The plan for backups: choice of the server, retries, status and deletion."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def build_backup(name="one", *, created=0, scheduled=None, status=None, **spec):
 
 
 def build_taken(name, moment, *, good=True, verified=True, **spec):
-    """A scheduled backup that is over."""
+    """A finished scheduled backup."""
     condition = {
         "type": "Succeeded",
         "status": "True" if good else "False",
@@ -257,7 +257,7 @@ def test_the_jobs_pod_is_confined_and_no_server(storage):
     assert labels.get("app.kubernetes.io/instance") != selector
     assert "http://zone-1.zone-servers.front.svc:2633/RPC2" in container["command"]
     assert "--verify" in container["command"]
-    # A network that enforces policies has not heard of a pod that has just started.
+    # A CNI plugin admits a new pod only after a moment.
     assert {"name": "ONE_REACH_SECONDS", "value": "15"} in container["env"]
 
 

@@ -1,4 +1,4 @@
-"""Certificates: what is issued, waited for, renewed and taken away, and in which order."""
+"""The plan for certificates: what is issued, awaited, renewed and removed, and in which order."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def observe(zone=OWN, **changes):
 
 
 def reports(*, peer=None, api=None, **changes):
-    """What servers tell; without certificates unless some are given."""
+    """The servers' reports, without certificates unless some are given."""
     certificates = {"peer": peer, "api": api}
     told = {which: each for which, each in certificates.items() if each is not None}
     return {

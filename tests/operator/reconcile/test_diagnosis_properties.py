@@ -1,4 +1,4 @@
-"""What holds of a diagnosis, and of the plan made on it, whatever the servers say."""
+"""Properties of the diagnosis and the plan that hold for any reports."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ SERVERS = 5
 
 @st.composite
 def reports(draw):
-    """Anything that servers could say, also what Raft rules out."""
+    """Arbitrary reports, including those that Raft rules out."""
     found = {}
     size = draw(st.integers(1, SERVERS))
     for name, report in build_reports(size).items():
@@ -63,7 +63,7 @@ def reports(draw):
 
 @st.composite
 def situations(draw):
-    """A zone and what was seen of it: old and new pods, ready or not, of any wished-for size."""
+    """A zone and its facts: current and outdated pods, ready or not, and any desired size."""
     bootstrapped = draw(st.sampled_from([True, True, True, False]))
     zone = build_zone(
         replicas=draw(st.sampled_from([1, 3, 5])), status={"bootstrapped": bootstrapped}

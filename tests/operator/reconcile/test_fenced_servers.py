@@ -1,4 +1,4 @@
-"""Fence a server: never more than the quorum can spare, and what is fenced is left alone."""
+"""Fencing never costs the quorum, and fenced servers are left alone."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def test_fenced_server_is_neither_rolled_nor_removed_nor_called_broken():
 
 
 def test_pod_that_comes_back_is_marked_again():
-    """The mark goes with the pod, the wish does not."""
+    """The annotation is lost with the pod, but the spec still asks for it."""
     zone = build_zone(fencedServers=["zone-1"])
     pods = (build_pod(0), build_pod(1, uid="new"), build_pod(2))
     assert plan(zone, build_observed(zone, pods=pods), NOW).uid == "new"
@@ -113,7 +113,7 @@ def test_forecast_ends_with_a_fenced_leader():
     away=st.sets(st.integers(0, 6), max_size=3),
 )
 def test_quorum_is_never_fenced_away(servers, wanted, away):
-    """Fence after fence, until nothing more is done: a quorum of healthy servers is left."""
+    """After all allowed fences, a quorum of healthy servers is left."""
     away = {each for each in away if each < servers and each != 0}
     zone = build_zone(replicas=servers, fencedServers=[f"zone-{each}" for each in wanted])
     observed = build_observed(

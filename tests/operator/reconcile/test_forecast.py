@@ -1,4 +1,4 @@
-"""A forecast is what the operator then does: compared with its passes in a model of the world."""
+"""A forecast matches what the operator then does in the model world."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ DECISIVE = (RegisterMember, RemoveMember, SetReplicas, ReplacePod, RecordBootstr
 
 
 def essence(step):
-    """What is decided, without what cannot be known before: ids, names of leaders, uids."""
+    """Return a step without what cannot be forecast: IDs, leaders' names and uids."""
     if isinstance(step, RegisterMember | RemoveMember | ReplacePod):
         return type(step).__name__, step.server
     if isinstance(step, SetReplicas):

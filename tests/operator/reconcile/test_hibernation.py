@@ -1,4 +1,4 @@
-"""A zone that sleeps: pods go one by one, volumes and members stay, nothing is called ill."""
+"""Hibernation stops pods one by one, keeps volumes and members, and reports no failure."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ def test_woken_halfway_volumes_are_kept_until_all_pods_are_back():
 
 
 def test_growing_is_not_taken_for_waking():
-    """A member that was just added has no pod yet: the policy is not changed to and fro."""
+    """A new member has no pod yet, which must not toggle the retention policy."""
     zone = build_zone(replicas=5, **DELETED)
     reports = build_reports(4, silent=(3,), learners=(3,))
     step = plan(zone, build_observed(zone, 3, reports=reports), NOW)

@@ -41,7 +41,7 @@ FINDING = {"severity": "unsupported", "kind": "HOST", "id": 7, "name": "esx", "p
 
 
 async def settle(world, passes=8):
-    """What the zone then waits for."""
+    """Reconcile, and return what the zone then waits for."""
     for _ in range(passes):
         await world.run_pass()
         world.step()

@@ -1,4 +1,4 @@
-"""Which operator is at work: the decision, as properties, and what must never happen."""
+"""Leader election among the operator's replicas: its decisions and its safety."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def test_writes_end_before_the_lease(seconds):
 
 @dataclass
 class Model:
-    """Two operators with clocks of their own, one Lease, and pauses and lost calls between them."""
+    """Two operators with their own clocks, one Lease, pauses and lost calls."""
 
     lease: LeaseFacts | None = None
     now: float = 0.0
@@ -77,7 +77,7 @@ class Model:
         return may_write(renewed_before_seconds=None if sent is None else self.now - sent)
 
     def look(self, who: str, delay: float, answered: bool) -> None:
-        """A look at the Lease and what follows; the call takes a time, and may get no answer."""
+        """Read the Lease and act on it. The call takes time, and its response may be lost."""
         sent, lease = self.now, self.lease
         version = lease.version if lease else ""
         if self.seen[who][0] != version:
@@ -173,7 +173,7 @@ class Work:
 
 @pytest.fixture
 def hasty(monkeypatch):
-    """A hundredth of all times."""
+    """Divide all timeouts by 100."""
     for name in ("RENEW_SECONDS", "RENEW_DEADLINE_SECONDS", "RETRY_SECONDS"):
         monkeypatch.setattr(lease_holder, name, getattr(lease_holder, name) / 100)
 
@@ -215,7 +215,7 @@ async def test_a_holder_that_cannot_renew_stops(hasty):
 
 
 async def test_a_process_that_was_stopped_for_long_writes_nothing_when_it_goes_on():
-    """Before its own task has noticed anything."""
+    """Even before its renewal task has noticed the pause."""
     now = [0.0]
     work = Work()
     holder = LeaseHolder(Lease({}, "a"), clock=lambda: now[0])

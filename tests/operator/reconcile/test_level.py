@@ -1,4 +1,4 @@
-"""A zone whose level is held goes to a new release and back."""
+"""A zone whose level is held can be upgraded and downgraded again."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ async def test_without_a_word_the_level_rises_and_what_was_held_by_hand_stays():
 
 
 def observe(zone, *levels, **changes):
-    """Servers of these levels; None is a release that knows none."""
+    """Servers with these levels; None is a server that reports no level."""
     reports = build_reports(len(levels))
     for name, known in zip(reports, levels, strict=True):
         held = False if name == "zone-0" else None

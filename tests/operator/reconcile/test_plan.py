@@ -1,4 +1,4 @@
-"""One situation, one step: the table of the plan."""
+"""The step that the plan chooses in each situation."""
 
 from __future__ import annotations
 
@@ -464,7 +464,7 @@ def test_template_that_the_controller_has_not_seen_is_no_reason():
     statefulset = replace(observed.statefulset, is_current=False)
     old = tuple(build_pod(each, revision="old") for each in range(3))
     behind = replace(observed, pods=old, statefulset=statefulset)
-    # Nor is it convergence: a user who waits for that would be told too early.
+    # The zone must not be reported as converged yet either.
     assert wait_reason(ZONE, behind) == "StatefulSetNotObserved"
 
 

@@ -1,4 +1,4 @@
-"""spec.bootstrap.restore: who founds the zone, from what, and that nobody does so twice."""
+"""spec.bootstrap.restore: which server restores the zone, from what, and only once."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def build_new(**restore):
 
 
 def build_begun(zone, **changes):
-    """The zone has its secrets, and no object yet."""
+    """Facts of a zone that has its Secrets, but no other object yet."""
     observed = build_observed(zone, 1, reports={}, **changes)
     authority = ObservedAuthority(UUID, False, "fingerprint")
     return replace(
@@ -164,7 +164,7 @@ def test_the_daemon_reads_what_the_operator_writes(server, source):
     found = forced_bootstrap.parse(ForcedBootstrap("7f0c-uid", server, source).text())
     assert found is not None
     assert (found.id, found.server, found.source) == ("7f0c-uid", server, source)
-    # Whoever is not named makes way, also when nobody is named any more.
+    # Every other server sets its database aside, even once no server is named.
     task = forced_bootstrap.decide(found, done="", server="zone-2")
     assert task is forced_bootstrap.Task.MAKE_WAY
 

@@ -1,4 +1,4 @@
-"""Schedules across clock changes, and retention whatever there is."""
+"""Schedules across daylight saving changes, and retention of arbitrary backups."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def test_what_is_left_is_bounded_and_stays(*, found, retention):
 
 @given(found=BACKUPS, retention=RETENTIONS, hours=st.integers(1, 2000))
 def test_a_newer_one_brings_back_nothing(*, found, retention, hours):
-    """What expired stays expired when another backup is taken: deleting it was no mistake."""
+    """An expired backup stays expired when another is taken, so deleting it was safe."""
     backups = build(found)
     before = {each.name for each in find_expired(backups, retention)}
     newer = build([(24 * 90 + hours, True, True)])

@@ -1,4 +1,4 @@
-"""OneZoneTasks: one situation, one step. Whole courses are in ``test_tasks_in_a_world``."""
+"""The plan for OneZoneTasks. ``test_tasks_in_a_world`` runs them from start to finish."""
 
 from __future__ import annotations
 
@@ -227,7 +227,7 @@ def test_a_member_is_removed_first_and_then_its_volume_and_pod():
 
 
 def without(reports, ordinal):
-    """What the servers say when one of them is no member any more."""
+    """The servers' reports after one of them has been removed."""
     return {
         name: replace(
             each, members=tuple(m for m in each.members if m.name != f"zone-{ordinal}")
@@ -329,7 +329,7 @@ def test_the_only_server_is_not_replaced():
 
 
 def lost(*, silent=(0, 2), log=(4, 90), **changes: Any) -> dict[str, Any]:
-    """Most servers are silent: no quorum, and that is certain."""
+    """Facts in which most servers are down, so that the quorum is certainly lost."""
     reports = build_reports(leader=None, silent=silent)
     reports = {
         name: replace(each, log_term=log[0], log_index=log[1]) for name, each in reports.items()

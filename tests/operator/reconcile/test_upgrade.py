@@ -1,4 +1,4 @@
-"""Which version may follow which, and what becomes of an image that may not."""
+"""Upgrade paths, and what happens to a blocked image."""
 
 from __future__ import annotations
 
@@ -190,7 +190,7 @@ def test_image_without_a_version_is_not_held_back():
 
 
 def test_reverting_a_crashing_image_is_allowed_halfway():
-    """It never told a version: only the ones that run count."""
+    """The crashing image never reported a version, and only running servers count."""
     zone, observed = asked("example.org/oned:0.1.0")
     live = {**observed.objects}
     live["StatefulSet", "zone"] = {

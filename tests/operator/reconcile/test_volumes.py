@@ -50,7 +50,7 @@ def build_volume(ordinal, has="10Gi", asked=None, **changes):
 
 
 def facts(*changed, before=None, leader=0, servers=3, **changes):
-    """A zone that was made with ``before``, and these volumes in place of those that it made."""
+    """Facts of a zone that was created with ``before``, with these volumes replaced."""
     zone = build_zone(replicas=servers, storage=before or SMALL)
     by_name = {each.name: each for each in changed}
     size = zone.spec.storage.size
@@ -75,7 +75,7 @@ def wanting(servers=3, status=None, **storage):
 
 
 def step_of(zone, observed):
-    """The step after the objects, which a change of volumes does not concern, are written."""
+    """Return the step that follows once the other objects have been applied."""
     step = plan(zone, observed, NOW)
     while isinstance(step, ApplyObjects):
         live = {(each["kind"], each["metadata"]["name"]): each for each in step.manifests}
@@ -93,7 +93,7 @@ def condition(zone, observed):
 
 
 def refused(zone, message=SAID, generation=None):
-    """The zone with a refusal in its status, said of this generation."""
+    """The zone with a refusal for this generation in its status."""
     known = {
         "type": "VolumesInSync",
         "status": "False",
@@ -184,7 +184,7 @@ def test_driver_that_fails_is_trouble_and_others_are_not_asked():
 
 
 def test_smaller_amount_is_asked_for_after_an_expansion_that_cannot_be():
-    """Kubernetes lets a PVC ask for less than before, while that is more than it has."""
+    """A PVC's request may be lowered, as long as it exceeds the capacity."""
     stuck = build_volume(1, asked="900Ti", resize="Infeasible", is_resize_failing=True)
     step = step_of(wanting(**LARGE), facts(stuck))
     assert isinstance(step, ExpandVolume)
@@ -238,7 +238,7 @@ def test_full_disk_grows_without_waiting_for_the_rest():
 
 
 def test_full_disks_grow_without_a_quorum():
-    """Two at once have no vote to lose: each is asked, and none waits for the other."""
+    """Full servers cannot vote anyway, so neither expansion waits for the other."""
     observed = facts(
         build_volume(1, asked="20Gi"), reports=full(1, 2, leader=None), route=facts().route
     )
@@ -269,7 +269,7 @@ def test_statefulset_is_made_anew_with_the_pods_that_it_had():
     assert step.manifest["spec"]["template"] == live["spec"]["template"]
     claim = step.manifest["spec"]["volumeClaimTemplates"][0]["spec"]
     assert claim["resources"]["requests"]["storage"] == "20Gi"
-    # And this is what the plan of objects makes when the old one is gone.
+    # The same manifest is applied once the old StatefulSet is gone.
     without = {key: each for key, each in observed.objects.items() if key[0] != "StatefulSet"}
     gone = replace(observed, objects=without, statefulset=None)
     made = plan(zone, gone, NOW)
@@ -338,7 +338,7 @@ def test_smaller_size_holds_up_nothing_else():
 
 
 def test_expansion_that_did_not_come_about_is_taken_back():
-    """One server has the size that was refused to the others: that is no shrinking."""
+    """Going back to a size that some server still has is not shrinking."""
     observed = facts(build_volume(1, "20Gi"))
     zone = wanting(**SMALL)
     assert isinstance(step_of(zone, observed), Nothing)
@@ -373,7 +373,7 @@ def test_refused_is_asked_for_anew_after_a_change_and_after_a_while():
 
 
 def test_refused_size_that_is_set_back_leaves_nothing_behind():
-    """Not even where new servers would have got the size: the template follows."""
+    """The PVC template is reverted too."""
     back = wanting(**SMALL)
     after = facts(*(build_volume(each) for each in range(3)), before=LARGE)
     assert isinstance(step_of(back, after), RecreateStatefulSet)

@@ -1,4 +1,4 @@
-"""Planned changes wait for a window, or for a word about the leader; repairs wait for nothing."""
+"""Rollouts wait for a maintenance window or the leader's approval. Repairs do not wait."""
 
 from __future__ import annotations
 
@@ -147,7 +147,7 @@ def test_night_in_which_clocks_change_has_its_windows():
     offset=st.integers(0, 4 * 24 * 60),
 )
 def test_windows_are_open_as_long_as_they_say(minute, hour, length, offset):
-    """Against the same, counted day by day."""
+    """Compare with a naive computation, day by day."""
     window = MaintenanceWindow(schedule=f"{minute} {hour} * * *", duration_minutes=length)
     now = NOW + timedelta(minutes=offset)
     today = now.replace(hour=hour, minute=minute)

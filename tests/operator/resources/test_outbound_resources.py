@@ -1,4 +1,4 @@
-"""spec.outbound: the way of servers and Jobs to marketplaces and S3."""
+"""spec.outbound: how servers and Jobs reach marketplaces and S3."""
 
 from __future__ import annotations
 

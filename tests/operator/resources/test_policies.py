@@ -1,6 +1,6 @@
-"""Who reaches whom behind a zone's NetworkPolicies, judged by an evaluator of Kubernetes' rules.
+"""What a zone's NetworkPolicies allow, according to an evaluator of Kubernetes' rules.
 
-That a network which enforces them agrees is shown by tests/e2e/test_network_policy.py.
+tests/e2e/test_network_policy.py checks the same on a network that enforces them.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ def test_by_default_there_are_none():
     ],
 )
 def test_who_gets_in_where_nobody_is_named(source, ports):
-    """The API is open, since sessions guard it; everything else is the zone's own."""
+    """The API is open because it needs a login. All other ports are internal."""
     assert reaches(policies(), source, SERVER, API, PEER, ADMIN, 22) == ports
 
 
@@ -106,7 +106,7 @@ def test_who_gets_in_where_nobody_is_named(source, ports):
     ],
 )
 def test_who_gets_in_where_some_are_named(source, ports):
-    """What the zone itself needs does not have to be named."""
+    """The zone's own traffic is allowed without being listed."""
     made = policies(
         clientsFrom=[
             {"podSelector": {"matchLabels": {"role": "front-end"}}},
@@ -144,7 +144,7 @@ def test_where_servers_get_to():
     assert is_let_through(made, SERVER, OUTSIDE, 53, "UDP")
     assert is_let_through(made, SERVER, OUTSIDE, 53)
     assert not is_let_through(made, SERVER, OUTSIDE, 123, "UDP")
-    # While one of them begins with a backup, the store is reached as well.
+    # During a restore, servers may reach the store too.
     made = policies(restore=s3("http://store:9000"))
     assert reaches(made, SERVER, OUTSIDE, 80, 9000) == [9000]
 
@@ -155,7 +155,7 @@ def test_jobs_of_backups_get_to_the_servers_and_to_their_store_and_nobody_gets_t
     assert reaches(policies(storages=(s3(),)), JOB, OUTSIDE, 443, 6443) == [443]
     stores = (s3("http://one"), s3("https://two:9000"), s3("https://three/path"))
     assert reaches(policies(stores), JOB, OUTSIDE, 80, 443, 9000, 22) == [80, 443, 9000]
-    # A URL that leads nowhere is for the Job to complain about.
+    # An invalid URL is reported by the Job.
     assert reaches(policies((s3("https://store:none"),)), JOB, OUTSIDE, 443) == [443]
     volume = BackupStorage.model_validate({"volume": {"claimName": "backups"}})
     assert reaches(policies((volume,)), JOB, OUTSIDE, 443, 80) == []
@@ -194,7 +194,7 @@ async def test_operators_own_namespace_is_filled_in():
 
 
 async def test_foreign_policies_stay():
-    """What carries the zone's label and another owner, or another name, is not the operator's."""
+    """A policy with the zone's label but another owner or name is not the operator's."""
     world = await grown(1)
     theirs = {"metadata": {"labels": naming.object_labels("zone"), "ownerReferences": []}}
     owned = {"uid": "somebody", "kind": "Other"}

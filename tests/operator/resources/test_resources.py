@@ -1,6 +1,6 @@
-"""Objects of a zone as golden YAML, and when an object is right.
+"""A zone's objects as golden YAML, and drift detection.
 
-``ONEZONE_REWRITE=1 pytest …`` writes the golden files again; read them before committing.
+``ONEZONE_REWRITE=1 pytest …`` rewrites the golden files; read them before committing.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ SPECS = {
 
 
 class Readable(yaml.SafeDumper):
-    """Shows a text of several lines as such, and no anchors."""
+    """Writes multi-line text as a block, and no anchors."""
 
     def ignore_aliases(self, data):
         return True

@@ -1,11 +1,10 @@
-"""An upgrade of the operator restarts no server: the pod's template is what it was.
+"""Upgrading the operator restarts no server, because the pod template does not change.
 
-``data/templates.yaml`` holds digests of the template of some specs for each version of it, and why
-it became another. An operator that renders anything else would roll every zone of every user, so a
-new one takes an entry, with the reason that goes into the release notes.
+``data/templates.yaml`` has the template's digests for some specs, for each version of it, and why
+it changed. Any change rolls every zone of every user, so it needs a new entry, with the reason for
+the release notes.
 
-The image is no part of this: where a OneZone names none it is the operator's setting, and zones
-that must not follow it name theirs.
+The image is excluded: its default is a setting of the operator, which zones can override.
 """
 
 from __future__ import annotations

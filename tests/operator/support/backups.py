@@ -31,10 +31,10 @@ class Backups(Servers):
     job_failures: int = 0
     """The next so many Jobs fail."""
     import_report: dict[str, Any] = field(default_factory=lambda: {"status": "ready", **FOUND})
-    """What a dry run finds."""
+    """The result of a dry run."""
 
     def run_jobs(self) -> None:
-        """One second in the life of the Jobs and of what owns them."""
+        """Advance the Jobs and their owners by one second."""
         owners = {live["metadata"]["uid"] for live in self.objects.values()}
         for (kind, name), job in list(self.objects.items()):
             if kind != "Job":
@@ -80,7 +80,7 @@ class Backups(Servers):
         }
 
     def _check_let_through(self, spec: dict[str, Any]) -> None:
-        """The Jobs' policy, if there is one, knows the port of the store."""
+        """Check that the Jobs' NetworkPolicy, if there is one, allows the store's port."""
         policy = self.objects.get(("NetworkPolicy", naming.backups_policy_name(ZONE)))
         variables = {each["name"]: each.get("value") for each in spec["containers"][0]["env"]}
         if policy is None or "AWS_ENDPOINT_URL" not in variables:
@@ -115,7 +115,7 @@ class Backups(Servers):
         self.stored.pop(location, None)
 
     def good_locations(self) -> list[str]:
-        """Files of backups that are said to have succeeded."""
+        """The files of the backups whose status reports success."""
         return [
             live["status"]["location"]
             for (kind, _), live in self.objects.items()

@@ -1,8 +1,7 @@
-"""The world of ``support.world`` seen through the operator's own cache, which is behind.
+"""The model world behind the operator's real, lagging cache.
 
-The real ``Store`` and ``CachedKube`` stand between the operator and the model. What changes in the
-model becomes an event of a watch; the last ``behind`` of them have not arrived yet, unless the
-operator waits for what it wrote itself.
+``Store`` and ``CachedKube`` sit between the operator and the model. Every change becomes a watch
+event. The last ``behind`` events are withheld, unless the operator waits for its own write.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ LATE_STEPS = 3
 
 
 class LaggingStore(Store):
-    """Lets events arrive when they are waited for: nothing else runs meanwhile."""
+    """Delivers events when they are awaited, since nothing else runs meanwhile."""
 
     arrive: Callable[[], bool]
 
@@ -39,7 +38,7 @@ class LaggingStore(Store):
 
 @dataclass
 class CachedWorld(World):
-    """Attributes: ``behind``, events that the cache of the operator has not heard of."""
+    """A world whose operator's cache lags by ``behind`` events."""
 
     behind: int = 0
     _texts: dict[tuple[str, str], str] = field(default_factory=dict)
@@ -88,7 +87,7 @@ class CachedWorld(World):
         super()._end()
 
     def record(self) -> None:
-        """Make events of what changed since the last time."""
+        """Turn the changes since the last call into watch events."""
         if self._store is None:
             return
         for key, live in self.objects.items():
@@ -112,7 +111,7 @@ class CachedWorld(World):
         self._events.append((self._steps, key[0], {"type": kind, "object": json.loads(text)}))
 
     def _arrive(self) -> bool:
-        """The next event is heard of; False if there is none."""
+        """Deliver the next event. Return False if there is none."""
         if not self._events:
             return False
         _, kind, event = self._events.popleft()

@@ -1,7 +1,7 @@
-"""What the servers of the model do with certificates: each loads them when the kubelet brings them.
+"""Models how servers load certificates when the kubelet updates their files.
 
-At every moment any two servers that run must accept each other, and clients every server: whoever
-rotates certificates may not count on files arriving everywhere at once.
+At every moment, any two running servers must accept each other, and clients every server. A
+rotation must not assume that files arrive everywhere at once.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from onezone_operator.models.observed import ReportedCertificate
 from tests.operator.support.cluster import ZONE, Cluster, ViolationError
 
 DELAY = 2
-"""Ticks by which each server is later than the one before with what a Secret holds."""
+"""Ticks by which each server gets a changed Secret later than the one before."""
 
 
 class Certificates:
-    """What one server has loaded: of its peers' port, and of the API's if that is https."""
+    """The certificates that a server has loaded: for peers, and for the API if it uses HTTPS."""
 
     def __init__(self) -> None:
         self.trusted: dict[str, bytes] = {}
@@ -32,7 +32,7 @@ class Certificates:
         self.due_in: int | None = None
 
     def load(self, which: str, authority: bytes, certificate: bytes) -> None:
-        """Take these, if they fit each other; else those before stay."""
+        """Load these if the CA has issued the certificate; else keep the previous ones."""
         if _is_issued(certificate, authority):
             self.trusted[which], self.shown[which] = authority, certificate
 
@@ -46,7 +46,7 @@ class Certificates:
 
 
 def run_kubelet(cluster: Cluster, name: str, loaded: Certificates) -> None:
-    """Bring files at once to a server that starts, and late to others: what is there by then."""
+    """Update a server's files: at once if it is starting, else with a delay."""
     secrets = (naming.peers_secret_name(ZONE), naming.tls_secret_name(ZONE))
     version = tuple(
         cluster.objects[("Secret", secret)]["metadata"]["resourceVersion"]
@@ -74,7 +74,7 @@ def _load(cluster: Cluster, name: str, loaded: Certificates) -> None:
 
 
 def check_acceptance(servers: dict[str, Certificates]) -> None:
-    """Raise unless each accepts each, at both ports."""
+    """Raise unless all servers accept each other, on both ports."""
     for one, mine in servers.items():
         for other, theirs in servers.items():
             for which in mine.trusted.keys() & theirs.shown.keys():

@@ -1,7 +1,7 @@
 """A model of Kubernetes: the API that the operator calls, and the controllers behind it.
 
-Every call, reading or writing, has a number. At a given one the operator's process ends: before
-the call takes effect, or after it, when the answer is lost.
+Calls are numbered. The operator can be killed at a given call: before it takes effect, or
+afterwards, so that the response is lost.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ READING = ("get", "list", "read")
 
 
 class CutOffError(BaseException):
-    """The operator's process ended here."""
+    """The operator's process was killed here."""
 
 
 class ViolationError(AssertionError):
-    """Something happened that must never happen."""
+    """An invariant was violated."""
 
 
 @dataclass
@@ -57,7 +57,7 @@ class Cluster:
     pod_stays: int = 0
     """Ticks that a pod takes to go, and a PVC that is deleted."""
     controller_takes: int = 0
-    """Ticks in which the StatefulSet's controller does nothing, after each in which it does."""
+    """Ticks for which the StatefulSet's controller pauses after each run."""
     expandable: bool = True
     """Whether storage classes let volumes grow."""
     growth_takes: int = 1
@@ -69,9 +69,9 @@ class Cluster:
     writes: int = 0
     """Objects that were changed."""
     requests: list[str] = field(default_factory=list)
-    """Every call, reading ones too: those begin with ``READING``."""
+    """Every call. Reads start with ``READING``."""
     job_pods: dict[str, dict[str, Any]] = field(default_factory=dict)
-    """Pods of backup Jobs that are over: apart from the servers'."""
+    """The pods of finished backup Jobs, kept apart from the servers' pods."""
     cut_before: int | None = None
     cut_after: int | None = None
     is_dead: bool = False
@@ -94,7 +94,7 @@ class Cluster:
         }
 
     def fenced(self) -> set[str]:
-        """Servers whose pods are marked: they answer, and take no part."""
+        """Return the fenced servers, which answer but take no part in the zone."""
         return {
             name
             for (kind, name), pod in self.objects.items()
@@ -130,7 +130,7 @@ class Cluster:
         ]
 
     async def apply(self, manifest: dict[str, Any], *, manager: str) -> dict[str, Any]:
-        """As the API server does: a version alone keeps nobody from making what is not there."""
+        """Like the API server, create a missing object regardless of its resourceVersion."""
         assert manager
         kind, name = manifest["kind"], manifest["metadata"]["name"]
         self._begin(f"apply {kind} {name}", writes=True)
@@ -250,12 +250,12 @@ class Cluster:
         self._end()
 
     def _check_claims(self, manifest: dict[str, Any], live: dict[str, Any]) -> None:
-        """What the API server lets nobody change in a StatefulSet."""
+        """Refuse changes to a StatefulSet's immutable fields."""
         if manifest["spec"]["volumeClaimTemplates"] != live["spec"]["volumeClaimTemplates"]:
             raise Invalid("spec: Forbidden: updates to statefulset spec for fields other than …")
 
     def _check_growth(self, name: str, live: dict[str, Any], change: dict[str, Any]) -> None:
-        """What the API server says to a PVC that asks for another size."""
+        """Validate a PVC's new size as the API server does."""
         size = change["spec"]["resources"]["requests"]["storage"]
         known = live["spec"]["resources"]["requests"]["storage"]
         if amount(size) > amount(known) and not self.expandable:
@@ -265,7 +265,7 @@ class Cluster:
         self.check_growth(name.removeprefix(f"{naming.DATA_VOLUME}-"), size)
 
     def _condemn(self, claim: str) -> None:
-        """A PVC that is deleted stays until its pod is gone."""
+        """Mark a PVC as deleted. It remains until its pod is gone."""
         live = self.objects[("PersistentVolumeClaim", claim)]
         live["condemned"] = True
         live["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
@@ -282,10 +282,10 @@ class Cluster:
         """Raise if the loss of this pod breaks something."""
 
     def check_growth(self, name: str, size: str) -> None:
-        """Raise if it breaks something that this server's volume is asked to grow."""
+        """Raise if expanding this server's volume breaks something."""
 
     def check_orphaning(self) -> None:
-        """Raise if it breaks something that the StatefulSet goes without its pods."""
+        """Raise if deleting the StatefulSet without its pods breaks something."""
 
     def check_delete_claim(self, name: str) -> None:
         """Raise if the loss of this server's volume breaks something."""
@@ -296,7 +296,7 @@ class Cluster:
     # The controllers
 
     def run_statefulset(self) -> None:
-        """Make PVCs and pods that are missing, let pods go that are too many."""
+        """Create missing PVCs and pods, and delete surplus pods."""
         live = self.objects.get(("StatefulSet", ZONE))
         self._controller_rests -= 1
         if live is None or self._controller_rests >= 0 or "going" in live:
@@ -322,7 +322,7 @@ class Cluster:
             owner = {"kind": "StatefulSet", "uid": live["metadata"]["uid"]}
             owners = [owner] if policy.get("whenDeleted") == "Delete" else []
             self._claim(name)["metadata"]["ownerReferences"] = owners
-            # A PVC of an earlier pod that is about to go is waited for.
+            # Wait for a terminating PVC of an earlier pod.
             if ("Pod", name) not in self.objects and "condemned" not in self._claim(name):
                 self._make_pod(name, live["spec"]["template"], revision)
 
@@ -367,7 +367,7 @@ class Cluster:
         self.put("Pod", name, pod)
 
     def run_pods(self, ready: set[str]) -> None:
-        """Pods and PVCs that are going go; the others are ready or not."""
+        """Remove terminating pods and PVCs, and set the readiness of the others."""
         for (kind, name), live in list(self.objects.items()):
             if "going" in live:
                 live["going"] -= 1
@@ -391,7 +391,7 @@ class Cluster:
         return self.objects[("PersistentVolumeClaim", f"{naming.DATA_VOLUME}-{name}")]
 
     def _capacity(self, server: str) -> str:
-        """What a server's volume has."""
+        """Return the size of a server's volume."""
         return _size_of(self._claim(server))
 
     def _is_growing(self, server: str) -> bool:
@@ -406,7 +406,7 @@ class Cluster:
     # What others do
 
     def lose_volume(self, name: str) -> None:
-        """The volume and the pod are gone; the StatefulSet makes both again."""
+        """Delete a server's volume and pod, which the StatefulSet then recreates."""
         self.objects.pop(("PersistentVolumeClaim", f"{naming.DATA_VOLUME}-{name}"), None)
         self.objects.pop(("Pod", name), None)
         self.disks.pop(name, None)
@@ -415,7 +415,7 @@ class Cluster:
         self.objects.pop(("Pod", name), None)
 
     def scale_statefulset(self, replicas: int) -> None:
-        """What a meddler does."""
+        """Scale the StatefulSet behind the operator's back."""
         live = self.objects[("StatefulSet", ZONE)]
         live["spec"]["replicas"] = replicas
         self.touch(live)
@@ -450,7 +450,7 @@ class Cluster:
         return self._number
 
     def _begin(self, request: str, *, writes: bool = False) -> None:
-        """A call reaches the server, unless the operator ended before."""
+        """Start a call, unless the operator is killed before it."""
         if self.is_dead:
             raise CutOffError
         self.requests.append(request)
@@ -459,7 +459,7 @@ class Cluster:
             self._cut()
 
     def _end(self) -> None:
-        """A call was carried out; its answer does not reach an operator that ended."""
+        """Finish a call. Its response is lost if the operator is killed now."""
         if len(self.requests) == self.cut_after:
             self._cut()
 

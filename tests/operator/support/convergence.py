@@ -14,11 +14,12 @@ from tests.operator.support.operations import DELETED, EXPOSED, HTTPS, Operation
 from tests.operator.support.world import World
 
 UNDISTURBED_PASSES_MAX = 60
-"""An operation that nobody cuts off converges within so many reconciliations."""
+"""An uninterrupted operation converges within this many reconciliations."""
 
 RECOVERY_PASSES_MAX = 3
-"""A killed operator costs at most so many passes more: the one that was cut off, and those in which
-the next one waits for what the first has begun."""
+"""Extra passes that a kill may cost: the interrupted one, and those in which the successor waits
+for what was started.
+"""
 
 IDLE_PASSES = 2
 """Passes after convergence in which nothing may be written."""
@@ -31,13 +32,10 @@ async def prepare(
     controller_takes: int = 0,
     kind: type[World] = World,
 ) -> bytes:
-    """The world right after the operation was started.
+    """Return the world right after the operation has started.
 
-    Args:
-        operation: which.
-        ticks: how slow pods, PVCs and changes of the server set are.
-        controller_takes: how slow the StatefulSet's controller is.
-        kind: of the world.
+    ``ticks`` is the latency of pods, PVCs and membership changes, ``controller_takes`` that of the
+    StatefulSet's controller, and ``kind`` the class of the world.
     """
     world = kind(pod_stays=ticks, commit_takes=ticks, controller_takes=controller_takes)
     if operation.servers:
@@ -77,7 +75,7 @@ async def _settle(world: World) -> None:
 
 
 class Observer:
-    """Looks at a world after each reconciliation and each second."""
+    """Checks the invariants after each reconciliation and each second."""
 
     def __init__(self, world: World, operation: Operation | None = None) -> None:
         self.world = world
@@ -87,17 +85,13 @@ class Observer:
         self.is_asleep = False
 
     def look(self) -> None:
-        """What must hold at any moment.
-
-        Raises:
-            ViolationError: it does not.
-        """
+        """Raise ``ViolationError`` if an invariant does not hold."""
         world, operation = self.world, self.operation
         if not world.members or (operation is not None and operation.is_outage):
             return
         running = world.running()
         away = [member.name for member in world.members if member.name not in running]
-        # From the first word until all are awake again.
+        # From the request to hibernate until all servers are back.
         self.is_asleep = world.is_to_sleep() or (self.is_asleep and bool(away))
         if not self.is_asleep:
             if not world.has_quorum():
@@ -124,14 +118,14 @@ async def converge(
     before_pass: Callable[[World], None] = lambda _: None,
     operation: Operation | None = None,
 ) -> int:
-    """Run passes until all is as desired, then idle ones; how many the first took.
+    """Reconcile until the zone is as desired, then run idle passes. Return the former's number.
 
     Args:
-        world: where the operator works, and may be cut off.
-        passes_max: bound of the passes.
-        outage: seconds until the next operator starts after one was cut off.
-        before_pass: called before each.
-        operation: what was started, where it allows more than others do.
+        world: the world, in which the operator may be killed.
+        passes_max: the limit of passes.
+        outage: seconds until a killed operator's successor starts.
+        before_pass: called before each pass.
+        operation: the running operation, if it relaxes some invariants.
     """
     observer = Observer(world, operation)
     observer.is_asleep = not world.running()
@@ -154,7 +148,7 @@ async def converge(
 
 
 def check_truth(world: World) -> None:
-    """A reconciliation that was finished tells nobody to go on before it is time."""
+    """Check that the status does not report convergence too early."""
     if world.says_converged() and not world.is_converged():
         raise ViolationError(f"called converged: {world.zone().status.plan} {world.members}")
     if world.says_in_sync() and not world.is_in_sync():
@@ -201,7 +195,7 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
 
 
 def _objects(names: set[str], pods: set[str]) -> set[tuple[str, str]]:
-    """All objects that there shall be."""
+    """Return all objects that should exist."""
     return {
         (naming.KIND, ZONE),
         ("Secret", "zone-auth"),
@@ -240,7 +234,7 @@ def _policies(world: World) -> set[tuple[str, str]]:
 
 
 def _check_certificates(world: World, names: set[str]) -> None:
-    """One CA, which issued everything, and nothing for servers that are no more."""
+    """Check that one CA has issued everything, and that removed servers have no certificate."""
     authority = world.objects[("Secret", "zone-ca")]
     assert set(authority["data"]) == {"tls.crt", "tls.key"}
     assert set(authority["metadata"]["annotations"]) == {
@@ -250,7 +244,7 @@ def _check_certificates(world: World, names: set[str]) -> None:
     peers = world.objects[("Secret", "zone-peers")]["data"]
     files = {f"{name}.{suffix}" for name in names for suffix in ("crt", "key")}
     assert set(peers) == {naming.AUTHORITY_KEY, naming.ONE_KEY, *files}
-    # What was encrypted once must be readable for good: the key is kept where the password is.
+    # Encrypted values must stay readable, so the key is kept with the password.
     assert peers[naming.ONE_KEY] == world.objects[("Secret", "zone-auth")]["data"][naming.ONE_KEY]
     secrets = [peers]
     if world.zone().spec.tls.enabled:
@@ -269,9 +263,9 @@ def _check_route(world: World) -> None:
 
 
 def _check_pods(world: World) -> None:
-    """Each pod started with the present configuration, and none may make a database again.
+    """Check that every pod has the current configuration, and that none may bootstrap again.
 
-    What was made once is what the zone was made with.
+    Values that are generated once must still be the original ones.
     """
     data = world.objects[("ConfigMap", "zone-config")]["data"]
     assert data[naming.BOOTSTRAP_KEY] == ""

@@ -1,4 +1,4 @@
-"""Facts for tests: a healthy zone of some servers, and what it takes to change one thing of it."""
+"""Builders of facts for tests: a healthy zone, with overrides."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def build_reports(
     learners: tuple[int, ...] = (),
     settled: bool = True,
 ) -> dict[str, ServerReport]:
-    """What the servers say; a silent one is not heard by the leader either."""
+    """The servers' reports. A silent server has no contact with the leader either."""
     reports = {}
     for ordinal in range(servers):
         if ordinal in silent:
@@ -96,7 +96,7 @@ def build_reports(
 
 
 def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZone:
-    """A zone where all objects are as they shall be."""
+    """Facts of a zone whose objects all match their manifests."""
     reports = changes.pop("reports", None)
     if reports is None:
         reports = build_reports(servers)

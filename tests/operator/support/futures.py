@@ -1,12 +1,11 @@
-"""Worlds that go on alike, so that what comes after is tried once.
+"""Recognizes equivalent worlds, so that each continuation is tested only once.
 
-Runs in which the operator was killed at different calls soon come to the same world, mostly the
-one of the undisturbed run, a pass later. What follows depends on that world alone, so that a run is
-over when it comes to one from which another run has come to a good end.
+Runs with kills at different calls soon reach the same state, usually that of the undisturbed run a
+pass later. A run can stop when it reaches a state from which another has succeeded.
 
-Two worlds are the same if they differ in nothing but names that are counted up (uids, versions,
-addresses), what the status tells of the past, and times. Of times only those matter that ``plan``
-compares with the present within a run's minute: of these the age counts.
+Worlds are equivalent if they differ only in counters (uids, versions, addresses), the status's
+history, and times. The exception is the age of times that ``plan`` compares with the present within
+a run's minute.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ _UNSEEN = frozenset(
         "writes",
     }
 )
-"""What the model notes for the tests."""
+"""The model's bookkeeping for tests, which is ignored."""
 
 _COUNTED = re.compile(r'(uid-|"10\.0\.0\.|"resourceVersion": "|"v)(\d+)')
 _MOMENT = re.compile(r'"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[^"]*"')
@@ -49,9 +48,9 @@ _MOMENT = re.compile(r'"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[^"]*"')
 
 @dataclass
 class Futures:
-    """Worlds of one operation from which a run came to a good end, with the passes that it took.
+    """The states from which a run of one operation has succeeded, and the passes that it took.
 
-    None is remembered unless ``is_kept``: then each run is followed to its end.
+    Without ``is_kept``, nothing is remembered and every run is completed.
     """
 
     operation: Operation
@@ -59,13 +58,13 @@ class Futures:
     passes_left: dict[str, int] = field(default_factory=dict)
 
     def note(self, trail: Sequence[str | None], passes: int) -> None:
-        """A run came to a good end after these passes; ``trail`` has the world before each."""
+        """Record a successful run. ``trail`` has the state before each pass."""
         for number, state in enumerate(trail):
             if self.is_kept and state is not None:
                 self.passes_left[state] = passes - number
 
     async def follow(self, world: World, passes_max: int, *, outage: int = 0) -> int:
-        """``converge`` and ``check_end``, up to a world that is known; how many passes it takes."""
+        """Run ``converge`` and ``check_end`` until a known state. Return the number of passes."""
         trail: list[str | None] = []
 
         def look(now: World) -> None:
@@ -87,15 +86,15 @@ class Futures:
 
 
 class _KnownError(Exception):
-    """What follows was tried."""
+    """Ends a run that has reached a known state."""
 
 
 def identify(world: World) -> str:
-    """Equal for worlds that go on alike."""
+    """Return a key that is equal for equivalent worlds."""
     state = {key: value for key, value in vars(world).items() if key not in _UNSEEN}
     state["objects"] = {f"{kind}/{name}": live for (kind, name), live in world.objects.items()}
     state["objects"][f"{naming.KIND}/{ZONE}"] = _without_history(world)
-    # Clients write all the time: what counts is who lacks how much.
+    # Clients write constantly, so only each server's lag matters.
     state["commit"] = None
     state["disks"] = {
         name: {**vars(disk), "commit": world.commit - disk.commit}
@@ -112,7 +111,7 @@ def identify(world: World) -> str:
 
 
 def _without_history(world: World) -> dict[str, Any]:
-    """The OneZone without the past steps that its status tells."""
+    """Return the OneZone without status.history."""
     live = world.objects[(naming.KIND, ZONE)]
     return {**live, "status": {**live.get("status", {}), "history": None}}
 
@@ -134,7 +133,7 @@ def _ages(world: World) -> list[float | None]:
 
 
 def _memory(world: World) -> list[Any]:
-    """What the operator's process remembers, which one that starts does not."""
+    """Return the operator's in-memory state, which a new process lacks."""
     memories = [] if world.has_no_operator() else world.reconciler().memories.values()
     return [
         [
@@ -148,7 +147,7 @@ def _memory(world: World) -> list[Any]:
 
 
 def _plain(value: Any) -> Any:
-    """What JSON does not know."""
+    """Convert values that JSON cannot encode."""
     if isinstance(value, set):
         return sorted(value)
     if isinstance(value, bytes):

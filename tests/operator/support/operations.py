@@ -1,4 +1,4 @@
-"""Operations on a zone as users start them: what each changes, and what it comes to."""
+"""The operations that users start on a zone, and their expected results."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ class Operation:
     start: Callable[[World], None]
     is_https: bool = False
     is_outage: bool = False
-    """The zone is down before, or for it: only the end can be judged."""
+    """The zone is down before or during it, so only the end state is checked."""
     replaced: str = ""
     """A server that shall get another id and an empty volume."""
     is_done: Callable[[World], bool] = lambda _: True
-    """What it came to."""
+    """Checks the result."""
     is_asleep: bool = False
     """It starts with a zone that is hibernated."""
     fenced: str = ""
@@ -96,7 +96,7 @@ def _leads(server: str) -> Callable[[World], bool]:
 
 
 def _founded(server: str, *, kept: int) -> Callable[[World], bool]:
-    """It was founded once, and that many databases of others are still on their volumes."""
+    """Check that the zone was rebuilt once, and that ``kept`` old databases remain on volumes."""
 
     def is_so(world: World) -> bool:
         aside = [index for disk in world.disks.values() for index in disk.put_aside]
@@ -121,7 +121,7 @@ def _back_up_behind_policies(world: World) -> None:
 
 
 def _reaches(port: int) -> Callable[[World], bool]:
-    """The Jobs of backups do."""
+    """Check that backup Jobs may reach this port."""
 
     def is_so(world: World) -> bool:
         policy = world.objects[("NetworkPolicy", "zone-backup")]["spec"]
@@ -170,7 +170,7 @@ def _keeps(*names: str) -> Callable[[World], bool]:
 def _is_from_backup(world: World) -> bool:
     pods = [pod for (kind, _), pod in world.objects.items() if kind == "Pod"]
     founders = [json.loads(pod["founding"])["server"] for pod in pods]
-    # The first one was replaced when the backup's storage was not needed any more.
+    # The first pod was replaced once the backup's storage was no longer needed.
     return world.rebuilds == [f"{ZONE}-0"] and not any(founders)
 
 
@@ -209,7 +209,7 @@ def _is_imported(world: World) -> bool:
 
 
 def _hibernate_under_a_follower(world: World) -> None:
-    """The last server leads when it all begins."""
+    """Hibernate while the last server leads."""
     world.kill_pod(f"{ZONE}-0")
     world.leader = f"{ZONE}-2"
     world.declare(hibernated=True)
@@ -225,7 +225,7 @@ def _move_server(world: World) -> None:
 
 
 def _is_moved(world: World) -> bool:
-    """The one that was replaced has a volume of the new class."""
+    """Whether the replaced server has a volume of the new storage class."""
     classes = [
         live["spec"]["storageClassName"]
         for (kind, _), live in sorted(world.objects.items())
@@ -236,7 +236,7 @@ def _is_moved(world: World) -> bool:
 
 
 def _keeps_pods(world: World) -> bool:
-    """The pods of the zone's first three servers are those that there were before."""
+    """Whether the first three servers still have their original pods."""
     return all(
         world.objects[("Pod", name)]["metadata"]["uid"] == uid
         for name, uid in world.pods_before.items()

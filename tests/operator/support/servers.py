@@ -22,7 +22,7 @@ from tests.operator.support.certificates import Certificates, check_acceptance, 
 from tests.operator.support.cluster import NAMESPACE, ZONE, Cluster, Disk, ViolationError
 
 LONG_AGO = datetime(2025, 12, 31, tzinfo=UTC)
-"""When a server that is away was last heard of."""
+"""The last contact with a server that is down."""
 
 BACKUP_COMMIT = 5
 """The last entry in the backup that a zone is restored from."""
@@ -43,19 +43,19 @@ class Servers(Cluster):
     members: list[RaftMember] = field(default_factory=list)
     leader: str | None = None
     term: int = 3
-    """There were elections before the first one that is seen."""
+    """Nonzero, as if there had been earlier elections."""
     commit: int = 0
-    """The last entry that a client was told of."""
+    """The last entry that was acknowledged to a client."""
     hook_works: bool = True
     zones_made: int = 0
     session: str = ""
-    """oneadmin's name and password, as they were when the zone was made."""
+    """oneadmin's credentials at the time of the bootstrap."""
     refusal: str = ""
-    """What every change of the server set is refused with."""
+    """The error with which every membership change is refused."""
     commit_takes: int = 0
     """Ticks until a change of the server set is committed."""
     is_late: bool = False
-    """The call arrives long after it was made."""
+    """Whether the current call is a delayed one."""
     loaded: dict[str, Certificates] = field(default_factory=dict)
     """By pod: certificates as its server has them."""
     hand_overs: int = 0
@@ -64,7 +64,7 @@ class Servers(Cluster):
     replaced: set[str] = field(default_factory=set)
     """Servers whose volume was deleted by the operator."""
     known_levels: dict[str, int] = field(default_factory=dict)
-    """By image: the level that its release knows; one that is not here knows none."""
+    """The highest supported level by image. Other images support no levels."""
     level: int = 1
     is_level_held: bool = False
     _unsettled: int = 0
@@ -90,7 +90,7 @@ class Servers(Cluster):
         return str(self.objects[("Pod", name)]["metadata"]["uid"])
 
     def run_servers(self) -> None:
-        """The server that may makes the zone's database, from its certificate's uuid."""
+        """Let the bootstrap server create the database, with the UUID from its certificate."""
         for name in sorted(self.running()):
             disk = self.disks[name]
             pod = self.objects[("Pod", name)]
@@ -119,7 +119,7 @@ class Servers(Cluster):
         )
 
     def _prepare(self, name: str, disk: Disk, request: dict[str, Any]) -> None:
-        """What ``onedb prepare`` does in front of a server."""
+        """Do what ``onedb prepare`` does before a server starts."""
         if disk.founded == request["id"]:
             return
         before, disk.founded = disk.commit, request["id"]
@@ -147,17 +147,17 @@ class Servers(Cluster):
         elif source is not None and not self.is_confirmed():
             raise ViolationError("a backup takes the place of a zone, and nobody asked for that")
         self.commit = disk.commit
-        self.term = 0  # it goes on with that of its log, and former leaders may have gone further
+        self.term = 0  # It continues with its log's term, which may be lower than earlier leaders'.
         self.members = [self._new_member(name, voter=True)]
         self.leader = None
 
     def run_raft(self) -> None:
-        """Elect, replicate, and let learners vote that have caught up."""
+        """Elect a leader, replicate, and promote learners that have caught up."""
         if not self.members or not self.has_quorum():
             self.leader = None
             return
         up = [m.name for m in self.voters() if m.name in self.running() and self._has(m)]
-        # A leader that was started again is none.
+        # A restarted leader has lost its leadership.
         if self.leader not in up or self._uid(self.leader) != self._leading_pod:
             self.leader, self.term = (
                 max(up, key=lambda name: self.disks[name].commit),
@@ -296,7 +296,7 @@ class Servers(Cluster):
         self._end()
 
     def _refuse(self, reason: str) -> None:
-        """The zone refuses this; an operator that looks first does not even ask."""
+        """Refuse a late call. Any other call is a bug, since the operator should have checked."""
         if self.is_late:
             raise ZoneRefused(reason)
         raise ViolationError(reason)
@@ -318,7 +318,7 @@ class Servers(Cluster):
     def check_resize(self, replicas: int) -> None:
         """A pod may go only when its server is no member any more."""
         live = self.objects.get(("StatefulSet", ZONE))
-        # Recreated it takes up the pods that are there, and lets those go that are too many.
+        # A recreated StatefulSet adopts the existing pods, and deletes surplus ones.
         there = [int(name.rpartition("-")[2]) for kind, name in self.objects if kind == "Pod"]
         before = live["spec"]["replicas"] if live is not None else max(there, default=-1) + 1
         if self.is_confirmed() and replicas == 0:
@@ -367,7 +367,7 @@ class Servers(Cluster):
             raise ViolationError(f"the volume of {name} grows while {away} are away")
 
     def check_orphaning(self) -> None:
-        """What belongs to the StatefulSet may go with it; what is small is not done."""
+        """Check that the StatefulSet owns no PVC, and that no volume still has to grow."""
         claims = [live for (kind, _), live in self.objects.items() if kind.endswith("VolumeClaim")]
         if any(claim["metadata"]["ownerReferences"] for claim in claims):
             raise ViolationError("volumes go with the StatefulSet")
@@ -431,7 +431,7 @@ class Servers(Cluster):
 
     def _member(self, member: RaftMember, told_by_leader: bool) -> Member:
         is_up = member.name in self.running()
-        # Always the same moment, as it is for a server that stays away.
+        # The last contact stays the same while the server is down.
         away = (self.now - LONG_AGO).total_seconds()
         return Member(
             id=member.id,

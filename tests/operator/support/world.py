@@ -1,9 +1,9 @@
-"""A model of a cluster with one zone in it: enough of Kubernetes and of Raft to run passes in.
+"""A model of a cluster with one zone: enough of Kubernetes and Raft to reconcile against.
 
-It is the thing around the code under test, not the code: the real ``Reconciler``, ``observe``,
-``plan`` and ``Executor`` run against it. It checks, at every call, what must never happen, and can
-cut a pass off before or after any call. ``support.cluster`` is Kubernetes, ``support.servers``
-the zone; here are the clock, the OneZone and the operator.
+The real ``Reconciler``, ``observe``, ``plan`` and ``Executor`` run against it. It checks invariants
+at every call, and can kill the operator before or after any call. ``support.cluster`` models
+Kubernetes and ``support.servers`` the zone; this module adds the clock, the OneZone and the
+operator.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class World(Backups):
     """The cluster, the zone and the clock. ``step`` lets a second pass."""
 
     pods_before: dict[str, str] = field(default_factory=dict)
-    """Uids of the pods when ``note_pods`` looked."""
+    """The pods' uids at the time of ``note_pods``."""
     approves_imports: bool = False
     """A user approves every dry run that passes."""
     _reconciler: Reconciler | None = None
@@ -78,17 +78,17 @@ class World(Backups):
         }
 
     def __getstate__(self) -> dict[str, Any]:
-        """The world without the operator's process: what there is when that has ended."""
+        """Pickle the world without the operator's process, as if that had ended."""
         return {**self.__dict__, "_reconciler": None}
 
     def fork(self) -> World:
-        """The same world once more, whose operator remembers the same."""
+        """Copy the world, including the operator's in-memory state."""
         other: World = pickle.loads(pickle.dumps(self))
         other.reconciler().memories = copy.deepcopy(self.reconciler().memories)
         return other
 
     def step(self, seconds: float = 1.0) -> None:
-        """One second in the life of the cluster."""
+        """Advance the cluster by one second."""
         self.now += timedelta(seconds=seconds)
         self.run_statefulset()
         self.run_volumes()
@@ -175,7 +175,7 @@ class World(Backups):
         return self._reconciler is None
 
     def says_converged(self) -> bool:
-        """Whether the status tells a user that the present spec is carried out."""
+        """Whether the status reports that the current spec is fulfilled."""
         live = self.objects[(naming.KIND, ZONE)]
         status = live.get("status") or {}
         if status.get("observedGeneration") != live["metadata"]["generation"]:
@@ -194,7 +194,7 @@ class World(Backups):
         return bool(self.objects[(naming.KIND, ZONE)]["spec"].get("hibernated"))
 
     def says_in_sync(self) -> bool:
-        """Whether the status tells that every pod runs the present template."""
+        """Whether the status reports that every pod runs the current template."""
         live = self.objects[(naming.KIND, ZONE)]
         status = live.get("status") or {}
         return any(
@@ -205,16 +205,16 @@ class World(Backups):
 
     def is_in_sync(self) -> bool:
         live = self.objects.get(("StatefulSet", ZONE))
-        # While it is recreated, its pods are of what it was.
+        # While the StatefulSet is recreated, its last revision applies.
         revision = self.template_revision if live is None else digest(live["spec"]["template"])
-        # One that is going already comes back from the present template.
+        # A terminating pod will be recreated from the current template.
         pods = [
             pod for (kind, _), pod in self.objects.items() if kind == "Pod" and "going" not in pod
         ]
         return all(pod["metadata"]["labels"][naming.REVISION_LABEL] == revision for pod in pods)
 
     def is_converged(self) -> bool:
-        """Whether it is carried out: members, pods and the template that they were made of."""
+        """Whether members, pods and their template really match the spec."""
         wanted = self.objects[(naming.KIND, ZONE)]["spec"]["replicas"]
         names = {f"{ZONE}-{ordinal}" for ordinal in range(wanted)}
         pods = set() if self.is_to_sleep() else names
@@ -244,9 +244,9 @@ class World(Backups):
         return self.says_converged() and self.is_converged() and not self.is_backing_up()
 
     def is_backing_up(self) -> bool:
-        """Whether a backup is not over, or a Job runs: the zone is as it shall be all the same."""
+        """Whether a backup or a Job is unfinished, which the zone's conditions do not show."""
         jobs = {name: live for (kind, name), live in self.objects.items() if kind == "Job"}
-        # The backup whose file was deleted is to go, too.
+        # A backup whose file was deleted must still be deleted itself.
         return any(
             "status" not in job or name.endswith("-drop") for name, job in jobs.items()
         ) or any(not backup.is_finished for backup in self.backups())
