@@ -1,4 +1,4 @@
-"""What `oned` costs and how fast it is, beside its peers on the same machine in the same run."""
+"""Benchmarks of `oned`, compared with similar systems on the same machine in the same run."""
 
 from lab import compat
 

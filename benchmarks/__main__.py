@@ -23,7 +23,6 @@ CPUS = 2
 
 
 def arguments() -> argparse.ArgumentParser:
-    """The command line."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__)
     parser.add_argument(
         "--only", metavar="NAME,NAME", help=f"only these workloads of: {', '.join(WORKLOADS)}"

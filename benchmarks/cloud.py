@@ -1,4 +1,4 @@
-"""What a failover costs an open order, and what the front-end adds to the start of a VM."""
+"""Measures how long a failover delays an open order, and the front-end's share of a VM's start."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ START_RATIO_MAX = 1.5
 
 
 def continuation_seconds(cloud: Cloud, zone: Servers, vm: int, fault: Fault) -> float:
-    """From the leader's fault until a host's journal has the open order at work, for the next."""
+    """Return the time from the leader's fault until a host works on the order for its successor."""
     leader, term = zone.leader()
     cloud.client = zone.client(avoiding=leader)
     (boots,), since = cloud.boots(vm), time.time()
@@ -47,7 +47,7 @@ def continuation_seconds(cloud: Cloud, zone: Servers, vm: int, fault: Fault) -> 
 
 
 def start_seconds(cloud: Cloud, image: int, directory: Path) -> tuple[float, float]:
-    """Until a guest answers: after `onevm create`, then after `virsh create` of the same domain."""
+    """Return the time until a guest answers, after `onevm create` and after `virsh create`."""
     template, auth = directory / "vm", directory / "one_auth"
     template.write_text(vm_template(image, guests.LINUX_MEMORY_MB))
     auth.write_text(cloud.client.session)

@@ -33,14 +33,14 @@ with tempfile.TemporaryDirectory(prefix="oned-benchmarks-") as name:
     results = run.run([run.Oned()], plan.QUICK, set(sys.argv[1:]), pathlib.Path(name))
 print(json.dumps(results.values))
 """
-"""A text, since the earlier commit does not have this module."""
+"""Source text, because the earlier commit may lack this module."""
 
 _RATES = ("writes oned", "reads", "apply")
-"""Values of which more is better. The others are seconds, bytes and failures."""
+"""Values for which higher is better. The others are seconds, bytes and failures."""
 
 
 def measure(checkout: Path, workloads: Sequence[str]) -> Values:
-    """One run of the code in a folder."""
+    """Run the benchmarks of a checkout once."""
     done = subprocess.run(
         [sys.executable, "-c", _MEASURE, *workloads],
         cwd=checkout,
@@ -56,7 +56,7 @@ def measure(checkout: Path, workloads: Sequence[str]) -> Values:
 
 
 def in_turns(earlier: Path, runs: int, only: Sequence[str]) -> tuple[list[Values], list[Values]]:
-    """Runs of the code in a folder, and of this code."""
+    """Alternate between the earlier checkout and this one, and return the runs of each."""
     # Earlier commits restart a killed server while its last thread still holds the port.
     shutil.copy(processes.__file__, earlier / "benchmarks")
     old, new = [], []

@@ -35,7 +35,7 @@ LOADS = 5
 ELECTION_TIMEOUT_MS = 5000
 """The leader must stay, also while the browser and the servers compete for two cores."""
 SECONDS = 30
-"""Of each measurement of CPU time."""
+"""Duration of each CPU measurement."""
 
 PAGES = {
     "zone": ".server.leader",
@@ -116,7 +116,7 @@ def run(zone: Oned) -> bool:
     """Print the figures; return whether they are within the targets."""
     url = zone.endpoint(zone.leader()).replace("/RPC2", "/console/")
     times, requests = [], []
-    without = asyncio.run(_percent(zone, url, "", []))  # First, so that the servers come to rest.
+    without = asyncio.run(_percent(zone, url, "", []))  # First, so that the servers settle.
     with browser.chromium() as chromium:
         page = chromium.new_page()
         browser.log_in(page, url, zone.session)

@@ -1,8 +1,8 @@
-"""A load generator: some clients, each with one connection and one call under way at a time.
+"""A load generator: several clients, each with one connection and one call in flight.
 
-It runs in a process of its own, so that what it costs can be told from what the servers cost, and
-works on bare sockets, so that it costs little: a few microseconds of its own a call. Every system
-is loaded by this same code; only the bytes of a call differ.
+It runs in its own process, so that its CPU time can be told from the servers', and uses bare
+sockets, so that a call costs it only a few microseconds. Every system gets the same code; only the
+bytes of a call differ.
 
     python -m benchmarks.generator < load.json > outcome.json
 """
@@ -26,24 +26,23 @@ from benchmarks.http2 import Http2Calls
 RECEIVE_BYTES = 1 << 16
 CONNECT_SECONDS = 5.0
 SILENCE_SECONDS = 30.0
-"""A server that answers nobody for so long has failed."""
+"""A server that sends no response for this long has failed."""
 
 ERRORS_MAX = 3
-"""Refusals that are kept to be shown; all are counted."""
+"""Error messages that are kept for display. All errors are counted."""
 
 
 @dataclass(frozen=True, slots=True)
 class Load:
-    """What is asked of one server.
+    """The load for one server.
 
     Attributes:
         port: on 127.0.0.1.
-        calls: one for each client, which repeats it: a whole HTTP request, or for gRPC the
-            message of a call.
-        success: what an HTTP answer holds when the call succeeded.
-        grpc_path: the method when this is gRPC; empty for HTTP.
-        serial: bytes in an HTTP call in whose place each call has a number of its own, with as many
-            digits; empty when all calls of a client are the same.
+        calls: one for each client, which repeats it: a whole HTTP request, or a gRPC message.
+        success: what the body of a successful HTTP response contains.
+        grpc_path: the gRPC method; empty for HTTP.
+        serial: a placeholder in an HTTP call, replaced by a unique number with as many digits;
+            empty if all calls of a client are the same.
     """
 
     port: int
@@ -55,10 +54,10 @@ class Load:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What came of it, in seconds; percentiles are of the calls that succeeded after the warm-up.
+    """The result of a load, in seconds. Percentiles cover successful calls after the warm-up.
 
     Attributes:
-        total: calls answered with success, warm-up too: what the servers' CPU is divided by.
+        total: successful calls including the warm-up, by which CPU time is divided.
         cpu: CPU seconds of the generator, for ``total`` calls.
     """
 
@@ -73,7 +72,7 @@ class Outcome:
 
 
 class Calls(Protocol):
-    """One connection's protocol: the bytes of the next call, and whether an answer is whole."""
+    """One connection's protocol: it encodes calls, and detects complete responses."""
 
     def preface(self) -> bytes:
         """What is sent once, when the connection is new."""
@@ -84,11 +83,11 @@ class Calls(Protocol):
         ...
 
     def feed(self, data: bytes) -> tuple[bool, str] | None:
-        """None while the answer is not whole, else success and an error's text."""
+        """Return success and the error text, or None while the response is incomplete."""
         ...
 
     def answer(self) -> bytes:
-        """What the protocol itself wants sent now."""
+        """Return the control frames that the protocol must send now."""
         ...
 
 
@@ -96,7 +95,7 @@ _NO_NUMBERS: Iterator[int] = iter(())
 
 
 class HttpCalls:
-    """HTTP/1.1 with a connection that stays open."""
+    """HTTP/1.1 with keep-alive."""
 
     _LENGTH = re.compile(rb"(?i)\r\ncontent-length: *(\d+)")
 
@@ -216,7 +215,7 @@ def run(load: Load, *, seconds: float, warm_up: float, most: int = 0) -> Outcome
 def _answers(
     load: Load, goes_on: Callable[[float], bool]
 ) -> Iterator[tuple[_Client, float, tuple[bool, str]]]:
-    """Each answer as it is whole; its client calls again if it goes on."""
+    """Yield each complete response. Its client calls again while ``goes_on`` is true."""
     poll = select.epoll()
     clients: dict[int, _Client] = {}
     numbers = itertools.count()
@@ -252,7 +251,7 @@ def _answers(
 
 
 def main() -> None:
-    """Read what to do from standard input and write what came of it to standard output."""
+    """Read a load from standard input, and write its outcome to standard output."""
     asked = json.load(sys.stdin)
     load = Load(
         port=asked["port"],

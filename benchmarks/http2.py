@@ -12,7 +12,7 @@ _DATA, _HEADERS, _RESET, _SETTINGS, _PING, _GOAWAY, _WINDOW = 0, 1, 3, 4, 6, 7, 
 _END_STREAM, _ACK, _END_HEADERS = 0x1, 0x1, 0x4
 _HEAD_BYTES = 9
 _WINDOW_STEP = 1 << 14
-"""Received bytes after which the server may send as many again."""
+"""Received bytes after which a WINDOW_UPDATE is sent."""
 
 
 def _frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
@@ -20,7 +20,7 @@ def _frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
 
 
 def _literal(index: bytes, value: str) -> bytes:
-    """A header field that is not to be remembered; ``value`` is shorter than 127 bytes."""
+    """Encode a header field without indexing. ``value`` is shorter than 127 bytes."""
     return index + bytes([len(value)]) + value.encode()
 
 

@@ -1,4 +1,4 @@
-"""Where this runs: the machine, what its disk and CPUs are worth, and what else they are doing."""
+"""Describes the benchmark machine: its hardware, its disk's latency and its background load."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _BLOCK = b"\xa5" * 4096
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """What stands above the tables."""
+    """The description that is printed above the tables."""
 
     commit: str
     cpu_model: str
@@ -32,7 +32,7 @@ class Machine:
     busy_before: float
 
     def lines(self) -> list[str]:
-        """A list for people."""
+        """Format it as a list."""
         used = ", ".join(map(str, self.cpus))
         return [
             f"- commit {self.commit}",
@@ -47,7 +47,7 @@ class Machine:
 
 
 def _build() -> str:
-    """Whose interpreter it is, since the same version differs by a fifth in speed."""
+    """Name the interpreter's build, since builds of one version differ by a fifth in speed."""
     return " of the distribution" if sys.base_prefix == "/usr" else ", built on this machine"
 
 
@@ -59,7 +59,7 @@ def pin(count: int) -> tuple[int, ...]:
 
 
 def describe(directory: Path, cpus: tuple[int, ...]) -> Machine:
-    """Look at the machine; ``directory`` is where the databases will be."""
+    """Measure the machine. ``directory`` is where the databases will be."""
     p50, p99 = _measure_sync(directory)
     return Machine(
         commit=current_commit(),

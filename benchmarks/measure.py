@@ -1,4 +1,4 @@
-"""One load on one server, with what it costs every process."""
+"""Runs one load against one server, and measures the CPU time of every process."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Generator:
         self._process.stdin = None
 
     def end(self) -> None:
-        """Let it end sooner."""
+        """Stop it early."""
         self._process.terminate()
 
     def outcome(self) -> Outcome:
@@ -71,12 +71,12 @@ class Generator:
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """What one load came to.
+    """The result and the cost of one load.
 
     Attributes:
-        leader_cpu: CPU seconds of the leader for 1,000 calls that succeeded.
-        others_cpu: of all other servers together, likewise.
-        generator_cpu: the load generator's, likewise.
+        leader_cpu: the leader's CPU seconds for 1,000 successful calls.
+        others_cpu: the same for all other servers together.
+        generator_cpu: the same for the load generator.
         resident: the largest server's memory afterwards, in bytes.
     """
 

@@ -1,4 +1,4 @@
-"""How much is done, and what a workload hands back."""
+"""The sizes and durations of the workloads, and the type of their results."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from benchmarks.tables import Table
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """How long and how often; ``FULL`` is what a published table needs.
+    """Sizes and durations. A published table needs ``FULL``.
 
     Attributes:
-        clients: how many clients write at once, one row each.
-        seconds: for which one row is measured.
+        clients: numbers of concurrent writers, one row each.
+        seconds: duration of one row's measurement.
         warm_up: seconds before that.
-        kills: leaders of oned killed with SIGKILL, and of each peer.
-        stops: leaders of oned stopped with SIGTERM, and of each peer.
-        lags: entries that a follower is behind.
-        state_bytes: what a snapshot has to carry.
-        idle: seconds for which an idle zone is watched.
+        kills: leaders that are killed with SIGKILL, for oned and for each other system.
+        stops: leaders that are stopped with SIGTERM, likewise.
+        lags: entries by which a follower is behind.
+        state_bytes: size of the state in a snapshot.
+        idle: seconds for which an idle zone is measured.
         applied: entries proposed in one process.
     """
 

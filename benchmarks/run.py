@@ -1,4 +1,4 @@
-"""The order of a run: every system alone on the machine, one after the other."""
+"""Runs the workloads on one system at a time."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ from benchmarks.workloads import (
 from lab.processes import BenchmarkError
 
 SIDE_BY_SIDE = ("idle", "writes", "reads", "failover")
-"""Done to every system."""
+"""Workloads for every system."""
 
 ALONE = ("profile", "apply", "catch-up", "snapshot")
-"""Done to oned."""
+"""Workloads for oned only."""
 
 WORKLOADS = (*SIDE_BY_SIDE, *ALONE)
 
@@ -51,7 +51,7 @@ def all_systems() -> list[System]:
 
 
 def say(text: str) -> None:
-    """Progress, beside the tables."""
+    """Print progress to standard error."""
     print(f"{time.strftime('%H:%M:%S')} {text}", file=sys.stderr, flush=True)
 
 
@@ -103,7 +103,7 @@ def run(systems: Sequence[System], plan: Plan, only: set[str], directory: Path) 
 
 
 def _one(system: System, measured: Measured, plan: Plan, only: set[str], directory: Path) -> None:
-    """The workloads that are done to every system, on one zone of it."""
+    """Run the shared workloads on one zone of a system."""
     if not only & set(SIDE_BY_SIDE):
         return
     say(f"{system.name}: three servers start")
@@ -126,7 +126,7 @@ def _one(system: System, measured: Measured, plan: Plan, only: set[str], directo
 
 
 def _alone(name: str, plan: Plan, directory: Path) -> Results:
-    """One of the workloads that are done to oned only."""
+    """Run one of the workloads for oned only."""
     if name == "apply":
         return apply.run(plan, directory / name)
     workloads: dict[str, Callable[[Oned], Results]] = {

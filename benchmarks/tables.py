@@ -41,7 +41,7 @@ def ms(seconds: float) -> str:
 
 
 def ratio(ours: float, theirs: float) -> str:
-    """How many times theirs ours is."""
+    """Format ours divided by theirs."""
     return f"{ours / theirs:.2f}" if theirs else "-"
 
 

@@ -30,7 +30,7 @@ LOADS: dict[str, Callable[[Oned], Load]] = {
 
 
 def run(earlier: Path, runs: int) -> tuple[Sequence[Values], Sequence[Values]]:
-    """Calls a second of the code in a folder, and of this code."""
+    """Return the calls per second of the earlier checkout, and of this one."""
     machine.pin(1)
     old: list[dict[str, float]] = [{} for _ in range(runs)]
     new: list[dict[str, float]] = [{} for _ in range(runs)]

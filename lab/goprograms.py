@@ -1,7 +1,7 @@
-"""Go programs that tests and benchmarks run: ``make prepare`` compiles them, once for each state of
-their sources, so that no test waits for a compiler or is judged by how long that takes.
+"""Builds the Go programs that tests and benchmarks run.
 
-A folder with a `go.mod` pins each of them; what is compiled stays in the user's cache.
+``make prepare`` compiles each version of their sources once, so that no test waits for a compiler.
+A folder with a `go.mod` pins each program, and the binaries stay in the user's cache.
 """
 
 from __future__ import annotations
@@ -39,13 +39,12 @@ class NotBuilt(BenchmarkError):
 
 @dataclass(frozen=True, slots=True)
 class GoProgram:
-    """One program.
+    """A Go program.
 
     Attributes:
-        name: of the file that is made.
+        name: the binary's name.
         source: folder with `go.mod` and `go.sum`, and with `main.go` if the program is our own.
-        package: what is compiled, by its import path; None for a program of the test cluster's,
-            which its own tool makes.
+        package: its import path; None for a program that `kindlab` builds.
     """
 
     name: str
@@ -54,7 +53,7 @@ class GoProgram:
 
     @property
     def path(self) -> Path:
-        """Where it is once it is compiled from these sources."""
+        """The binary's path for the current sources."""
         if self.package is None:
             return KINDLAB_BIN / self.name
         files = [path for name in SOURCES if (path := self.source / name).exists()]
@@ -72,13 +71,13 @@ class GoProgram:
         return self.path
 
     def build(self) -> None:
-        """Compile it where that is still to be done, and print how far that is.
+        """Compile it if necessary, and print the progress.
 
         Raises:
-            NotBuilt: there is no Go, or its modules cannot be had.
+            NotBuilt: Go is missing, or the modules cannot be downloaded.
         """
         environment = _environment()
-        if self.package is None:  # its own tool knows whether there is something to do, and tells
+        if self.package is None:  # kindlab checks by itself whether it is up to date.
             if subprocess.run([KINDLAB, self.name], env=environment, check=False).returncode:
                 raise NotBuilt(f"{self.name} was not compiled")
             return
@@ -90,7 +89,7 @@ class GoProgram:
             temporary.replace(self.path)
 
     def module_folder(self, module: str) -> Path:
-        """Where the files of a module are that this program is made of."""
+        """Return the source folder of one of the program's modules."""
         return Path(self._go("list", "-m", "-f", "{{.Dir}}", module).strip())
 
     def _compile(self, *command: str) -> None:
@@ -136,7 +135,7 @@ class GoProgram:
 
 
 KUBERNETES = GoProgram("kube", KINDLAB.parent / "kube", None)
-"""All of it in one file, etcd, too: an API server without nodes takes no more."""
+"""One binary with all of Kubernetes and etcd, which is enough for an API server without nodes."""
 HELM = GoProgram("helm", KINDLAB.parent / "helm", None)
 S3_SERVER = GoProgram(
     "versitygw", ROOT / "tests" / "s3", "github.com/versity/versitygw/cmd/versitygw"
@@ -146,7 +145,7 @@ CERT_MANAGER = GoProgram("certmanager", ROOT / "tests" / "certmanager")
 
 @contextmanager
 def _alone(lock: Path) -> Iterator[None]:
-    """One process at a time."""
+    """Hold an exclusive file lock."""
     lock.parent.mkdir(parents=True, exist_ok=True)
     with lock.open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)

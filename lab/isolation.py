@@ -1,4 +1,4 @@
-"""A network for each process of tests: its ports, addresses and routes are nobody else's."""
+"""Gives each test process its own network namespace, so that ports and routes cannot clash."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A MariaDB server of one's own: its data, socket and settings in one directory.
+"""A private MariaDB server, with its data, socket and settings in one directory.
 
 With ``ONEZONE_MYSQL=<directory of mysqld, mysql and mysqldump>`` it is Oracle's MySQL instead.
 """
@@ -84,9 +84,9 @@ else:
 
 
 class MariaDB:
-    """``mariadbd`` without a network, small, and durable unless ``options`` say otherwise.
+    """A small ``mariadbd`` without networking, durable unless ``options`` say otherwise.
 
-    Its user ``USER`` may do what it likes with every schema.
+    Its user ``USER`` has all privileges on every schema.
     """
 
     def __init__(self, directory: Path, *options: str) -> None:
@@ -118,7 +118,7 @@ class MariaDB:
         return self._child.pid
 
     def start(self) -> None:
-        """Make the data if it is not there, start, and wait until it answers."""
+        """Initialize the data directory if necessary, start the server, and wait until it answers."""
         if not (self.directory / "data").exists():
             self._install()
             self._launch()
@@ -229,12 +229,14 @@ class MariaDB:
 
 
 def _own(directory: Path | str) -> dict[str, str]:
-    """Temporary files are named by the process id, which two in different namespaces may share."""
+    """Use a private TMPDIR: temporary files are named by PID, which is not unique across
+    namespaces.
+    """
     return {"TMPDIR": str(directory)}
 
 
 def _memory() -> Path | None:
-    """Where files are kept in memory, if there is room for a small server."""
+    """Return a tmpfs directory, if it has space for a small server."""
     place = Path("/dev/shm")
     if not os.access(place, os.W_OK):
         return None
@@ -243,7 +245,7 @@ def _memory() -> Path | None:
 
 @contextmanager
 def in_memory(*options: str) -> Iterator[MariaDB]:
-    """A server that runs meanwhile, with nothing on a disk where that can be had."""
+    """Run a temporary server, on tmpfs if possible."""
     with tempfile.TemporaryDirectory(prefix="mariadb-", dir=_memory()) as directory:
         server = MariaDB(Path(directory), *options)
         try:
@@ -254,12 +256,9 @@ def in_memory(*options: str) -> Iterator[MariaDB]:
 
 
 def prepare_zone(directory: Path, servers: int, databases: Sequence[MariaDB]) -> None:
-    """Make the files of a local zone, as `oned zone up` does, each server with a schema of its own.
+    """Create a new local zone's files as `oned zone up` does, with a schema for each server.
 
-    Args:
-        directory: of the zone, which is not there yet.
-        servers: how many.
-        databases: of the first, the second … server, and over again.
+    The servers are assigned to ``databases`` round-robin.
     """
     directory.mkdir(parents=True, exist_ok=True)
     zone = LocalZone(directory)

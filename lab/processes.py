@@ -1,4 +1,4 @@
-"""Processes of the systems under test: started, ended, and what they cost according to /proc."""
+"""Starts and stops the processes under test, and reads their CPU time and memory from /proc."""
 
 from __future__ import annotations
 
@@ -17,12 +17,14 @@ _PAGE = os.sysconf("SC_PAGE_SIZE")
 POLL_SECONDS = 0.02
 
 _PORTS = iter(random.SystemRandom().sample(range(10_000, 20_000), 10_000))
-"""Below those that the kernel takes for outgoing connections, one of which would now and then be
-first. Each is given once: a process that is only just starting does not have its own yet."""
+"""Ports below the kernel's ephemeral range, so that no outgoing connection takes one.
+
+Each is handed out once, because a starting process has not bound its port yet.
+"""
 
 
 class BenchmarkError(Exception):
-    """A system did not do what it must before it can be measured."""
+    """A system under test or a lab could not be set up."""
 
 
 def cpu_seconds(pids: Iterable[int]) -> float:
@@ -50,7 +52,7 @@ def has_ended(pid: int) -> bool:
 
 
 def free_ports(count: int, address: str = "127.0.0.1") -> list[int]:
-    """Ports of an address of this machine that nobody has."""
+    """Return unused ports on a local address."""
     return list(itertools.islice((port for port in _PORTS if _is_free(address, port)), count))
 
 
@@ -77,7 +79,7 @@ def wait_until(condition: Callable[[], bool], what: str, seconds: float = 60.0) 
 
 
 def stop(process: subprocess.Popen[bytes], seconds: float) -> None:
-    """Ask a process to end; kill it if it takes longer than so many seconds."""
+    """Terminate a process, and kill it after ``seconds``."""
     process.terminate()
     try:
         process.wait(seconds)

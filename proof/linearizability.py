@@ -1,13 +1,13 @@
-"""Whether a history of concurrent calls could have happened one call at a time.
+"""A linearizability checker: could a history of concurrent calls have happened one at a time?
 
-The search of Wing and Gong ("Testing and Verifying Concurrent Objects", 1993) with Lowe's
-memory of visited (linearized set, state) pairs ("Testing for linearizability", 2017): walk
-over calls and returns in time's order; a call may be put into effect at any moment before
-its own return, and the walk turns back at a return whose call was not. Linearizability is
-local, so that each key is judged alone (Herlihy and Wing, 1990).
+It uses the search of Wing and Gong ("Testing and Verifying Concurrent Objects", 1993) with Lowe's
+cache of visited (linearized set, state) pairs ("Testing for linearizability", 2017). It walks over
+calls and returns in time order, linearizes a call at any point before its return, and backtracks at
+the return of a call that is not linearized. Linearizability is local, so each key is checked alone
+(Herlihy and Wing, 1990).
 
-A call of unknown outcome never returns: it may take effect at any moment after it was made,
-or never. A call that failed took no effect; whoever saw one has seen a violation.
+A call with an unknown outcome never returns: it may take effect at any later time, or never. A
+failed call has no effect, so observing one is a violation.
 
 Pure: no I/O, clock or randomness. Times are numbers of any unit; only their order counts.
 """
@@ -80,7 +80,7 @@ class Model(Protocol):
         ...
 
     def order(self, known: Sequence[Operation]) -> Sequence[Operation] | None:
-        """The one order in which these can have taken effect, where their answers tell it."""
+        """Return the only possible order of these operations, if their results determine it."""
         ...
 
 
@@ -268,11 +268,11 @@ def _possible(order: Sequence[Operation], model: Model) -> bool:
 def _shortest_failing_prefix(
     operations: Sequence[Operation], model: Model, steps: int
 ) -> tuple[tuple[Operation, ...], Operation | None]:
-    """Cut after the first return that cannot be explained; what has not returned is unknown.
+    """Cut the history after the first inexplicable return; pending calls become unknown.
 
-    A prefix of a linearizable history is linearizable, so that halving finds the place. A
-    prefix that cannot be decided within the steps counts as one that fails: longer than
-    the shortest then, but one that contains it.
+    A prefix of a linearizable history is linearizable, so bisection finds that return. A prefix
+    that is undecided within ``steps`` counts as failing, so the result may be longer than
+    necessary.
     """
     returns = sorted((o for o in operations if o.deadline != NEVER), key=attrgetter("returned"))
     fits, fails = 0, len(returns)
@@ -319,9 +319,9 @@ class Register:
                 raise ValueError(f"a register has no {operation.action}")
 
     def matters(self, operation: Operation, known: Sequence[Operation]) -> bool:
-        """A write that nobody saw and no swap expects hides between two others, or nowhere.
+        """Whether an unknown operation can explain a result.
 
-        With swaps about, an unseen value may still explain a swap that failed.
+        A write that no read saw and no swap expects cannot, unless it explains a failed swap.
         """
         if operation.action == "read":
             return False
@@ -330,7 +330,7 @@ class Register:
         return any(o.action == "read" and o.result == operation.argument for o in known)
 
     def order(self, known: Sequence[Operation]) -> None:
-        """The answers leave it open."""
+        """The results do not determine an order."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -356,7 +356,7 @@ class AppendList:
         )
 
     def order(self, known: Sequence[Operation]) -> None:
-        """The answers leave it open."""
+        """The results do not determine an order."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -381,7 +381,7 @@ class GrowingSet:
         )
 
     def order(self, known: Sequence[Operation]) -> None:
-        """The answers leave it open."""
+        """The results do not determine an order."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -398,7 +398,7 @@ class Allocation:
         return operation.result > state, operation.result
 
     def matters(self, operation: Operation, known: Sequence[Operation]) -> bool:  # noqa: ARG002
-        """A number that nobody was told may be any that nobody has."""
+        """An allocation with an unknown result explains no other result."""
         return False
 
     def order(self, known: Sequence[Operation]) -> Sequence[Operation]:
@@ -407,7 +407,7 @@ class Allocation:
 
 
 def told(operations: Sequence[Operation]) -> str:
-    """A history for people: one line a call, in the order of the calls."""
+    """Format a history, one call per line, in the order of the calls."""
     lines = []
     for o in sorted(operations, key=attrgetter("called")):
         end = f"{o.returned:.6f}" if o.outcome is not Outcome.UNKNOWN else "?"

@@ -17,7 +17,6 @@ from lab.results import BENCHMARKS, save
 
 
 def main() -> None:
-    """Run it."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.scale", description=__doc__)
     parser.add_argument(
         "--zones", type=int, default=bench.Plan().zones, help="default: %(default)s"

@@ -22,7 +22,7 @@ from onezone_operator.kube import Informers, KubeReader, Store
 __all__ = ["Plan", "Results", "measure", "tables"]
 
 NAMESPACES = 10
-"""Zones are spread over so many."""
+"""Namespaces over which the zones are spread."""
 NETWORK = "198.19.0.0/16"
 WRITING = frozenset({"create", "update", "patch", "delete"})
 PICKED_UP_SECONDS = 60.0
@@ -30,8 +30,7 @@ MAKE_SECONDS = 1800.0
 RESTART_SECONDS = 300.0
 
 CHANGES_MAX = 32
-"""Changes that are under way at once: more connections than the API server accepts in time would be
-the benchmark's own trouble."""
+"""Concurrent changes. With more, the benchmark would overload the API server with connections."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +42,7 @@ class Plan:
     changes: int = 100
     idle_seconds: float = 120.0
     pause_seconds: float = 0.25
-    """Between two changes."""
+    """Pause between two changes."""
 
 
 @dataclass(slots=True)
@@ -63,7 +62,7 @@ class Results:
 
 
 class Watcher:
-    """Sees every OneZone as soon as the API server tells of it."""
+    """Watches all OneZones."""
 
     def __init__(self) -> None:
         self.store = Store((naming.KIND,), (), self._look)
@@ -76,7 +75,7 @@ class Watcher:
         self._look(namespace, name)
 
     def example(self) -> str:
-        """One that is not picked up, and what its zone says."""
+        """Describe one change that has not been picked up, with its zone's status."""
         (namespace, name), (generation, _) = next(iter(self._pending.items()))
         live = self.store.get(naming.KIND, namespace, name) or {}
         status = live.get("status") or {}
@@ -103,7 +102,7 @@ class Watcher:
 
 @contextlib.asynccontextmanager
 async def watching(lab: Lab) -> AsyncIterator[tuple[KubeReader, Watcher]]:
-    """A client of the API server that sees what happens."""
+    """Yield a client of the API server, and a running watcher."""
     kubeconfig = lab.api.kubeconfig("bench", groups=("system:masters",))
     async with KubeReader(request_seconds=30, kubeconfig=kubeconfig) as client:
         watcher = Watcher()
@@ -113,7 +112,6 @@ async def watching(lab: Lab) -> AsyncIterator[tuple[KubeReader, Watcher]]:
 
 
 async def measure(plan: Plan) -> Results:
-    """All of it."""
     with Lab(NETWORK) as lab:
         for number in range(NAMESPACES):
             lab.api.make_namespace(f"bench-{number}")
@@ -162,7 +160,7 @@ async def _make(client: KubeReader, watcher: Watcher, results: Results) -> None:
 
 
 async def _idle(lab: Lab, operator: Operator, results: Results) -> None:
-    """Nothing changes: what does the operator do?"""
+    """Measure the operator while nothing changes."""
     await asyncio.sleep(15)
     mark, cpu = lab.api.mark(), cpu_seconds([operator.pid])
     started = time.monotonic()
@@ -227,7 +225,7 @@ async def _until_seen(watcher: Watcher) -> None:
 
 
 async def _restart(lab: Lab, operator: Operator, results: Results) -> Operator:
-    """From the old one's end to a pass over every zone that succeeded."""
+    """Measure from the old operator's exit until every zone has been reconciled."""
     results.peak = max(results.peak, _peak(operator))
     await asyncio.to_thread(lab.end, operator, signal.SIGTERM)
     started = time.monotonic()

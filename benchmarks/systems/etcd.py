@@ -19,7 +19,7 @@ _KEY = "client-{:03}"
 
 
 def _field(number: int, value: bytes) -> bytes:
-    """A protobuf field of bytes that are fewer than 2**14."""
+    """Encode a protobuf bytes field that is shorter than 2**14."""
     size = len(value)
     length = bytes([size]) if size < 0x80 else bytes([size & 0x7F | 0x80, size >> 7])  # noqa: PLR2004
     return bytes([number << 3 | 2]) + length + value

@@ -121,14 +121,14 @@ class Oned(System):
         return int(self.endpoint(server).rpartition(":")[2].partition("/")[0])
 
     def _allocate(self, leader: xmlrpc.client.ServerProxy, name: str) -> int:
-        """Make a document and return its id."""
+        """Create a document and return its ID."""
         answer: Any = leader.one.document.allocate(self.session, f'NAME="{name}"', DOCUMENT_TYPE)
         if not answer[0]:
             raise BenchmarkError(f"no document was made: {answer[1]}")
         return int(answer[1])
 
     def allocations(self, server: str, clients: int, payload: str) -> Load:
-        """Each client makes documents with ``payload``."""
+        """A load in which each client creates documents with ``payload``."""
         template = f'NAME="document-{_SERIAL}"\nPAYLOAD="{payload}"'
         call = self.call(server, "one.document.allocate", template, DOCUMENT_TYPE)
         return Load(self.port(server), (call,) * clients, _SUCCESS, serial=_SERIAL.encode())
@@ -169,7 +169,7 @@ class Oned(System):
 
 
 class OnedWithMariaDB(Oned):
-    """The same, and each server keeps the tables in a MariaDB of its own, too."""
+    """A zone in which each server also mirrors its tables to its own MariaDB."""
 
     name = "oned, MariaDB"
     durability = "the same, and committed in the leader's MariaDB"

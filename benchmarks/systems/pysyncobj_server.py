@@ -21,7 +21,7 @@ from pysyncobj.poller import POLL_EVENT_TYPE
 
 DEFAULT_PERIODS = (0.1, 0.05)
 TUNED_PERIODS = (0.002, 0.001)
-"""Seconds between two messages with entries, and between two looks at the clock."""
+"""Seconds between two append messages, and between two ticks."""
 
 _HEAD = re.compile(
     rb"(GET|PUT) /(\S*) .*?content-length: *(\d+).*?\r\n\r\n", re.DOTALL | re.IGNORECASE
@@ -50,7 +50,7 @@ class Store(SyncObj):  # type: ignore[misc]
 
 
 def sync_before_sending(store: Any) -> None:
-    """Let no message leave before all that the journal holds is on the disk."""
+    """Sync the journal before any message is sent."""
     journal, transport = store._SyncObj__raftLog, store._SyncObj__transport  # noqa: SLF001
     add, send = journal.add, transport.send
     unsynced = False

@@ -19,9 +19,9 @@ class System(ABC):
     """A replicated store of three servers.
 
     Attributes:
-        name: as it stands in the tables.
-        durability: what has happened when a write is acknowledged.
-        interface: how the load generator speaks to it.
+        name: its name in the tables.
+        durability: what an acknowledged write guarantees.
+        interface: the protocol that the load generator uses.
     """
 
     name: str
@@ -34,7 +34,7 @@ class System(ABC):
 
     @abstractmethod
     def version(self) -> str:
-        """What is installed; called only when nothing is missing."""
+        """Return the installed version. Called only if nothing is missing."""
 
     @abstractmethod
     def start(self, directory: Path) -> None:
@@ -62,7 +62,7 @@ class System(ABC):
 
     @abstractmethod
     def reads(self, server: str, clients: int) -> dict[str, Load]:
-        """Kinds of reads, by what they promise."""
+        """Return the loads of reads, by their consistency guarantee."""
 
     @abstractmethod
     def kill(self, server: str, number: signal.Signals) -> None:

@@ -1,1 +1,1 @@
-"""What is done to the systems: one module each, from a system to tables and measured values."""
+"""The workloads, one module each. A workload turns a system into tables and measured values."""

@@ -1,7 +1,7 @@
-"""The core and the database without XML and without a network: entries a second in one process.
+"""Measures entries per second through the Raft core and the database, without XML or network.
 
-``Node.propose`` is what a call's method ends in: queue, core, log, group commit with its fdatasync,
-application to the tables, and the caller's future. One voter, so that all of it is this process.
+Every write ends in ``Node.propose``: queue, core, log, group commit with fdatasync, apply, and the
+caller's future. There is one voter, so that everything runs in this process.
 """
 
 from __future__ import annotations
@@ -122,7 +122,6 @@ def _apply(store: Store, count: int) -> float:
 
 
 def run(plan: Plan, directory: Path) -> Results:
-    """Both ways."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING))
     table = Table(
         "Core and SQL apply without XML, one process",

@@ -1,4 +1,4 @@
-"""How long a follower takes that missed entries while it was down."""
+"""Measures how long a follower takes to catch up after it was down."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ CATCH_UP_SECONDS = 300.0
 
 @dataclass(frozen=True, slots=True)
 class _CatchUp:
-    """Entries that were missing, and seconds until it answered and until it had them."""
+    """The missing entries, and the seconds until the follower answered and until it had them."""
 
     behind: int
     answers: float

@@ -1,7 +1,7 @@
-"""How long nothing is acknowledged when the leader is killed, and when it is stopped.
+"""Measures the write outage when the leader is killed, and when it is stopped.
 
-One client writes the same key over and over; where a server fails or refuses it asks the next one,
-as OpenNebula's own clients do not but every careful one does.
+One client writes the same key repeatedly. On an error it tries the next server, which OpenNebula's
+own clients do not.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from benchmarks.tables import Table, ms
 from lab.processes import BenchmarkError
 
 ATTEMPT_SECONDS = 1.0
-"""After which the client gives a server up and asks the next."""
+"""Timeout after which the client tries the next server."""
 
 PAUSE_SECONDS = 0.005
 """Between a refusal and the next attempt."""
@@ -27,7 +27,7 @@ GIVE_UP_SECONDS = 30.0
 """A call that is not acknowledged by then has failed."""
 
 AFTER_SECONDS = 1.0
-"""For which writes go on after a stopped leader has ended."""
+"""How long writes continue after a stopped leader has exited."""
 
 
 class RetryingClient:
@@ -83,11 +83,11 @@ class RetryingClient:
 
 @dataclass(slots=True)
 class Gaps:
-    """Seconds without an acknowledgement, one for each leader that went.
+    """Seconds without an acknowledgement, for each lost leader.
 
     Attributes:
-        refused: attempts that the client had to make again.
-        failed: calls that were not acknowledged at all.
+        refused: attempts that the client had to retry.
+        failed: calls that were never acknowledged.
     """
 
     seconds: list[float] = field(default_factory=list)
@@ -107,7 +107,7 @@ def kills(system: System, count: int) -> Gaps:
         try:
             gaps.seconds.append(client.write() - killed)
         except BenchmarkError:
-            # Without an end there is no gap to tell the length of.
+            # The outage did not end, so it has no length.
             gaps.failed += 1
         system.restart()
     client.close()
@@ -195,5 +195,5 @@ def tables(measured: dict[System, tuple[Gaps, Gaps]], absent: dict[System, str])
 
 
 def run(system: System, *, kill: int, stop: int) -> tuple[Gaps, Gaps]:
-    """Both, on one zone."""
+    """Measure kills and stops on one zone."""
     return kills(system, kill), stops(system, stop)

@@ -1,4 +1,4 @@
-"""What a zone costs that nobody uses."""
+"""Measures the memory and CPU of an idle zone."""
 
 from __future__ import annotations
 
@@ -32,7 +32,6 @@ def run(system: System, plan: Plan) -> dict[str, tuple[int, float]]:
 def tables(
     measured: dict[System, dict[str, tuple[int, float]]], absent: dict[System, str], plan: Plan
 ) -> Results:
-    """Every system's."""
     results = Results()
     table = Table(
         f"Idle servers, over {plan.idle:g} seconds",

@@ -1,4 +1,4 @@
-"""Where the leader's time goes while 64 clients write: which room, according to py-spy."""
+"""Profiles the leader with py-spy while 64 clients write, and sums the samples by package."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def missing() -> str:
 
 
 def run(system: Oned, plan: Plan, directory: Path) -> Results:
-    """Samples of the leader's stack, by the room whose function is innermost."""
+    """Count samples of the leader's stack by their innermost package of oned."""
     table = Table(
         f"Where the leader's time goes, {CLIENTS} clients that write",
         ("package of oned", "% of its samples", "of these in libraries"),
@@ -61,7 +61,7 @@ def run(system: Oned, plan: Plan, directory: Path) -> Results:
 
 
 def _count(stacks: str) -> tuple[Counter[str], Counter[str]]:
-    """Samples of each room, and those of them that were in a library called from it."""
+    """Count the samples of each package, and those that were in a library that it called."""
     rooms: Counter[str] = Counter()
     libraries: Counter[str] = Counter()
     for line in stacks.splitlines():

@@ -12,7 +12,7 @@ CLIENTS = 64
 
 
 def run(system: System, plan: Plan) -> dict[str, Cost | str]:
-    """What each kind of read comes to."""
+    """Measure each kind of read."""
     found: dict[str, Cost | str] = {}
     leader = system.leader()
     for kind, load in system.reads(leader, CLIENTS).items():

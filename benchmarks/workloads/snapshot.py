@@ -1,7 +1,6 @@
-"""A server whose disk was lost gets all of the zone's state, while the others go on.
+"""Measures how a server that lost its disk recovers from a snapshot.
 
-Seen from both sides: how long until it has everything and votes again, and what the leader's
-clients notice meanwhile.
+It reports the time until the server votes again, and the effect on the leader's clients.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ RECOVERY_SECONDS = 600.0
 
 @dataclass(slots=True)
 class _Recovery:
-    """One server's way back; memory in bytes is the most that was seen."""
+    """One server's recovery. Memory is the peak, in bytes."""
 
     seconds: float
     leader_peak: int
@@ -38,7 +37,7 @@ class _Recovery:
 
 
 def run(system: Oned, plan: Plan) -> Results:
-    """Fill the zone; then, idle and under load, take a follower's disk away and watch."""
+    """Fill the zone, then wipe a follower's disk, both when idle and under load."""
     leader = system.leader()
     _fill(system, leader, plan.state_bytes)
     table = Table(
@@ -78,7 +77,7 @@ def run(system: Oned, plan: Plan) -> Results:
 
 
 def _fill(system: Oned, leader: str, size: int) -> None:
-    """Make documents until the state has this size."""
+    """Create documents until the state has this size."""
     # Compresses as little as text can, and is the same in every run.
     letters = string.ascii_letters + string.digits
     payload = "".join(random.Random(DOCUMENT_BYTES).choices(letters, k=DOCUMENT_BYTES))
@@ -90,7 +89,7 @@ def _fill(system: Oned, leader: str, size: int) -> None:
 
 
 def _recover(system: Oned, leader: str, clients: int) -> tuple[_Recovery, Outcome | None]:
-    """Take a follower's disk, start it, and wait until it votes again."""
+    """Wipe a follower's disk, start it, and wait until it votes again."""
     follower = next(name for name in system.listed() if name != leader)
     system.kill(follower, signal.SIGKILL)
     wait_until(lambda: system.has_ended(follower), "ended")

@@ -12,7 +12,7 @@ TITLE = "Writes"
 
 
 def run(system: System, plan: Plan) -> dict[int, Cost | str]:
-    """What each number of clients comes to, or why it could not be measured."""
+    """Return the result for each number of clients, or why it could not be measured."""
     leader = system.leader()
     found: dict[int, Cost | str] = {}
     for clients in plan.clients:

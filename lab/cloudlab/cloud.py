@@ -18,7 +18,7 @@ from oned.cli.client import Client, ClientError
 from oned.model.vm_states import State
 
 NAME = "lab"
-"""Of the lab's datastore, network and template."""
+"""The name of the lab's datastore, network and template."""
 DATASTORES = "/var/lib/one/datastores"
 MIGRATABLE = "EMULATOR = /etc/libvirt/qemu-migratable\n"
 """For the template of a Linux guest that migrates live. The script explains why."""

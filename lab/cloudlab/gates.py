@@ -21,7 +21,7 @@ JOURNAL = "/var/lib/one/journal"
 
 
 class Moment(Enum):
-    """With the state that an order has in its host's journal then."""
+    """When an order is held. The value is its state in the host's journal at that moment."""
 
     BEFORE = "absent"
     DURING = "working"
@@ -86,6 +86,6 @@ def journal_entry(lab: Lab, subject: str, action: str, since: float) -> Entry | 
 
 
 def lowest_term(lab: Lab) -> int:
-    """Of the leaders that the hosts obey."""
+    """Return the lowest term among the hosts' leader tokens."""
     tokens = [host.path(f"{JOURNAL}/token.json").read_text() for host in lab.hosts]
     return min(int(json.loads(token)["term"]) for token in tokens)

@@ -40,7 +40,7 @@ def exchange_keys(zone_directory: Path, lab: Lab) -> None:
 
 
 class Servers:
-    """``lab.zonelab.zone`` for callers that block: its network runs in another thread."""
+    """A blocking wrapper of ``lab.zonelab.zone``, whose network runs in another thread."""
 
     def __init__(self, zone: Zone, loop: asyncio.AbstractEventLoop) -> None:
         self._zone, self._loop, self.local = zone, loop, zone.local

@@ -6,7 +6,7 @@ from lab.hostlab.lab import Host
 
 PACKAGES = ("openvswitch-switch",)
 ATTRIBUTES = 'OVS_BRIDGE_CONF = "datapath_type=netdev"\n'
-"""For the template of a network."""
+"""Attributes for the template of a network."""
 
 _START = """
 [ ! -e /run/openvswitch/ovs-vswitchd.pid ] || exit 0

@@ -23,7 +23,7 @@ ROOTS = {
 PROGRAMS_IMAGE = "localhost/kube:lab"
 FIREWALL_IMAGE = "localhost/firewall:lab"
 METALLB_IMAGES = {f"quay.io/metallb/{part}:{METALLB}": part for part in ("controller", "speaker")}
-# The names under which kubeadm looks for its images. With a program: what runs unless the pod says something else.
+# The names under which kubeadm looks for its images, each with its default entrypoint, if any.
 KUBE_IMAGES = tuple(f"registry.k8s.io/{name}:{KUBERNETES}" for name in
                     ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")) + ("registry.k8s.io/etcd:3.6.6-0",)
 ENTRY_IMAGES = {"registry.k8s.io/coredns/coredns:v1.13.1": "coredns", "registry.k8s.io/pause:3.10": "pause",
@@ -63,7 +63,7 @@ def exists() -> bool:
 def build() -> None:
     """Programs, roots, image: once for each state of the sources."""
     with ThreadPoolExecutor(1) as other:
-        # Debian's packages come over the network while the compiler has the cores.
+        # Download Debian's packages while the compiler uses the cores.
         roots = other.submit(lambda: [rootfs(each) for each in ROOTS])
         programs.compile_programs()
         with programs.alone("images"):
@@ -94,7 +94,7 @@ def rootfs(root_name: str) -> Path:
 
 
 def remove(root: Path) -> None:
-    """Remove what an interrupted run has left, but nothing of this machine that is still mounted there."""
+    """Remove the leftovers of an interrupted run, but nothing that is still mounted there."""
     mounted = [line.split()[1] for line in Path("/proc/self/mounts").read_text().splitlines()]
     for place in sorted((each for each in mounted if each.startswith(f"{root}/")), reverse=True):
         run("umount", place)

@@ -39,13 +39,14 @@ def go() -> str:
 
 
 def environment() -> dict[str, str]:
-    # The compiler's processes are short: with more memory before its first collection it takes a tenth less time.
+    # The compiler's processes are short-lived: delaying garbage collection saves a tenth of their
+    # time.
     return {**os.environ, "CGO_ENABLED": "0", "GOGC": "400"}
 
 
 @contextmanager
 def alone(name: str) -> Iterator[None]:
-    """One process at a time: tests side by side need a program in the same moment."""
+    """Hold an exclusive lock: parallel tests may need the same program at once."""
     HOME.mkdir(parents=True, exist_ok=True)
     with (HOME / f"{name}.lock").open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -53,7 +54,7 @@ def alone(name: str) -> Iterator[None]:
 
 
 def digest(*paths: Path) -> str:
-    """Of files, and of all files in folders."""
+    """Hash files, and all files in folders."""
     files = sorted(file for path in paths for file in ([path] if path.is_file() else path.rglob("*")) if file.is_file())
     total = hashlib.sha256()
     for file in files:
@@ -62,13 +63,13 @@ def digest(*paths: Path) -> str:
 
 
 def sources(name: str) -> str:
-    """What a program is made of, in a word."""
+    """Return a hash of a program's sources."""
     own = [SOURCE / name] if PROGRAMS[name].startswith("./") else []
     return digest(SOURCE / "go.mod", SOURCE / "go.sum", *own)
 
 
 def compile_programs(names: Iterable[str] = tuple(PROGRAMS)) -> None:
-    """Compile those that are not there, or have other sources since."""
+    """Compile the programs that are missing or out of date."""
     BIN.mkdir(parents=True, exist_ok=True)
     with alone("programs"):
         wanted = [name for name in names if not (BIN / name).exists() or not is_current(name)]
@@ -116,7 +117,7 @@ def build(packages: list[str]) -> None:
 
 
 def module_folder(path: str) -> Path:
-    """Where the files of a module are that these programs are made of."""
+    """Return the source folder of one of the programs' modules."""
     run = subprocess.run([go(), "mod", "download", "-json", path], cwd=SOURCE, env=environment(), stdout=subprocess.DEVNULL)
     run.check_returncode()
     found = subprocess.run([go(), "list", "-m", "-f", "{{.Dir}}", path], cwd=SOURCE, env=environment(), stdout=subprocess.PIPE, text=True, check=True)

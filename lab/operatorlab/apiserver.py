@@ -1,8 +1,8 @@
 """A real Kubernetes API without nodes: etcd, kube-apiserver and, on request, a few controllers.
 
-Local processes on loopback with certificates of their own. Tests and the benchmark of the operator
-use it where what matters is what the API server itself does: versions, conflicts, watches,
-admission, roles, audit. The binary is the one that the test cluster's nodes are made of.
+They are local processes on loopback, with their own certificates. Tests and benchmarks use them
+when the API server's own behaviour matters: versions, conflicts, watches, admission, RBAC and
+audit. The binary is the same as in the test cluster's nodes.
 """
 
 from __future__ import annotations
@@ -49,9 +49,9 @@ class ApiServer:
     """Use as a context manager, which starts it and waits until it is ready.
 
     Args:
-        controllers: of kube-controller-manager, by their names; none are run when empty.
-        audit: whether each request is written down, for ``requests``.
-        directory: where its files are; one of its own when absent, and gone afterwards.
+        controllers: the controllers of kube-controller-manager to run; none if empty.
+        audit: whether to log every request, for ``requests``.
+        directory: for its files; a temporary one by default.
     """
 
     def __init__(
@@ -96,7 +96,7 @@ class ApiServer:
         self._child(
             "etcd",
             f"--data-dir={self.directory / 'data'}",
-            # What is tried here is no disk: nothing of it outlives the process.
+            # The data need not outlive the process.
             "--unsafe-no-fsync",
             f"--listen-client-urls={store}",
             f"--advertise-client-urls={store}",
@@ -148,7 +148,7 @@ class ApiServer:
         child.start()
 
     def stop(self) -> None:
-        """End all of it; safe to call at any time."""
+        """Stop all processes. Safe to call at any time."""
         self._disconnect()
         for child in reversed(self._children):
             if not child.has_ended():
@@ -175,7 +175,7 @@ class ApiServer:
     def kubeconfig(
         self, user: str, *, groups: tuple[str, ...] = (), token: str | None = None
     ) -> Path:
-        """A kubeconfig of a user, who is known by a certificate, or else by a token."""
+        """Write a kubeconfig for a user, with a client certificate or the given token."""
         if token is not None:
             login: dict[str, str] = {"token": token}
         else:
@@ -223,10 +223,10 @@ class ApiServer:
         *,
         content_type: str = "application/json",
     ) -> Any:
-        """What the API server answers, decoded.
+        """Send a request, and return the decoded response.
 
         Raises:
-            BenchmarkError: with a status that is an error.
+            BenchmarkError: the response has an error status.
         """
         data = None if body is None else json.dumps(body).encode()
         return _decoded(verb, path, *self._ask(verb, path, data, content_type))
@@ -248,13 +248,12 @@ class ApiServer:
         )
 
     def make_namespace(self, name: str, labels: dict[str, str] | None = None) -> None:
-        """A new namespace."""
         metadata = {"name": name, "labels": labels or {}}
         body = {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}
         self.request("POST", "/api/v1/namespaces", body)
 
     def install_crds(self, folder: Path = ROOT / "crds", files: str = "*.yaml") -> None:
-        """CRDs, the project's unless told otherwise, and wait until they are served."""
+        """Install CRDs, by default the project's, and wait until they are served."""
         import yaml  # noqa: PLC0415 - the other benchmarks run without it
 
         root = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -277,26 +276,26 @@ class ApiServer:
         return self.directory / "audit.log"
 
     def requests(self, user: str, *, since: int = 0) -> Iterator[dict[str, Any]]:
-        """What a user asked for: the audit events after a ``mark``."""
+        """Yield a user's audit events after a ``mark``."""
         with self._audit_log.open("rb") as log:
             if since:
                 log.seek(since - 1)
-                log.readline()  # what had been begun by then came before
+                log.readline()  # The mark may be in the middle of an earlier event.
             for line in log:
                 if not line.endswith(b"\n"):
-                    return  # being written; what follows here would be the rest of it
+                    return  # The last line is still being written.
                 event = json.loads(line)
                 if event.get("user", {}).get("username") == user:
                     yield event
 
     def mark(self) -> int:
-        """A place in the audit log: now."""
+        """Return the current position in the audit log."""
         return self._audit_log.stat().st_size
 
     def _ask(
         self, verb: str, path: str, data: bytes | None = None, content_type: str = ""
     ) -> tuple[int, bytes]:
-        """Status and body, over a connection that is kept."""
+        """Return status and body, over a persistent connection."""
         headers = {"Content-Type": content_type} if content_type else {}
         if time.monotonic() - self._used > IDLE_SECONDS:
             self._disconnect()

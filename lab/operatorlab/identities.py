@@ -18,7 +18,7 @@ _LIFE = timedelta(days=2)
 
 
 class Identities:
-    """Files of one API server, made when they are first asked for."""
+    """The certificates and keys of one API server, created on demand."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory

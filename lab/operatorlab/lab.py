@@ -43,7 +43,7 @@ class Operator(Child):
         super().__init__(command, log, environment)
 
     def metrics(self) -> dict[str, float]:
-        """What it tells Prometheus, by name and labels.
+        """Return its metrics, by name and labels.
 
         Raises:
             OSError: it does not answer.
@@ -59,9 +59,9 @@ class Lab:
     """Use as a context manager.
 
     Args:
-        network: of the servers' addresses, one for each lab at a time. It is of the range that is
-            kept for benchmarks, and becomes this machine's own for as long as the lab runs: the
-            API server takes no loopback address for an endpoint.
+        network: the servers' addresses; concurrent labs need different ones. It is in the range
+            reserved for benchmarks, and is routed locally while the lab runs, because the API
+            server refuses loopback addresses as endpoints.
     """
 
     def __init__(self, network: str = "") -> None:
@@ -106,7 +106,6 @@ class Lab:
         return self._simulator.pid
 
     def stop(self) -> None:
-        """End everything."""
         for child in reversed(self.children):
             child.end()
         self.api.stop()
@@ -119,7 +118,7 @@ class Lab:
     def operator(
         self, name: str = "operator", *, kubeconfig: Path | None = None, **settings: str
     ) -> Operator:
-        """A new process of the operator, started, as the admin unless told otherwise."""
+        """Start an operator process, by default with the admin's rights."""
         login = kubeconfig or self.api.kubeconfig("operator", groups=("system:masters",))
         made = Operator(self.api.directory / f"{name}.log", login, **settings)
         self.children.append(made)
@@ -146,7 +145,7 @@ class Lab:
         self.api.apply(f"/apis/storage.k8s.io/v1/storageclasses/{name}", manifest)
 
     def run_disks(self, namespace: str, *claims: str) -> None:
-        """What a storage driver does: claims (all, unless named) have what they ask for."""
+        """Give claims (all, unless named) their requested size, as a storage driver would."""
         place = f"/api/v1/namespaces/{namespace}/persistentvolumeclaims"
         for each in self.api.request("GET", place)["items"]:
             name, asked = each["metadata"]["name"], each["spec"]["resources"]["requests"]
@@ -173,16 +172,15 @@ class Lab:
         return self.api.apply(f"{ZONES}/namespaces/{namespace}/onezones/{name}", manifest)
 
     def zone(self, namespace: str, name: str) -> Any:
-        """A OneZone."""
         return self.api.request("GET", f"{ZONES}/namespaces/{namespace}/onezones/{name}")
 
     def wait_until_steady(self, namespace: str, name: str, seconds: float = 60) -> Any:
-        """Wait until a zone's status says that its present spec is carried out."""
+        """Wait until a zone's status reports that its current spec is fulfilled."""
         wait_until(lambda: is_steady(self.zone(namespace, name)), f"steady: {name}", seconds)
         return self.zone(namespace, name)
 
     def wait_until_at_rest(self, operator: Operator, namespace: str, name: str) -> None:
-        """Wait until a zone is steady, and the pass that said so over: it still writes Events."""
+        """Wait until a zone is steady, and that reconciliation has also written its Events."""
         self.wait_until_steady(namespace, name)
         seen = time.time()
         labels = f'{{namespace="{namespace}",zone="{name}"}}'
@@ -191,7 +189,7 @@ class Lab:
 
 
 def is_steady(zone: Any) -> bool:
-    """Whether a status says that the present spec is carried out."""
+    """Whether a status reports that the current spec is fulfilled."""
     status = zone.get("status") or {}
     conditions = {each["type"]: each["status"] for each in status.get("conditions") or []}
     return bool(

@@ -1,7 +1,7 @@
 """The servers of many zones, simulated in one process: ``/status`` and two XML-RPC methods.
 
-Each server has an address of its own, since the ports are the contract's. They vote,
-copy and fail as little as they can: what is measured is the operator.
+Each server has its own address, since the ports are fixed. Raft is barely modelled, because only
+the operator is measured.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class _Zone:
 
 
 class Servers:
-    """Answers at the addresses that it gave out, all of one network that is this machine's."""
+    """Serves the simulated servers, at addresses of one network that is routed locally."""
 
     def __init__(self, network: ipaddress.IPv4Network) -> None:
         self._network = network
@@ -67,7 +67,6 @@ class Servers:
         self.answered = 0
 
     async def start(self) -> None:
-        """Be ready to listen."""
         application = web.Application()
         application.router.add_get("/status", self._status)
         application.router.add_post("/RPC2", self._call)
@@ -75,12 +74,11 @@ class Servers:
         await self._runner.setup()
 
     async def stop(self) -> None:
-        """Close everything."""
         if self._runner is not None:
             await self._runner.cleanup()
 
     async def run(self, namespace: str, zone: str, server: str, uuid: str) -> str:
-        """A server's process starts; its address, which stays its own."""
+        """Start a server, and return its address, which it keeps across restarts."""
         found = self._zones.setdefault((namespace, zone), _Zone(uuid))
         if not found.members:
             found.add(server)
@@ -96,7 +94,7 @@ class Servers:
         return address
 
     def end(self, namespace: str, zone: str, server: str) -> None:
-        """A server's process ends."""
+        """Stop a server."""
         found = self._zones.get((namespace, zone))
         if found is not None:
             found.up.discard(server)

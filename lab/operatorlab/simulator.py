@@ -45,7 +45,7 @@ class Simulator:
             self._due.put_nowait(key)
 
     async def work(self) -> None:
-        """Look at the zones that changed."""
+        """Process the zones that changed."""
         while True:
             key = await self._due.get()
             self._waiting.discard(key)
@@ -91,7 +91,7 @@ class Simulator:
 
 
 async def main(kubeconfig: Path, network: ipaddress.IPv4Network) -> None:
-    """Until a signal says to stop."""
+    """Run until a signal arrives."""
     stopped = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stopped.set)

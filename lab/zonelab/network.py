@@ -1,8 +1,8 @@
-"""The network between peers: a TCP proxy before each peer port, in this process.
+"""The network between peers: a TCP proxy in front of each peer port, in this process.
 
-A direction that is cut holds what is sent over it, as TCP does, and delivers it once the
-cut is healed: late and stale, which is nastier than losing it. Whose connection it is, the
-system tells: the socket's other end belongs to one of the zone's processes.
+A cut direction buffers its data, as TCP does, and delivers it when the cut heals. Stale data is a
+harder test than lost data. A connection's source is identified by the process that owns the other
+end of its socket.
 """
 
 from __future__ import annotations
@@ -18,11 +18,7 @@ UNKNOWN = "?"
 
 
 class Network:
-    """All proxies of a zone.
-
-    Args:
-        processes: the names of the servers with the ids of their processes, as of now.
-    """
+    """All proxies of a zone. ``processes`` returns the servers' current PIDs by name."""
 
     def __init__(self, processes: Callable[[], Mapping[str, int]]) -> None:
         self._processes = processes
@@ -33,7 +29,7 @@ class Network:
         self._connections: set[asyncio.Task[None]] = set()
 
     async def open(self, name: str, peer_port: int) -> int:
-        """Put a proxy before the peer port of server ``name``; the proxy's own port."""
+        """Open a proxy for the peer port of server ``name``, and return the proxy's port."""
 
         async def accepted(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             carrying = asyncio.current_task()
@@ -103,13 +99,13 @@ class Network:
                 await self._passable(source, target)
                 writer.write(block)
                 await writer.drain()
-            # An end is news too, and does not cross a cut either.
+            # An EOF does not cross a cut either.
             await self._passable(source, target)
         writer.transport.abort()
 
 
 async def _closed(writer: asyncio.StreamWriter) -> None:
-    """Close at once, whatever was still to be sent."""
+    """Close at once, and discard unsent data."""
     writer.transport.abort()
     with contextlib.suppress(OSError):
         await writer.wait_closed()

@@ -1,4 +1,4 @@
-"""Disk and clock trouble inside a server's process, by a library loaded before libc."""
+"""Injects disk and clock faults into a server's process, with a preloaded library."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ _LAYOUT = struct.Struct("=5q")
 
 @dataclass(frozen=True, slots=True)
 class Trouble:
-    """What ``trouble.c`` does to a server.
+    """The faults that ``trouble.c`` injects.
 
     Attributes:
         slow_ms: added to every sync.
-        full: nothing can be written.
-        broken: a sync fails.
-        ahead_seconds: of the wall clock; negative for behind.
-        stuck: a sync does not return before this is over.
+        full: writes fail.
+        broken: syncs fail.
+        ahead_seconds: offset of the wall clock; negative for behind.
+        stuck: syncs block until this is cleared.
     """
 
     slow_ms: int = 0

@@ -30,7 +30,7 @@ SCHEMA = "opennebula"
 
 @dataclass(frozen=True, slots=True)
 class ProxiedServer(LocalServer):
-    """A server that others reach through a proxy, on a machine that can be troubled."""
+    """A server behind a proxy, on a machine with injectable faults."""
 
     proxy_port: int = 0
     machine: Machine | None = None
@@ -40,7 +40,7 @@ class ProxiedServer(LocalServer):
         return f"{ADDRESS}:{self.proxy_port}"
 
     def environment(self, *, auth_file: Path, zone_endpoint: str, bootstrap: str) -> dict[str, str]:
-        # A dataclass with slots is made anew, so that super() without arguments has no class.
+        # slots=True recreates the class, which breaks super() without arguments.
         own = LocalServer.environment(
             self, auth_file=auth_file, zone_endpoint=zone_endpoint, bootstrap=bootstrap
         )
@@ -48,7 +48,7 @@ class ProxiedServer(LocalServer):
 
 
 class NotConverged(Exception):
-    """The healed zone did not become one again in time."""
+    """The healed zone did not converge in time."""
 
 
 class Zone:
@@ -75,7 +75,7 @@ class Zone:
         return {name: entry.pid for name, entry in self.local.entries.items()}
 
     async def found(self, servers: int, fill: Callable[[LocalZone], None] | None = None) -> None:
-        """Make a zone of so many voters. ``fill`` may give the first one its database.
+        """Create a zone with this many voters. ``fill`` may provide the first one's database.
 
         Raises:
             ServerFailed: a server did not come up.
@@ -131,7 +131,7 @@ class Zone:
         return self.databases[self.names.index(name)]
 
     async def is_whole(self, seconds: float) -> bool:
-        """Whether all servers vote and hold nearly all there is, at once or within that time."""
+        """Whether all servers vote and have nearly caught up, within ``seconds``."""
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             leader = await self.leader()
@@ -167,18 +167,18 @@ class Zone:
         return dict(zip(self.names, answers, strict=True))
 
     async def leader(self) -> str | None:
-        """Who serves as leader in the highest term, if anybody does."""
+        """Return the serving leader of the highest term, if any."""
         leading = [
             (s["term"], name) for name, s in (await self.statuses()).items() if s and leads(s)
         ]
         return max(leading)[1] if leading else None
 
     async def term(self) -> int:
-        """The highest of any server: it counts the elections so far."""
+        """Return the highest term of any server."""
         return max((int(s["term"]) for s in (await self.statuses()).values() if s), default=0)
 
     async def heal(self) -> None:
-        """Take every fault away."""
+        """End all faults."""
         self.network.heal()
         for machine in self.machines.values():
             machine.suffer(Trouble())
@@ -189,7 +189,7 @@ class Zone:
             await self.start(name)
 
     async def converged(self) -> float:
-        """Wait until one leads and all have applied all; how many seconds that took.
+        """Wait for a leader and for all servers to apply the whole log. Return the seconds taken.
 
         Raises:
             NotConverged: not in time.

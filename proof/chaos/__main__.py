@@ -1,4 +1,4 @@
-"""``python -m proof.chaos``: real servers, real faults, a verdict."""
+"""``python -m proof.chaos``: injects faults into real servers, and checks the results."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from proof.linearizability import Outcome, told
 WORK = ("register", "set", "allocation", "register", "set", "register")
 KEYS = 3
 ACKNOWLEDGED_PER_SECOND_MIN = 5.0
-"""Below that a run has shown too little to be called a pass."""
+"""A run with a lower rate has tested too little to pass."""
 
 FINAL_READ_TRIES = 20
 
@@ -154,7 +154,7 @@ async def _under_fire(
 
 
 async def _read_all(caller: Caller, records: Records, seed: int) -> list[str]:
-    """A last read of every document, so that nothing that was lost goes unseen."""
+    """Read every document once more, so that any lost write is noticed."""
     client = Client(len(WORK), caller, records, seed)
     wrong = []
     for history, read in (
@@ -187,7 +187,7 @@ def main() -> int:
     if unknown := set(faults) - FAULTS.keys():
         parser.error(f"no such fault: {' '.join(sorted(unknown))}; there are {' '.join(FAULTS)}")
     seed = random.SystemRandom().randrange(10**6) if given.seed is None else given.seed
-    # The time is shared by the sizes, so that --seconds is what one waits.
+    # The sizes share the time, so that --seconds is the total.
     seconds = given.seconds / len(given.servers)
     commit = current_commit()
     reports = []

@@ -1,7 +1,7 @@
-"""Clients over XML-RPC who write down what they asked and what they were told.
+"""XML-RPC clients that record their calls and the responses.
 
-A call has failed only where the server says that it was not carried out, or where no
-connection to the server was made; whatever else goes wrong leaves the outcome unknown.
+A call counts as failed only if the server says that it was not executed, or if no connection was
+made. After any other error its outcome is unknown.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ HEADERS = {"X-One-Consistency": "linearizable", "Content-Type": "text/xml"}
 DOCUMENT_TYPE = 7
 ALLOCATIONS = "allocations"
 CALLS_PER_KEY = 120
-"""Then a key is left for a new one, so that a set stays small and a search small."""
+"""A key is replaced after this many calls, to keep sets and the checker's search small."""
 
 PAUSE_SECONDS = 0.03
 """The longest a client rests between two calls."""
@@ -44,10 +44,10 @@ class Answer:
 
 @dataclass(slots=True)
 class Records:
-    """What all clients saw.
+    """The histories of all clients.
 
     Attributes:
-        texts: how often each kind of error was told.
+        texts: how often each kind of error occurred.
     """
 
     registers: list[Operation] = field(default_factory=list)
@@ -60,7 +60,7 @@ class Records:
 
 
 class Calls(Protocol):
-    """A way to the servers: these calls are all that a client makes."""
+    """The interface through which a client calls the servers."""
 
     @property
     def endpoints(self) -> list[str]:
@@ -101,7 +101,7 @@ class Caller:
 
 
 def understood(body: bytes) -> Answer:
-    """What an XML-RPC answer tells its caller."""
+    """Parse an XML-RPC response into an outcome."""
     try:
         loaded: Any = xmlrpc.client.loads(body)
         ((answer,), _) = loaded
@@ -116,7 +116,7 @@ def understood(body: bytes) -> Answer:
 
 
 class Keys:
-    """The documents in use: each is left for a new one after so many calls."""
+    """The documents in use. Each is replaced after ``CALLS_PER_KEY`` calls."""
 
     def __init__(self, caller: Calls, kind: str, count: int) -> None:
         self._caller, self._kind = caller, kind
@@ -126,7 +126,7 @@ class Keys:
         self._made = 0
 
     async def take(self, random: random.Random) -> int | None:
-        """A document to work on; None while a new one cannot be had."""
+        """Return a document to work on, or None if a new one cannot be created now."""
         slot = random.randrange(len(self._calls))
         async with self._locks[slot]:
             if self._calls[slot] >= CALLS_PER_KEY:

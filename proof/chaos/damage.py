@@ -1,4 +1,4 @@
-"""What befalls the files of a database while its server is down."""
+"""Damages the files of a database while its server is down."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _FRAME_HEADER_BYTES = 24
 
 
 def do(database: Path, chance: random.Random) -> str:
-    """Damage it in one of the ways; which one it was, in words."""
+    """Damage it in a random way, and return a description."""
     log = database.with_name(f"{database.name}-wal")
     ways: list[Callable[[Path, Path, random.Random], str]] = [cut, overwrite]
     if log.exists() and _frames(log):
@@ -42,7 +42,7 @@ def overwrite(database: Path, _log: Path, chance: random.Random) -> str:
 
 
 def _frames(log: Path) -> int:
-    """How many frames the log holds that were written since it last began anew."""
+    """Count the frames that were written since the WAL was last reset."""
     data = log.read_bytes()
     salts, size = data[16:24], _FRAME_HEADER_BYTES + PAGE_BYTES
     count = 0

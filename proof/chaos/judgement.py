@@ -1,4 +1,4 @@
-"""What must hold once the zone has healed: equal tables, and histories that can have happened."""
+"""The checks after the zone has healed: equal tables, and linearizable histories."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ CLOCK_STEP_SECONDS = 86_400
 
 
 class Fault:
-    """One trouble at a time; ``start`` says in words what it did."""
+    """One fault at a time. ``start`` returns a description of what it did."""
 
     name: ClassVar[str]
     needs_machine: ClassVar[bool] = False
@@ -76,7 +76,7 @@ class KillLeader(Fault):
 
 
 class Pause(Fault):
-    """SIGSTOP: the clock goes on, the server does not, and it wakes up believing."""
+    """SIGSTOP: time passes, and the server resumes with stale state."""
 
     name = "pause"
 
@@ -90,7 +90,7 @@ class Pause(Fault):
 
 
 class Partition(Fault):
-    """A minority, the leader in it half the time, hears and is heard by itself only."""
+    """Isolates a minority, which includes the leader half of the time."""
 
     name = "partition"
 
@@ -105,7 +105,7 @@ class Partition(Fault):
 
 
 class OneWay(Fault):
-    """One server is heard by nobody, or hears nobody, or only some directions are cut."""
+    """Cuts one server's outgoing or incoming traffic, or random directions."""
 
     name = "one-way"
 
@@ -126,7 +126,7 @@ class OneWay(Fault):
 
 
 class Bridge(Fault):
-    """Two halves that only one server sees both of."""
+    """Splits the zone into two halves that only one server connects."""
 
     name = "bridge"
 
@@ -169,7 +169,7 @@ class RollingRestart(Fault):
 
 
 class Transfer(Fault):
-    """An administrator names the next leader, again and again, whoever can take over or not."""
+    """Transfers leadership repeatedly, even to servers that cannot take over."""
 
     name = "transfer"
 
@@ -233,7 +233,7 @@ class StuckDisk(FullDisk):
 
 
 class CorruptDatabase(Fault):
-    """A server is killed and its database damaged. Another one is, when that one votes again."""
+    """Kills a server and damages its database, but never while an earlier victim has no vote."""
 
     name = "corrupt-database"
 
@@ -307,7 +307,7 @@ DEFAULT_FAULTS = list(FAULTS)
 
 
 class Nemesis:
-    """Draws faults until told to stop, every kind before any comes twice."""
+    """Injects random faults until stopped, and every kind once before it repeats any."""
 
     def __init__(
         self, zone: Zone, faults: list[str], seed: int, say: Callable[[str], None]
@@ -328,7 +328,7 @@ class Nemesis:
         self.counts: Counter[str] = Counter()
 
     async def run(self, seconds: float) -> None:
-        """Hurt the zone for so long; the last fault is left for the caller to heal."""
+        """Inject faults for this long. The caller heals the last one."""
         started = time.monotonic()
         end = started + seconds
         while time.monotonic() < end:

@@ -15,7 +15,7 @@ from oned.model.vm_states import State
 from oned.resources.vms import lifecycle
 
 Facts: TypeAlias = Iterator[tuple[str, object, object]]
-"""What was looked at, how it is, and how it must be in the end."""
+"""Each fact's name, its actual value, and its expected final value."""
 
 
 class Subject(NamedTuple):

@@ -1,4 +1,4 @@
-"""A round: many operations are held at their moments, and one fault of the leader hits them all."""
+"""A round holds many operations at chosen moments, and injects one fault of the leader."""
 
 from __future__ import annotations
 

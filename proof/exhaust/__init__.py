@@ -1,7 +1,6 @@
-"""Every reachable state of a small zone, over the shipped Raft core.
+"""Model checking: explores every reachable state of a small zone of the shipped Raft core.
 
-``bounds`` says how small; ``server`` freezes and thaws one server around the core; ``steps`` is
-all that can happen to one server; ``space`` joins servers and network to a zone; ``invariants``
-is what must hold; ``search`` goes breadth-first. docs/explanation/how-it-is-tested.md explains
-the abstractions and reductions, and why they are sound.
+``bounds`` limits the zone, ``server`` wraps the core, ``steps`` has one server's transitions,
+``space`` combines servers and network, ``invariants`` has the checks, and ``search`` explores
+breadth-first. docs/explanation/how-it-is-tested.md explains the abstractions and reductions.
 """

@@ -1,4 +1,4 @@
-"""How small the zone is: what may happen how often, and where a search starts."""
+"""The bounds of a search: how often each event may happen, and the initial state."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ class Bounds:
         return bool(self.purges or self.changes or self.start == "joining")
 
     def told(self) -> str:
-        """The bounds that are not nought, in words."""
+        """Describe the nonzero bounds."""
         parts = [f"{self.servers} servers"]
         for field in fields(self):
             value = getattr(self, field.name)

@@ -1,4 +1,4 @@
-"""The searches that are run: small zones, each with room for something else."""
+"""The predefined searches: small zones, each with a budget for different events."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A server's database between two transactions, and what no transaction may do to it."""
+"""The model of a server's database, and the invariants of its transactions."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from oned.raft.writes import Write
 
 
 class Violation(Exception):
-    """A promise of Raft does not hold."""
+    """A safety property of Raft is violated."""
 
 
 class Disk(NamedTuple):

@@ -1,4 +1,4 @@
-"""All that can happen to one server: arrivals, its timers and disk, its clients, its machine."""
+"""The events of one server: messages, timers, disk, clients and crashes."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from proof.exhaust.values import Local, Seen
 
 
 class Event(NamedTuple):
-    """Something that can happen to a server.
+    """An event at a server.
 
     Attributes:
-        act: does it to the server.
-        entry: of a proposal, which one: it can be made when so many are left.
+        act: applies it to the server.
+        entry: for a proposal, the remaining budget at which it can be made.
     """
 
     label: str
@@ -38,7 +38,7 @@ class Event(NamedTuple):
 
 
 def arrivals(mailbox: Mailbox, number: int) -> Iterator[Event]:
-    """What the arrival of a message can be."""
+    """Yield the events that the arrival of a message can cause."""
     message = mailbox.messages[number]
     match message:
         case Snapshot():
@@ -50,7 +50,7 @@ def arrivals(mailbox: Mailbox, number: int) -> Iterator[Event]:
                 lambda s: s.core.snapshot_ended(message.sender, message.index),
             )
         case VoteRequest():
-            # Whether a leader was heard lately is for the receiver's clock to say.
+            # The receiver may or may not have heard from a leader recently.
             yield Event(
                 "arrives, a leader heard lately",
                 Cost.FREE,
@@ -64,7 +64,7 @@ def arrivals(mailbox: Mailbox, number: int) -> Iterator[Event]:
 
 
 def happenings(local: Local, bounds: Bounds) -> Iterator[Event]:
-    """What can happen without any message."""
+    """Yield the events that need no message."""
     if bounds.batches:
         yield Event("has no more input for this write", Cost.FREE, Server.flush)
     if local.write is not None:
@@ -132,10 +132,9 @@ def _crash(disk: Disk, server: Server) -> None:
 
 
 def _outcomes(local: Local) -> list[tuple[str, Disk]]:
-    """What a crash can leave: any prefix of the transactions since the last sync.
+    """Return the disks that a crash can leave: any prefix of the unsynced transactions.
 
-    A process that dies leaves all that was written; a machine that loses its power may lose
-    what was not synced, and of transactions never an earlier one without the later.
+    A killed process loses nothing. A power failure may lose a suffix of what was not synced.
     """
     found: dict[Disk, str] = {}
     lost = ""

@@ -1,4 +1,4 @@
-"""A server's value from its core, and its core from its value."""
+"""Converts between a running Raft core and an immutable value."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def freeze(server: Server) -> Local:
         leader_state = _freeze_leader_state(server.core.leadership)
         if server.core.term not in server.led:
             server.led = (*server.led, server.core.term)
-    # Whose votes were granted matters to a candidate only; a new candidacy begins anew.
+    # Only a candidate needs its granted votes; a new campaign starts without any.
     standing = server.core.role is Role.CANDIDATE
     write = server.write
     return Local(

@@ -13,7 +13,7 @@ from proof.exhaust.values import Local
 
 
 class Committed(NamedTuple):
-    """Entry of the zone's history; the term in which it became that, and who voted then."""
+    """A committed entry, with the term in which it was committed and the voters at that time."""
 
     entry: Entry
     term: Term
@@ -29,7 +29,7 @@ def _logs(local: Local) -> tuple[dict[Index, Entry], dict[Index, Entry]]:
 
 
 def wrong_between(one: Local, other: Local) -> str | None:
-    """Election safety, log matching, state machine safety, and what a leader takes for proven."""
+    """Check election safety, log matching, state machine safety, and leaders' match indexes."""
     twice = set(one.led) & set(other.led)
     if twice:
         return f"election safety: two servers led term {min(twice)}"

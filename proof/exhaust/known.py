@@ -1,4 +1,4 @@
-"""What the search knows of the core. It runs on no core that it does not know whole."""
+"""Lists the core's attributes, so that the search refuses a core with unknown state."""
 
 from __future__ import annotations
 
@@ -41,15 +41,17 @@ KNOWN: dict[type, tuple[str, str]] = {
     Entry: ("index term data configuration", ""),
     HardState: ("term voted_for", ""),
 }
-"""What the search knows of the core: the attributes that it freezes and thaws, and those that it
-leaves as they are in a new object, since they serve only reads, leases and logs. A new attribute
-in the core has to be put in one of the two; until then no search runs."""
+"""For each class, the attributes that are frozen and thawed, and those that keep their initial
+value because they only serve reads, leases and logging.
+
+No search runs until a new attribute is added to one of the two.
+"""
 
 _names = {kind: (set(kept.split()), set(left.split())) for kind, (kept, left) in KNOWN.items()}
 
 
 def check_known(kind: type, found: set[str]) -> None:
-    """Raises AssertionError when a part of the core is not as the search knows it."""
+    """Raise AssertionError if a class of the core has other attributes than are listed."""
     kept, left = _names[kind]
     strange = (kept - found) | (found - kept - left)
     assert not strange, (

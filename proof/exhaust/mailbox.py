@@ -1,4 +1,4 @@
-"""Messages as small numbers, equal ones the same; and the same message among renamed servers."""
+"""Interns messages as small integers, and maps them under a renaming of the servers."""
 
 from __future__ import annotations
 
@@ -53,9 +53,12 @@ class SnapshotEnded:
 Posted = Message | Snapshot | SnapshotEnded
 
 PROJECTED = frozenset(("round", "asks", "answers", "lease", "promised"))
-"""Fields that are nought here: they release reads, renew leases and expose rolled-back disks, which
-are not searched, and no decision on votes or on the log depends on them. (A lease says for how long
-a leader counts as heard lately; the search takes every vote request both ways.)"""
+"""Fields that are zeroed.
+
+They release reads, renew leases and expose rolled-back disks, none of which is searched, and no
+decision on votes or the log depends on them. A lease decides whether a leader was heard recently,
+and the search tries both cases for every vote request.
+"""
 
 KNOWN_FIELDS: dict[type, str] = {
     VoteRequest: "term sender to last_index last_term pre transfer",
@@ -73,7 +76,7 @@ _noughts: dict[type, dict[str, Any]] = {}
 
 
 def check_messages() -> None:
-    """Raises AssertionError when the core's messages are not as the search knows them."""
+    """Raise AssertionError if the core's messages have other fields than are listed."""
     for kind, known in KNOWN_FIELDS.items():
         found = {field.name for field in fields(kind)}
         _noughts[kind] = dict.fromkeys(found & PROJECTED, 0)

@@ -19,7 +19,7 @@ def say(text: str) -> None:
 
 
 def run(task: tuple[Bounds, int]) -> Found:
-    """One search, in a process of its own; the way to a violation is printed here."""
+    """Run one search in its own process, and print the trace of a violation."""
     bounds, states_max = task
     search = Search(bounds, states_max=states_max, say=say)
     found = search.run()
@@ -36,7 +36,7 @@ def run_all(tasks: list[Bounds], states_max: int) -> list[Found]:
     work = [(bounds, states_max) for bounds in tasks]
     if processes <= 1:
         return [run(task) for task in work]
-    # A process a search: its memory goes back when it ends.
+    # One process per search, so that its memory is freed afterwards.
     with ProcessPoolExecutor(
         processes, multiprocessing.get_context("spawn"), max_tasks_per_child=1
     ) as pool:

@@ -1,4 +1,4 @@
-"""Breadth-first through a zone: every state once, and the shortest way to a broken promise."""
+"""Breadth-first search: visits every state once, and finds the shortest path to a violation."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ PROGRESS_SECONDS = 10.0
 
 @dataclass(slots=True)
 class Found:
-    """How a search ended.
+    """The result of a search.
 
     Attributes:
-        complete: whether every state within the bounds was seen.
-        wrong: the broken promise, if one was found.
-        moves: the shortest way to it, from the start.
+        complete: whether every state within the bounds was visited.
+        wrong: the violated invariant, if any.
+        moves: the shortest path to it from the initial state.
     """
 
     bounds: Bounds
@@ -55,7 +55,7 @@ class Found:
 
 @contextmanager
 def _without_collector() -> Iterator[None]:
-    """Millions of tuples, none of them in a cycle: looking for some would take half the time."""
+    """Disable garbage collection, which would take half the time on millions of acyclic tuples."""
     enabled = gc.isenabled()
     gc.disable()
     try:
@@ -84,7 +84,7 @@ class Search:
         self._started = self._said = time.monotonic()
 
     def run(self) -> Found:
-        """Search until there is nothing new, too much, or something wrong."""
+        """Search until no new state is found, the limit is reached, or an invariant fails."""
         with _without_collector():
             self._search()
         self.found.states = len(self.seen)
@@ -109,7 +109,7 @@ class Search:
         found.complete = found.wrong is None
 
     def _level(self, frontier: list[State]) -> list[State]:
-        """Everything one move further on."""
+        """Return the new states that are one move away."""
         space, seen, found = self.space, self.seen, self.found
         moves, canonical, wrong = space.moves, space.canonical, space.wrong
         new: list[State] = []
@@ -165,7 +165,7 @@ class Search:
         return way
 
     def _fail(self, last: State, after: State | None) -> None:
-        """Note what is wrong, in the names that the way to it uses."""
+        """Record the violation, with the server names that its trace uses."""
         way = self.found.moves = self._way(last, after)
         self.found.wrong = way[-1][2].wrong or self.space.wrong(way[-1][0])
         assert self.found.wrong is not None

@@ -30,9 +30,9 @@ from proof.exhaust.disk import Disk, Violation
 from proof.exhaust.mailbox import Mailbox
 
 OPTIONS = Options(election_timeout=1.0, heartbeat=0.15, commit_delay=0.0)
-"""A commit is told at once; heartbeats, which come at any time, tell it later as well."""
+"""Commits are announced at once. Heartbeats, which can come at any time, repeat them."""
 THAWED = 100.0
-"""When every kept moment was: the last contact, the term's beginning, all replies."""
+"""The time of all past events in a thawed core: last contact, start of the term, replies."""
 AT_ONCE = THAWED + 0.01
 AT_HEARTBEAT = THAWED + OPTIONS.heartbeat
 AT_TIMEOUT = THAWED + OPTIONS.election_timeout
@@ -44,7 +44,7 @@ FLUSH_STEPS = 8
 
 
 def middle() -> float:
-    """The random part of a timeout; when it ends is for the search to say."""
+    """The random part of a timeout. It is fixed, since the search decides when timers fire."""
     return 0.5
 
 
@@ -127,7 +127,7 @@ class Server:
     def install(
         self, index: Index, term: Term, configuration: Configuration, tables: tuple[Entry, ...]
     ) -> None:
-        """As ``oned.storage`` and then the core take a snapshot in: one durable transaction."""
+        """Install a snapshot in one durable transaction, as ``oned.storage`` and the core do."""
         disk = self.disk
         stored = disk.base[0] < index <= disk.last[0]
         agrees = (disk.entry(index).term if stored else disk.base[1]) == term and (
@@ -145,7 +145,7 @@ class Server:
         self.core.installed(AT_ONCE, index, term, configuration)
 
     def purge(self) -> None:
-        """As ``oned.storage`` and then the core forget what is applied; it is not synced."""
+        """Purge the applied entries, as ``oned.storage`` and the core do. This is not synced."""
         self.images = (*self.images, self.disk)
         self.disk = self.disk.purged()
         self.core.log.compact(*self.disk.base)
@@ -162,7 +162,7 @@ class Server:
             self.sent.append(self.mailbox.number(message))
 
     def _check_claim(self, message: Message) -> None:
-        """A message that speaks for durability speaks the truth at the moment it is sent."""
+        """Check that what a message claims to be durable is on disk when it is sent."""
         kept = self.disk.hard_state
         if isinstance(message, VoteRequest) and not message.pre:
             if kept != HardState(message.term, message.sender):

@@ -1,5 +1,6 @@
-"""The zone: servers, a network, what is left of the budgets, and history. States are five
-or so small numbers; a transition is a few look-ups in what single servers were seen to do.
+"""The state space of a zone: servers, network, remaining budgets and history.
+
+A state is a few small integers, and a transition a few lookups in the cached steps of servers.
 """
 
 from __future__ import annotations
@@ -81,7 +82,7 @@ class Space:
     # --- transitions -----------------------------------------------------------------
 
     def moves(self, state: State) -> list[Move]:
-        """All that can happen next; what can happen in no other way than before is left out."""
+        """Return all moves from a state, without duplicates."""
         servers, network, budgets, _ = state
         found: list[Move] = []
         for position, number in enumerate(servers):
@@ -158,19 +159,19 @@ class Space:
         if len(network) <= bound:
             found.append(((after, network, budgets, history), position, step, message))
             return
-        # A message that is lost later is one that never arrives: it is lost here and now.
+        # Losing a message later is equivalent to losing it now.
         found.extend(
             ((after, kept, budgets, history), position, step, message)
             for kept in set(combinations(network, bound))
         )
 
     def _extended(self, number: int, before: int, after: int) -> int:
-        """History, when a leader has committed something that nobody had."""
+        """Return the history, extended by the entries that a leader has newly committed."""
         local = self.servers.locals[after]
         history = self.histories[number]
         last = self._lasts[number]
         if self.servers.locals[before].leader_state is None:
-            return number  # nobody commits for the first time but a leader: ``wrong`` will tell
+            return number  # Only a leader may commit new entries; ``wrong`` reports this.
         entries = {entry.index: entry for entry in local.entries()}
         voters = tuple(sorted(local.log.configurations[-1][1].voters))
         new = [
@@ -183,7 +184,7 @@ class Space:
     # --- symmetry --------------------------------------------------------------------
 
     def canonical(self, state: State) -> State:
-        """The one of all states that differ only in how ids are dealt out."""
+        """Return the representative of all states that differ only in the servers' IDs."""
         if not self.reduce:
             return state
         servers, network, budgets, history = state
@@ -199,7 +200,7 @@ class Space:
             if history:
                 history = self._renamed_history(history, naming)
             return renamed_servers, network, budgets, history
-        # Servers that are alike: what is in flight decides who is who.
+        # Break ties between identical servers by the messages in flight.
         return min(
             (
                 renamed_servers,
@@ -254,7 +255,7 @@ class Space:
     # --- what must hold --------------------------------------------------------------
 
     def wrong(self, state: State) -> str | None:
-        """The first promise that does not hold in a state; the network promises nothing."""
+        """Return the first violated invariant of a state. The network has none."""
         key = (state[0], state[3])
         if key not in self._wrong:
             self._wrong[key] = self._find_wrong(*key)

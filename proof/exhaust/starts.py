@@ -1,4 +1,4 @@
-"""States to start from. Each can be reached; the page says how."""
+"""The initial states of searches. Each is reachable from a new zone."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""What a server does with an input: its value and an event in; its value and messages out.
+"""One server's transition function: a value and an event in, a value and messages out.
 
-The core is deterministic and talks to nobody, so what it does is a function of these two. Each
-pair is run once, on the shipped core, however many states of the zone it occurs in.
+The core is deterministic and has no I/O, so each pair is run only once on the shipped core, however
+many states of the zone contain it.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class Servers:
         return found
 
     def renamed(self, number: int, naming: Naming) -> int:
-        """The value of the server that this one is when ids are dealt out otherwise."""
+        """Return this server's value under a renaming of the IDs."""
         found = self._renamed.get((number, naming))
         if found is None:
             value = renamed(self.locals[number], self.mailbox, naming)
@@ -99,7 +99,7 @@ class Servers:
         return found
 
     def settled(self, number: int) -> int:
-        """The same server when there is no crash to come: what one would lose is of no interest."""
+        """Return the value without what only a crash could lose, once no crash can follow."""
         found = self._settled.get(number)
         if found is None:
             found = self._settled[number] = self.number(self.locals[number]._replace(images=()))
@@ -110,14 +110,14 @@ class Servers:
         if not self.bounds.crashes and local.images:
             local = local._replace(images=())
         if not self.bounds.snapshots and local.leader_state is None:
-            # But for reads, whom a server follows is used to acknowledge a snapshot, and no more.
+            # Apart from reads, the leader's ID is only used to acknowledge a snapshot.
             local = local._replace(core=local.core._replace(leader_id=NO_SERVER))
         return local
 
     # --- running the core ------------------------------------------------------------
 
     def arrivals(self, number: int, message: int) -> tuple[Step, ...]:
-        """What the arrival of a message does, as far as it does anything."""
+        """Return the steps that the arrival of a message causes, without no-ops."""
         found = self._arrivals.get((number, message))
         if found is None:
             steps = self._run_all(number, arrivals(self.mailbox, message))
@@ -125,7 +125,7 @@ class Servers:
         return found
 
     def happenings(self, number: int) -> tuple[Step, ...]:
-        """What happens to a server without a message, as far as it does anything."""
+        """Return the steps that need no message, without no-ops."""
         found = self._happenings.get(number)
         if found is None:
             steps = self._run_all(number, happenings(self.locals[number], self.bounds))
@@ -133,7 +133,7 @@ class Servers:
         return found
 
     def _run_all(self, number: int, events: Iterator[Event]) -> tuple[Step, ...]:
-        """Events that do the same are one: the first of them."""
+        """Run the events, and keep only the first of those with the same effect."""
         found: dict[tuple[object, ...], Step] = {}
         for event in events:
             step = self._run(number, event)
@@ -178,12 +178,12 @@ class Servers:
 
 
 def is_dead(local: Local, message: Posted) -> bool:
-    """docs/explanation/how-it-is-tested.md says why each of these stays ignored.
+    """Whether the receiver will always ignore a message.
 
-    A disk never goes back to an earlier term, so what is behind the disk's term stays behind.
+    A disk never goes back to an earlier term, so a message of an older term stays outdated.
     """
     kept, core = local.disk.hard_state.term, local.core
-    # Who does not stand in its term now never does again; the next candidacy is of a later term.
+    # A server that is no candidate now can only campaign again in a later term.
     standing = core.role is Role.CANDIDATE and not core.pre_campaign
     settled = kept == core.term and not standing
     match message:
@@ -203,22 +203,14 @@ def is_dead(local: Local, message: Posted) -> bool:
 
 
 def check_progress(leader_state: LeaderState) -> None:
-    """Where no log was ever compacted, nobody needs a snapshot.
-
-    Raises:
-        Violation: a server is thought to.
-    """
+    """Raise ``Violation`` if a follower is said to need a snapshot though no log was compacted."""
     for seen in leader_state.seen:
         if seen.flow is Flow.SNAPSHOT:
             raise Violation(f"a snapshot is wanted for s{seen.peer}, and no log was ever purged")
 
 
 def check_step(before: Local, after: Local) -> None:
-    """What no input may do to a server, short of a crash.
-
-    Raises:
-        Violation: it did.
-    """
+    """Raise ``Violation`` if an input other than a crash had a forbidden effect on a server."""
     if after.core.term < before.core.term:
         raise Violation(f"from term {before.core.term} back to {after.core.term}")
     if after.core.commit < before.core.commit:

@@ -1,4 +1,4 @@
-"""The way to a violation, for a reader."""
+"""Formats the trace of a violation."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def _servers(space: Space, state: State) -> list[str]:
 
 
 def lines(space: Space, found: Found) -> list[str]:
-    """The shortest way to what is wrong, one move a line, and the servers at its end."""
+    """Format the trace, one move per line, and the servers' final states."""
     shown_lines = [f"violation: {found.wrong}", "  0  start"]
     state = space.start()
     shown_lines += _servers(space, state)

@@ -1,6 +1,6 @@
-"""One server as a value: everything that can influence what it does, and nothing else.
+"""A server as an immutable value, with exactly the state that can influence its behaviour.
 
-Times are not in it, see ``server``. Nor is what only reads and leases need.
+It has no times (see ``server``), and nothing that only reads and leases need.
 """
 
 from __future__ import annotations

@@ -16,14 +16,14 @@ from proof.fuzz.calls import Target
 from proof.fuzz.dumps import fuzz_dump
 from proof.fuzz.frames import fuzz_frame
 
-MEMORY = Path("/dev/shm")  # a directory of our own is made in it
+MEMORY = Path("/dev/shm")  # We create our own directory in it.
 
 
 async def run(seed: int, calls: int, frames: int, dumps: int, directory: Path) -> str:
-    """Fuzz; the run in one line.
+    """Fuzz, and return a one-line summary.
 
     Raises:
-        AssertionError: with the seed and number that show it again.
+        AssertionError: with the seed and number that reproduce the failure.
     """
     started = time.monotonic()
     became: Counter[str] = Counter()

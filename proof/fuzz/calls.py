@@ -1,6 +1,6 @@
-"""Calls to a solo server with a real database: no crash, no error of ours, no delay.
+"""Fuzzes calls to a solo server with a real database: no crash, internal error or delay.
 
-The caller is a plain user, so that whatever its calls become, nothing of others may change.
+The caller is an ordinary user, so no mutation may change other users' objects.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from oned.transactions.fair_scheduling import Account, Work
 from proof.fuzz.mutation import mutated
 
 SLOWEST_SECONDS = 0.5
-"""Processor time that one call may take: as long as a leader can be silent."""
+"""CPU time that one call may take: the longest that a leader may be silent."""
 
 WELL_FORMED = 0.7
 """Share of the calls whose values are mutated, and share of those that stay XML."""
@@ -39,7 +39,7 @@ WELL_FORMED = 0.7
 _NOT_XML = re.compile(r"[^\t\n\r\x20-\ud7ff]")
 _ADMIN, _USER = "oneadmin:opennebula", "mallory:pw"
 _LOCKS_OUT = ("one.user.passwd", "one.user.chauth")
-"""What the user may do to itself, and nothing else afterwards."""
+"""With these, the user could lock itself out."""
 
 _OTHERS = (
     "SELECT * FROM user_pool WHERE name <> 'mallory' ORDER BY oid",
@@ -98,7 +98,7 @@ class Target:
         ]
 
     async def start(self) -> None:
-        """Serve, with a user that has nothing but itself."""
+        """Start the server, with a user that owns nothing."""
         await self._node.start(None)
         while not self._node.status().serving:
             await self._node.roles.changed.wait()
@@ -107,7 +107,7 @@ class Target:
         self._before = self._others()
 
     async def stop(self) -> None:
-        """Make sure that nothing of others has changed, and stop."""
+        """Check that no other user's object has changed, and stop."""
         assert self._others() == self._before, "a plain user changed what is not hers"
         await self._node.stop()
         self._store.close()
@@ -134,10 +134,10 @@ class Target:
         return b"".join(received)
 
     async def fuzz(self, seed: int, number: int) -> str:
-        """What became of one mutated call: ``success``, ``failure`` or ``fault``.
+        """Send one mutated call, and return ``success``, ``failure`` or ``fault``.
 
         Raises:
-            AssertionError: the answer is none, or took too long.
+            AssertionError: the response is malformed, or took too long.
         """
         random = Random(f"{seed} call {number}")
         name, parameters = random.choice(self.calls)

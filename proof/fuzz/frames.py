@@ -1,4 +1,4 @@
-"""Frames between peers: each is refused as a malformed one, or is a frame that can be sent on."""
+"""Fuzzes peer frames. Each must be refused as malformed, or decode to one that can be encoded."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Sixty hostile clients beside one normal writer: what they cost it, and who leads."""
+"""Runs sixty hostile clients beside a normal writer, and checks its latency and the leadership."""

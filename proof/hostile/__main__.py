@@ -26,7 +26,7 @@ from proof.hostile.zone import Zone
 _HOSTILE = (sys.executable, "-m", "proof.hostile.clients")
 
 SHARE = 0.5
-"""Of a core, for all hostile clients together."""
+"""The share of a core for all hostile clients together."""
 
 PAUSE_SECONDS = 0.02
 """Between two writes of the normal client."""

@@ -1,8 +1,7 @@
-"""The hostile clients, a process of their own, with what ``prepare`` returned as JSON:
-``python -m proof.hostile.clients URL SECONDS DOCUMENTS``.
+"""The hostile clients, in their own process: ``python -m proof.hostile.clients URL SECONDS JSON``.
 
-Some have no login, some are plain users. Each does one thing that once stopped a server or filled
-its memory, again and again.
+JSON is the result of ``prepare``. Some clients have no login, and some are ordinary users. Each
+repeats one request that could stall a server or fill its memory.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from oned.transactions.throttle import BULK
 
 CLIENTS = 60
 ADDRESSES = 4
-"""They come from so many addresses, as a limit by address has to be seen to work beside another."""
+"""Source addresses of the clients, so that the per-address limit is not the only one tested."""
 
 USERS = tuple(f"eve{number}" for number in range(4))
 PASSWORD = "pw"
@@ -142,7 +141,7 @@ ATTACKS: tuple[Callable[[Client], Awaitable[None]], ...] = (
 
 
 async def attack(client: Client, until: float, counts: Counter[str]) -> None:
-    """One client, until it is time; that it is turned away is what it expects."""
+    """Run one client until the deadline. Being refused is expected."""
     work = ATTACKS[client.number % len(ATTACKS)]
     while time.monotonic() < until:
         with suppress(OSError, TimeoutError, asyncio.IncompleteReadError):
@@ -152,7 +151,7 @@ async def attack(client: Client, until: float, counts: Counter[str]) -> None:
 
 
 async def main(url: str, seconds: float, documents: list[list[int]]) -> None:
-    """All of them; what they did in one line."""
+    """Run all clients, and print a one-line summary."""
     parts = urlsplit(url)
     assert parts.hostname
     assert parts.port

@@ -1,8 +1,8 @@
-"""Lists of 100 MB, asked for by one client and by many at once: are heartbeats still in time?
+"""Checks that heartbeats stay on time while one or many clients read lists of 100 MB.
 
-It is seen from outside: in the leader's metric of how late its event loop is, and by the followers,
-whose tables grow old while they hear nothing. On a quiet zone that is up to two heartbeats. Where
-other programs keep the processors busy, a quiet zone is late, too: so it is looked at before.
+It is measured from outside: by the leader's metric of event loop lag, and by the age of the
+followers' tables, which is up to two heartbeats in a quiet zone. A busy machine delays a quiet zone
+too, so a baseline is measured first.
 """
 
 from __future__ import annotations
@@ -140,7 +140,7 @@ def read_lists(leader: Server, readers: int) -> int:
 
 @contextmanager
 def watched(followers: list[Server]) -> Iterator[list[float]]:
-    """How old the followers' tables are, again and again, in seconds."""
+    """Sample the age of the followers' tables, in seconds."""
     ages = [0.0]
     is_over = threading.Event()
 

@@ -58,13 +58,13 @@ def lateness(server: Server) -> dict[float, int]:
 
 
 def latest(since: dict[float, int], now: dict[float, int]) -> float:
-    """The bucket of the latest run of the loop between two looks at ``lateness``, in seconds."""
+    """Return the largest event loop lag between two samples of ``lateness``, as a bucket's bound."""
     counts = {seconds: now[seconds] - since.get(seconds, 0) for seconds in now}
     return min(seconds for seconds, count in counts.items() if count == max(counts.values()))
 
 
 def peak_memory(server: Server) -> int:
-    """The most that a server had in RAM, in bytes."""
+    """Return a server's peak resident memory, in bytes."""
     lines = Path(f"/proc/{server['pid']}/status").read_text().splitlines()
     (line,) = [line for line in lines if line.startswith("VmHWM:")]
     return int(line.split()[1]) * 1024

@@ -38,7 +38,7 @@ def main() -> int:
     if given.cloud:
         mutants = tuple(mutant for mutant in mutants if mutant.is_of_vms)
     for mutant in mutants:
-        mutated_sources(mutant)  # one that does not apply must not pass for one that is found
+        mutated_sources(mutant)  # A stale mutant must not count as found.
     commit = current_commit()
     report = asyncio.run(
         run(mutants, seeds=given.seeds, jobs=given.jobs, say=_say, found_after=table.found_after())

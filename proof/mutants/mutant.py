@@ -1,4 +1,4 @@
-"""What a mutant is: a name, the promise it breaks, and words of source to replace."""
+"""The type of a mutant: a name, the property that it breaks, and its edits to the source."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class StaleMutant(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Edit:
-    """``old``, which stands in the module's source exactly once, becomes ``new``."""
+    """Replaces ``old``, which occurs exactly once in the module's source, with ``new``."""
 
     module: str
     old: str

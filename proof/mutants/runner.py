@@ -1,4 +1,4 @@
-"""All trials, a few at a time: which mutant is found, by which rule, after how many seeds."""
+"""Runs the mutants in parallel, and records the rule and the number of seeds that find each."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from proof.mutants.mutant import SCENARIO, SUITES, ZONE, Mutant
 from proof.mutants.trial import CONTROL
 
 SEEDS = 300
-"""Within so many seeds every mutant must be found."""
+"""Every mutant must be found within this many seeds."""
 
 SCENARIO_SEEDS = 8
 """For the scenario that a mutant names."""
@@ -26,14 +26,14 @@ FIRST_CONTROL_SEEDS = 10
 """Seeds that the shipped source must pass before any mutant is tried."""
 
 SEED_SECONDS = 120.0
-"""A seed that needs more CPU time hangs. By the clock, a busy machine would kill mutants."""
+"""A seed that needs more CPU time hangs. Wall time would count a busy machine as a hang."""
 
 POLLS_MAX = 300
 """A seed also hangs after this many tenths of SEED_SECONDS by the clock."""
 
 STDERR_LINES = 5
 TEXT_CHARACTERS = 120
-"""Of what was seen, in a run's output."""
+"""Length of a violation's description in the output."""
 
 LINE_BYTES = 1 << 20
 ROOT = Path(__file__).parents[2]
@@ -44,13 +44,13 @@ _Work = Callable[[], Awaitable["Trial"]]
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """What became of one.
+    """The result for one mutant.
 
     Attributes:
-        name: of the mutant, or ``control``.
-        seeds: how many there are up to the one that broke a rule, that one included.
-        rule: what was broken; ``hang`` and ``crash`` are told of the process; empty when nothing.
-        text: what was seen.
+        name: the mutant's name, or ``control``.
+        seeds: the seeds up to and including the one that broke a rule.
+        rule: the broken rule, or ``hang`` or ``crash``; empty if the mutant survived.
+        text: the violation's description.
         runs: where those seeds ran.
     """
 
@@ -169,7 +169,7 @@ async def _search(mutant: Mutant, seeds: int, found_after: int) -> Trial:
 
 
 async def _all(work: Sequence[_Work], jobs: int, say: Say, total: int) -> list[Trial]:
-    """Trials in the order of ``work``, at most ``jobs`` at a time; each is told when it ends."""
+    """Run the trials in order, at most ``jobs`` at a time, and print each result."""
     free = asyncio.Semaphore(jobs)
     ended = 0
 

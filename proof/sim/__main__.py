@@ -1,4 +1,4 @@
-"""``python -m proof.sim``: thousands of seeds, or one of them told in full."""
+"""``python -m proof.sim``: runs thousands of seeds, or prints the trace of one."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def _tell(suite: Suite, seed: int, keep: list[int] | None, *, trace: bool) -> in
 
 
 def _report(suite: Suite, result: Result, *, small: bool) -> None:
-    """A violation, the faults that it takes, and the command that shows it again."""
+    """Print a violation, the faults that cause it, and the command that reproduces it."""
     print(f"seed {result.seed}: {result.violation}")
     command = f"{suite.command} --seeds {result.seed} --trace"
     if small:

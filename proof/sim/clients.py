@@ -50,7 +50,7 @@ class SimCaller:
 
 
 class Crowd:
-    """Some clients at work."""
+    """The running clients of a world."""
 
     def __init__(self, world: World, session: str) -> None:
         self.records = Records()
@@ -76,19 +76,19 @@ class Crowd:
         )
 
     def start(self, work: tuple[str, ...]) -> None:
-        """Have one client at each of these works."""
+        """Start one client for each of these workloads."""
         for kind in work:
             keys = self._keys.setdefault(kind, Keys(self.caller, kind, KEYS))
             self.begin(self.client().run(kind, keys, self._stopping))
 
     def begin(self, work: Coroutine[Any, Any, None]) -> None:
-        """Have something done beside all else, that ``done`` waits for."""
+        """Start a background task that ``done`` waits for."""
         loop = self._world.outside
         loop.call_soon(lambda: self._tasks.append(loop.create_task(work)))
         self._begun += 1
 
     def beside(self, work: Callable[[], Coroutine[Any, Any, Any]]) -> None:
-        """Have something done that nobody waits for."""
+        """Start a background task that nothing waits for."""
         loop = self._world.outside
         loop.call_soon(lambda: self._asked.append(loop.create_task(work())))
 

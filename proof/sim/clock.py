@@ -1,4 +1,4 @@
-"""True time, and what each machine believes it is."""
+"""True time, and each machine's skewed clocks."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Clock:
         return WALL_START + true + self.wall_step
 
     def true_time_of(self, monotonic: float) -> float:
-        """When in true time the monotonic clock shows this, and no less for want of digits."""
+        """Return the true time at which the monotonic clock shows this, rounded up."""
         true = (monotonic - self.offset) / self.rate
         while self.monotonic(true) < monotonic:
             true = math.nextafter(true, math.inf)

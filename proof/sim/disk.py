@@ -1,8 +1,8 @@
-"""A machine's disk: SQLite in memory, and what of it a crash leaves.
+"""A simulated disk: SQLite in memory, and the states that a crash can leave.
 
-In WAL mode with the shipped settings a commit is visible at once and durable after the next
-sync, and a crash keeps some commits after the last synced one: the first few, none, or all.
-So the image of every commit since then is kept, and a crash picks one.
+In WAL mode with the shipped settings, a commit is visible at once and durable after the next sync.
+A crash keeps any prefix of the unsynced commits. So an image of each is kept, and a crash picks
+one.
 """
 
 from __future__ import annotations
@@ -58,18 +58,18 @@ class Disk:
     """One disk.
 
     Attributes:
-        durable: the image that no crash can take away.
-        unsynced: those of the commits since then, oldest first.
-        full: nothing can be written (ENOSPC).
-        broken: a sync fails (EIO), and leaves open what it has kept.
-        doubtful: one has failed, and nothing was looked at since.
-        lying: a sync is answered and not done; ``durable`` is what it claims, ``kept`` what is.
-        rotten: what it holds is not what was written to it.
-        sync_seconds: about how long a sync takes.
-        lost: what it held, or claimed to, each time that it became an empty or an older one.
+        durable: the image that survives any crash.
+        unsynced: the images of later commits, oldest first.
+        full: writes fail (ENOSPC).
+        broken: syncs fail (EIO), and it is unknown what they have kept.
+        doubtful: a sync has failed, and the database has not been reopened since.
+        lying: syncs succeed without syncing; ``durable`` is the claim, ``kept`` the truth.
+        rotten: its content is corrupt.
+        sync_seconds: the typical duration of a sync.
+        lost: what it held, or claimed to, each time that it was wiped or rolled back.
         foreign: its content is not the zone's.
-        forgetful: it holds less than it said that it held.
-        altered: a row is not what was written, and nothing in the file tells.
+        forgetful: it has lost data that it had acknowledged.
+        altered: a row has changed silently, with no trace in the file.
     """
 
     def __init__(self, chance: random.Random) -> None:
@@ -93,10 +93,10 @@ class Disk:
         return self.sync_seconds * (0.5 + self._chance.random())
 
     def sync(self) -> None:
-        """Everything committed is durable.
+        """Make all commits durable.
 
         Raises:
-            OSError: it is not known what is.
+            OSError: the sync failed, and it is unknown which commits are durable.
         """
         if self.broken:
             self.doubtful = True
@@ -106,10 +106,10 @@ class Disk:
             self.kept = self.durable
 
     def crash(self, *, power_lost: bool, truly: bool = False) -> None:
-        """Some commit is the last that survives; a process that is killed loses none.
+        """Keep a random prefix of the unsynced commits after a power failure, else all of them.
 
-        What it committed is with the system, which writes it in its own time. A disk that lies
-        loses what it claimed to have, where ``truly`` allows it.
+        A killed process's commits are still in the page cache. With ``truly``, a lying disk also
+        loses commits that it claimed to have synced.
         """
         count = len(self.unsynced)
         survivor = self._chance.randint(0, count) if power_lost else count
@@ -129,14 +129,14 @@ class Disk:
         self.sync_seconds = SYNC_SECONDS
 
     def wipe(self) -> None:
-        """An empty disk takes the place of this one."""
+        """Replace the disk with an empty one."""
         self.lost.append(self.durable)
         self.durable = self.kept = NOTHING
         self.rotten = self.foreign = self.forgetful = self.altered = False
         self.unsynced, self.connection, self.doubtful = [], None, False
 
     def roll_back(self, image: Image) -> None:
-        """An older copy takes the place of what the disk holds."""
+        """Replace the disk's content with an older image."""
         self.lost.append(self.durable)
         self.durable = self.kept = image
         self.forgetful = True
@@ -236,10 +236,10 @@ def empty_content() -> bytes:
 
 
 class Engine:
-    """In the place of ``oned.storage.engine.SQLiteEngine``, on the disk of one machine.
+    """Replaces ``oned.storage.engine.SQLiteEngine`` with a simulated disk.
 
     Attributes:
-        doubtful: as the shipped engine's; here the disk itself remembers.
+        doubtful: as in the shipped engine, but stored in the disk.
     """
 
     def __init__(self, disk: Disk, path: Path) -> None:

@@ -1,8 +1,8 @@
-"""Faults: the plan of a seed is data, so that it can be told, replayed and cut down.
+"""The faults, and a seed's plan of them. A plan is data, so it can be printed, replayed and shrunk.
 
-A seed enables some kinds only ("swarm testing", Groce and others, 2012): many bugs need the
-absence of one fault as much as the presence of another. Each fault draws from a source of chance of
-its own, so that leaving one out changes nothing about the others but what the world has become.
+A seed enables only some kinds ("swarm testing", Groce and others, 2012): many bugs need the absence
+of one fault as much as the presence of another. Each fault has its own random generator, so
+omitting one does not change the others' draws.
 """
 
 from __future__ import annotations
@@ -140,7 +140,7 @@ def _bridge(trial: Trial, chance: random.Random) -> Stop:
 
 
 def _refuse(trial: Trial, chance: random.Random) -> Stop:
-    """Connections to a living server are closed and refused; its own to the others, too, or not."""
+    """Close and refuse connections to a live server, and sometimes also those from it."""
     network, victim = trial.world.network, _leader_or_any(trial, chance).name
     others = [name for name in sorted(trial.world.machines) if name != victim]
     some = chance.sample(others, chance.randint(1, len(others)))
@@ -196,7 +196,7 @@ def _broken_disk(trial: Trial, chance: random.Random) -> Stop:
 
 
 def _lost_disk(trial: Trial, chance: random.Random) -> Stop | None:
-    """A disk is replaced by an empty one; no more at a time than the zone can do without."""
+    """Replace a disk with an empty one, if the zone can tolerate that now."""
     victim = _leader_or_any(trial, chance)
     if not trial.world.can_lose(victim):
         return None
@@ -205,10 +205,10 @@ def _lost_disk(trial: Trial, chance: random.Random) -> Stop | None:
 
 
 def _rolled_back_disk(trial: Trial, _chance: random.Random) -> Stop | None:
-    """A snapshot of a machine is restored, and its peers remember what it has promised since.
+    """Restore a machine from a snapshot, if its peers can detect the rollback.
 
-    They do in memory: while one of them is down or cannot be heard, it may be the only one. Nor can
-    they remember a leader's commit in the milliseconds before its next message.
+    They remember its progress only in memory, so all must be up and reachable. Nor can they know a
+    leader's commit in the milliseconds before its next message.
     """
     victim = _any(trial, _chance)
     if not victim.up or victim.disk.durable is NOTHING:
@@ -233,10 +233,10 @@ def _alone_knows(trial: Trial, victim: Machine) -> bool:
 
 
 def _lying_disk(trial: Trial, chance: random.Random) -> Stop | None:
-    """A disk says that it has synced, and has not; then the power is cut.
+    """Let a disk acknowledge syncs without doing them, and then cut the power.
 
-    The note beside the database survives (it is what tells that something is missing). A disk that
-    loses both at once has become an older one, which nobody can tell it from.
+    The durability note next to the database survives, and reveals the loss. Losing both would be
+    indistinguishable from a rollback.
     """
     victim = _leader_or_any(trial, chance)
     if any(machine.disk.lying for machine in trial.world.machines.values()):
@@ -283,9 +283,7 @@ def _reset_server(trial: Trial, chance: random.Random) -> None:
 
 
 def _remove_server(trial: Trial, chance: random.Random) -> Stop | None:
-    """A server is removed, and added again some time later; no administrator would do so while
-    the zone has a disk less than it should.
-    """
+    """Remove a server and add it again later, unless the zone is already short of a disk."""
     world = trial.world
     leader, victim = world.leader(), _any(trial, chance)
     if leader is None or leader.node is None or not world.can_lose(victim):
@@ -299,7 +297,7 @@ def _remove_server(trial: Trial, chance: random.Random) -> Stop | None:
 
 
 def _burst(trial: Trial, chance: random.Random) -> None:
-    """Many calls at once, to whoever leads or believes to."""
+    """Send many calls at once, usually to the leader."""
     machine = _leader_or_any(trial, chance)
     trial.burst(machine, chance.randint(10, 40))
 

@@ -1,7 +1,7 @@
-"""What is true in the world, whatever the servers believe: leaders, votes, committed entries.
+"""The ground truth, whatever the servers believe: leaders, votes and committed entries.
 
-The reference is a database of its own, to which every committed entry is applied once and in order
-by code that shares nothing with the servers'. Their tables must equal it at every index.
+Every committed entry is applied once and in order to a reference database, by code that is
+independent of the servers'. Their tables must equal it at every index.
 """
 
 from __future__ import annotations
@@ -114,7 +114,7 @@ class Ledger:
             self.acknowledged.append((at, index))
 
     def acknowledged_at(self, at: float) -> int:
-        """The last entry that somebody may have been told of at a time."""
+        """Return the last entry that may have been acknowledged at this time."""
         place = bisect_right(self.acknowledged, at, key=itemgetter(0))
         return self.acknowledged[place - 1][1] if place else 0
 

@@ -1,7 +1,7 @@
-"""Limits of the shipped source, made small in some seeds, so that short runs reach them.
+"""Shrinks limits of the shipped source in some seeds, so that short runs reach them.
 
-What happens when a batch is full, a window closed or an entry no longer in memory is seen in
-production after thousands of entries, and here after a dozen (FoundationDB calls it "buggify").
+A full batch, a closed window or an evicted entry then takes a dozen entries instead of thousands.
+FoundationDB calls this "buggify".
 """
 
 from __future__ import annotations

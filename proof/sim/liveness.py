@@ -1,6 +1,6 @@
-"""What a healed zone must be able to do, each within a bound: promises beyond safety.
+"""Liveness scenarios: what a healed zone must achieve, each within a time limit.
 
-Bounds are in election timeouts and heartbeats, by the clock of the slowest machine.
+Limits are in election timeouts and heartbeats, on the slowest machine's clock.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ if TYPE_CHECKING:
 
 TIMEOUT = ELECTION_TIMEOUT / (1 - DRIFT)
 ELECTED = 6 * TIMEOUT
-"""An election among healthy servers: the silence, a draw, and now and then a second one."""
+"""An election among healthy servers: the timeout, its random part, and sometimes a second round."""
 
 SUCCEEDED = 0.9
-"""The same when the leader's process has ended, which its peers see: the rest of its lease."""
+"""The same after the leader's process has exited, which its peers notice: the rest of its lease."""
 
 STEPPED_DOWN = TIMEOUT + 2 * HEARTBEAT
 HANDED_OVER = 0.4
@@ -68,7 +68,7 @@ def _term(leader: Machine) -> int:
 
 
 def calm(trial: Trial) -> None:
-    """Nothing happens: nobody else comes to lead, and every call is answered."""
+    """Without faults, the leader stays and every call is answered."""
     leader = trial.leader()
     term = _term(leader)
     for _ in range(10):
@@ -78,7 +78,7 @@ def calm(trial: Trial) -> None:
 
 
 def leader_killed(trial: Trial) -> None:
-    """Another one is elected as soon as its lease has expired; nobody waits for silence."""
+    """A successor is elected as soon as the lease has expired, before any election timeout."""
     leader = trial.leader()
     assert leader.node is not None
     knows_of_leases = leader.node.core.options.lease < ELECTION_TIMEOUT
@@ -142,7 +142,7 @@ def follower_cut_off(trial: Trial) -> None:
 
 
 def follower_hears_nothing(trial: Trial) -> None:
-    """A follower that can be heard, but hears no leader, deposes nobody."""
+    """A follower that can send, but receives nothing, deposes no leader."""
     leader, follower = trial.leader(), _followers(trial)[-1]
     term = _term(leader)
     trial.world.network.set_cut({(leader.name, follower.name)})

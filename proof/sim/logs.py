@@ -13,7 +13,7 @@ from proof.sim.loop import Loop
 
 
 class _Silent(structlog.BoundLoggerBase):
-    """A logger that says nothing, as cheaply as can be."""
+    """A logger that discards everything, as cheaply as possible."""
 
     def _nothing(self, *_args: Any, **_kwargs: Any) -> None:
         pass
@@ -30,7 +30,7 @@ def _report_exception() -> None:
 
 
 def configure_logs(*, verbose: bool) -> None:
-    """The servers' logs: told with simulated time and the server's name, or not at all."""
+    """Print the servers' logs with simulated time and the server's name, or discard them."""
     told = structlog.make_filtering_bound_logger(logging.DEBUG)
     structlog.configure(wrapper_class=told if verbose else _Silent, processors=[_tell])
     logging.getLogger("asyncio").setLevel(logging.CRITICAL + 1)

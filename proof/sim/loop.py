@@ -1,8 +1,8 @@
-"""Event loops on simulated time: one for each process, and all of them take turns.
+"""Event loops on simulated time, one for each process.
 
-``Agenda`` is the one list of what happens next in the world. A loop puts its callbacks on it
-in the world's order, so that a run depends on nothing but its seed. A process that is paused
-keeps what is due until it goes on; one that is dead never runs again.
+``Agenda`` is the world's single event queue. All loops schedule their callbacks on it, so a run
+depends only on its seed. A paused process holds its due callbacks until it resumes; a dead one
+never runs again.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _CLOSED = inspect.CORO_CLOSED
 
 
 class Callback(asyncio.Handle):
-    """Something to call, made and called a million times a minute: with no debugging aids."""
+    """A handle without asyncio's debugging aids, since a million are created each minute."""
 
     __slots__ = ()
 
@@ -48,7 +48,7 @@ class Callback(asyncio.Handle):
 
 
 class Agenda:
-    """What happens next: at once in order, or at a time, ties in the order of planning."""
+    """The event queue: ready callbacks in order, then timers, with ties in scheduling order."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -143,7 +143,7 @@ class Loop(asyncio.AbstractEventLoop):
             self._paused = []
 
     def resume(self) -> None:
-        """Go on; what was due in the meantime happens now, in its order."""
+        """Resume, and run the callbacks that became due meanwhile, in order."""
         held, self._paused = self._paused or [], None
         for handle in held:
             self.agenda.soon(self, handle)
@@ -157,9 +157,9 @@ class Loop(asyncio.AbstractEventLoop):
         self.dead = True
 
     def bury(self) -> None:
-        """After the world has ended: close what never will, before the next one begins.
+        """Close the unfinished coroutines of a world that has ended.
 
-        Left to the garbage collector, a ``finally`` of this world would run in another.
+        Left to the garbage collector, their ``finally`` blocks would run during the next world.
         """
         self.dead = True
         for task in list(self._tasks):

@@ -1,4 +1,4 @@
-"""One server of the world: a process that lives, pauses and dies on a disk and a clock."""
+"""A simulated server: a process with a disk and a clock, which can be paused and killed."""
 
 from __future__ import annotations
 
@@ -37,23 +37,23 @@ from proof.sim.transport import SimForwarder, SimPeers
 ELECTION_TIMEOUT = 1.0
 HEARTBEAT = 0.15
 LOG_RETENTION = 40
-"""Applied entries that are kept: few, so that whoever was away a little needs a snapshot."""
+"""Applied entries that are kept: few, so that even a short outage needs a snapshot."""
 
 PURGE_SECONDS = 0.7
 DIGEST_PASS_SECONDS = 3.0
 KNOCKS = 10
-"""How often the first packet of a connection is sent again before it is given up."""
+"""SYN retransmissions before a connection attempt fails."""
 
 REGISTRY = all_methods()
 CONFIG = parse_config(default_text().replace("SERVER_ID   = -1", 'SERVER_ID = "AUTO"'))
 
 
 MIXED_EVERY = 5
-"""One seed in so many has servers of two releases."""
+"""One seed in this many has servers of two versions."""
 
 
 class Former(Options):
-    """A release that knows the first level alone, and whose leaders count on a longer lease."""
+    """An older version, which supports only the first level and assumes a longer lease."""
 
     @property
     @override
@@ -93,7 +93,7 @@ class Surroundings(Protocol):
 
 
 class Host:
-    """Who can open connections: a server's machine, or the place where clients are."""
+    """Anything that opens connections: a server's machine, or that of the clients."""
 
     def __init__(self, world: Surroundings, name: str) -> None:
         self.world = world
@@ -114,7 +114,7 @@ class Host:
         return loop
 
     def do(self, work: Callable[[], object]) -> None:
-        """Have the process do something, in its turn."""
+        """Schedule a callback in the process."""
         self.loop.call_soon(work)
 
     async def open(
@@ -193,7 +193,7 @@ class Machine(Host):
         return f"{self.name}:2635"
 
     def start(self) -> None:
-        """Start the process if none runs; once it has ended, when it is about to."""
+        """Start the process unless it runs. If it is stopping, start it once it has exited."""
         if self.up:
             self._start_again = self.stopping
             return
@@ -258,15 +258,15 @@ class Machine(Host):
         )
 
     def start_upgraded(self) -> None:
-        """Start the process; restart it if the zone has left its release behind."""
+        """Start the process, or restart it if its version does not support the zone's level."""
         if self.node is not None and self.node.settings.latest_level < self.world.level():
             self.crash(power_lost=False)
         self.start()
 
     def _release(self) -> type[Options]:
-        """In some worlds there are two releases, and each start of a server may be of either.
+        """Choose the version for a start.
 
-        Nobody goes back to the former one when the zone's level is raised.
+        In mixed worlds it is random until the level has risen.
         """
         mixed = self.world.seed % MIXED_EVERY == 1 and self.world.level() == levels.FIRST
         return Former if mixed and self.world.chance("releases").random() < 0.5 else Options
@@ -309,7 +309,7 @@ class Machine(Host):
         self.world.rules.crashed(self)
 
     def _damage_files(self) -> None:
-        """Half-received snapshots are not synced: of each, any beginning may be left."""
+        """Truncate half-received snapshots at random, since they are not synced."""
         for path in sorted((self.directory / "snapshots").glob("incoming-*")):
             content = path.read_bytes()
             path.write_bytes(content[: self.world.chance("files").randint(0, len(content))])
@@ -340,7 +340,7 @@ class Machine(Host):
         self.directory.mkdir(parents=True)
 
     def snapshot(self) -> Callable[[], None]:
-        """Take a snapshot of the disk; what is returned restores it, on a machine that is down."""
+        """Snapshot the disk, and return a function that restores it while the machine is down."""
         image, note = self.disk.durable, durability_note.path_of(self.directory / "one.db")
         noted = note.read_bytes() if note.exists() else None  # an empty database has none
 

@@ -1,8 +1,8 @@
-"""Connections between machines, and what happens to what is sent over them.
+"""The simulated network: connections between machines, and their faults.
 
-A connection keeps its order, like TCP, unless a seed makes the network lossy: then single Raft
-messages are lost, doubled and overtaken, which Raft allows. Over a direction that is cut nothing
-arrives; what was sent waits, and arrives stale after the healing, or is lost with a reset.
+A connection keeps its order, like TCP, unless a seed makes the network lossy. Then single Raft
+messages are lost, duplicated and reordered, which Raft allows. Data that is sent over a cut
+direction waits, and arrives stale once the cut heals, or is lost in a reset.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ DEAD_SECONDS = 10.0
 
 @dataclass(slots=True)
 class Weather:
-    """How the network is: seconds of delay, and chances of single messages."""
+    """Network conditions: the range of delays in seconds, and the probabilities of message faults."""
 
     delay: tuple[float, float] = (0.0002, 0.002)
     loss: float = 0.0
@@ -77,9 +77,9 @@ class Network:
         return [c for c in self.connections if {c.near.host, c.far.host} == {one, other}][-1]
 
     def refuse(self, refused: set[tuple[str, str]]) -> None:
-        """Refuse exactly these connections, given by who opens them and to whom.
+        """Refuse exactly these (source, target) connections, like a firewall that rejects.
 
-        It is what a firewall does that rejects: to the one who tries the other process has ended.
+        To the source, it looks as if the target's process had exited.
         """
         self.refused = refused
         self.reset(lambda c: (c.near.host, c.far.host) in refused)
@@ -91,7 +91,7 @@ class Network:
                 connection.break_off()
 
     def give_up_silent(self) -> None:
-        """What a WebSocket's pings find out."""
+        """Close connections that are silent for too long, as WebSocket pings would."""
         now = self.agenda.now
         self.reset(
             lambda c: any(
@@ -103,7 +103,7 @@ class Network:
 
 @dataclass(slots=True, eq=False)
 class End:
-    """One end of a connection: who sits there, and what it is given."""
+    """One end of a connection: its host, and its callbacks."""
 
     host: str
     loop: Loop

@@ -1,6 +1,6 @@
-"""What must hold at every moment: looked at after every event of a server.
+"""The safety invariants, which are checked after every event of a server.
 
-Each rule has a name, by which violations and mutants are told. The first violation ends a run.
+Each rule has a name, by which violations and mutants are reported. The first violation ends a run.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ _Seen = tuple[Role, int, int, int, int]
 
 
 class Rules:
-    """The judge of one world."""
+    """Checks the invariants of one world."""
 
     def __init__(self, world: Surroundings, ledger: Ledger) -> None:
         self._world = world
@@ -80,7 +80,7 @@ class Rules:
             self.broken(rule, f"{name}: {error!r} {_places(error)}")
 
     def server_failed(self, machine: Machine, error: BaseException) -> None:
-        """A server says that it cannot go on, which trouble with its disk is no reason for."""
+        """Report a server that gives up. Disk trouble is no valid reason for that."""
         if isinstance(error, Broken):
             raise error
         rule = "assertion" if isinstance(error, AssertionError) else "server fails"
@@ -181,7 +181,7 @@ class Rules:
                     )
 
     def _has_no_lease(self, machine: Machine, core: Raft) -> None:
-        """A leader has been elected after this one: what this one reads may be old."""
+        """Check that a leader with an elected successor serves no lease read."""
         if core.lease_read(machine.clock.monotonic(self._world.agenda.now) + INSTANT):
             self.broken(
                 "nobody is elected while a lease lasts",
@@ -190,7 +190,7 @@ class Rules:
             )
 
     def _counts(self, core: Raft) -> None:
-        """What the newest leader counts on must be on its voters' disks, and equal to its log."""
+        """Check that the newest leader's match indexes are on its voters' disks, and match its log."""
         assert core.leadership is not None
         for peer, progress in core.leadership.progress.items():
             if progress.match <= self._counted.get((core.term, peer), 0):
@@ -260,9 +260,8 @@ class Rules:
     def _counts_for(self, leader: Machine, member: Member, entry: Entry) -> bool:
         """Whether a voter's disk may count for an entry.
 
-        A disk that was lost or rolled back since it acknowledged the entry does, until the process
-        that found it so has greeted the leader: to the leader that server is down, and nobody can
-        know better.
+        A disk that was lost or rolled back after it acknowledged the entry still counts until its
+        restarted server has greeted the leader: until then, the leader cannot know.
         """
         voter = self._world.machines[member.name]
 
@@ -282,7 +281,7 @@ class Rules:
         return voter.node is None or hello.holds.run != voter.node.lineage.run
 
     def nobody_is_refused_for_nothing(self) -> None:
-        """Who refuses the data of a server, or its own, must have a reason."""
+        """Check that a server rejects data, its own or another's, only with a reason."""
         for machine, node in self._world.nodes():
             if machine.disk.foreign or machine.disk.forgetful:
                 continue  # to such a server everybody else looks wrong
@@ -368,7 +367,7 @@ class Rules:
         self.compare(machine, applied, since=before)
 
     def image_made(self, machine: Machine, before: Image, image: Image) -> None:
-        """A commit on a machine's disk: of what is committed in the zone nothing leaves it."""
+        """Check that a commit on a machine's disk removes no committed entry."""
         if before.disk != image.disk:
             return
         committed = self.ledger.committed
@@ -394,7 +393,7 @@ class Rules:
     # --- what is said --------------------------------------------------------------------
 
     def frame_sent(self, name: str, data: bytes) -> None:
-        """A frame leaves a server: what it claims must be durable there."""
+        """Check that what an outgoing frame claims is durable on its sender."""
         if data[0] in GREETING_KINDS or name not in self._world.machines:
             return
         machine = self._world.machines[name]

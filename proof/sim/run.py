@@ -29,7 +29,7 @@ SCENARIOS = {**liveness.SCENARIOS, **OTHERS}
 SCENARIOS_A_SEED = 3
 WARM_UP_SECONDS = 3.0
 FIVE_SERVERS_EVERY = 4
-"""One seed in so many has five servers, the others three."""
+"""One seed in this many has five servers, the others three."""
 
 WORK = ("register", "set", "allocation", "register")
 
@@ -96,7 +96,7 @@ def simulate(
     """
     servers = 5 if seed % FIVE_SERVERS_EVERY == 0 else 3
     kept = [fault for fault in plan(seed) if keep is None or fault.number in keep]
-    # The mutants' table tells after how many seeds each is found: another word draws others.
+    # Changing this word changes the draws, and makes the mutants' recorded seeds stale.
     drawn = random.Random(f"{seed} exams").sample(sorted(SCENARIOS), SCENARIOS_A_SEED)
     if scenario:
         kept, drawn = [], [scenario]
@@ -121,7 +121,7 @@ def run_world(
     if not _opened:
         configure_logs(verbose=verbose)
         _opened = True
-        gc.freeze()  # modules stay: looking through them took one part in thirty of the time
+        gc.freeze()  # Scanning the modules would take a thirtieth of the time.
     set_limits(seed)
     violation = None
     with _directory() as directory:

@@ -1,4 +1,4 @@
-"""The smallest plan that still breaks the rule: faults are left out as long as it does."""
+"""Shrinks a failing plan by omitting faults for as long as the rule still breaks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What scenarios are made of."""
+"""Building blocks of scenarios."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from proof.sim.run import Result
 
 HOUR = 3600.0
 COVERED_FROM = 400
-"""From so many seeds on, every fault and every scenario must have come."""
+"""With this many seeds, every fault and every scenario must have occurred."""
 
 
 @dataclass(slots=True)

@@ -153,11 +153,11 @@ async def _blocks(socket: Socket) -> AsyncIterator[bytes]:
 
 
 async def _said(socket: Socket) -> str:
-    """The other end's next word.
+    """Receive the other end's next message.
 
     Raises:
         PeerError: it is a refusal.
-        ConnectionResetError: there is none.
+        ConnectionResetError: the connection was closed.
     """
     message = await socket.receive()
     if message.type is not aiohttp.WSMsgType.BINARY:
@@ -169,7 +169,7 @@ async def _said(socket: Socket) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """What of aiohttp's response is used."""
+    """The parts of aiohttp's response that are used."""
 
     status: int
     body: bytes

@@ -1,4 +1,4 @@
-"""What can be done with a world, and asked of it: by faults, scenarios and the run itself."""
+"""The operations and queries on a world that faults, scenarios and runs use."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from proof.sim.world import SESSION, World
 
 HOSTILE_SECONDS = 14.0
 CONVERGE_SECONDS = 30.0
-"""Within that a healed zone is one again: elections, snapshots, promotions one after another."""
+"""A healed zone converges within this time: elections, snapshots and promotions in turn."""
 
 WRITE_TRIES = 40
 RETRY_SECONDS = 0.2
 ANSWERED_SECONDS = 8.0
-"""A client gives a call up earlier."""
+"""Longer than a client's timeout."""
 
 
 Stop: TypeAlias = Callable[[], object]
@@ -73,14 +73,14 @@ class Trial:
         return machine.node is not None and machine.node.core.role is Role.LEADER
 
     def has_leader(self) -> bool:
-        """Whether somebody leads and serves whom nobody else outvotes."""
+        """Whether there is a serving leader, and no server has a higher term."""
         leader = self.world.leader()
         return leader is not None and leader.node is not None and leader.node.core.serving
 
     def is_one(self) -> bool:
-        """Whether all machines are voters with equal logs, all of it applied, and the leader knows.
+        """Whether all machines are voters with equal, fully applied logs, and the leader knows it.
 
-        It does not yet when the end of a snapshot's stream was lost, until it tries again.
+        If the end of a snapshot's stream was lost, the leader only knows after its retry.
         """
         leader = self.world.leader()
         if leader is None or leader.node is None or not leader.node.core.serving:
@@ -122,7 +122,7 @@ class Trial:
     # --- what can be done ------------------------------------------------------------------
 
     def ask(self, method: str, *arguments: object) -> None:
-        """An administrator's call to whoever leads; whatever it is told."""
+        """Send an administrator's call to the leader, and ignore the response."""
         leader = self.world.leader()
         if leader is None:
             return
@@ -157,7 +157,7 @@ class Trial:
         self.world.network.set_cut({*pairs, *((b, a) for a, b in pairs)})
 
     def write(self) -> None:
-        """One write that must be acknowledged, by whom it takes."""
+        """Write once, and retry until it is acknowledged."""
         for _ in range(WRITE_TRIES):
             client = self.crowd.client()
             client.stay_at(self.leader().endpoint)
@@ -210,7 +210,7 @@ class Trial:
     # --- phases ----------------------------------------------------------------------------
 
     def suffer(self, plan: Sequence[Fault], kinds: Mapping[str, Begin], seconds: float) -> None:
-        """The hostile phase."""
+        """Run the fault plan."""
         self._hostile_until = self.world.agenda.now + seconds
         for fault in plan:
             self.world.later(fault.at, partial(self._begin, fault, kinds[fault.kind]))
@@ -236,7 +236,7 @@ class Trial:
             stop()
 
     def heal(self) -> None:
-        """Take every fault away."""
+        """End all faults."""
         world = self.world
         world.note("everything heals")
         world.network.set_cut(set())
@@ -248,7 +248,7 @@ class Trial:
             machine.start()
 
     def converge(self) -> None:
-        """All machines are members again, and the zone is one."""
+        """Add all machines as members again, and wait until the zone has converged."""
         end = self.world.agenda.now + CONVERGE_SECONDS
         while self.world.agenda.now < end:
             if self.world.run(1.0, self.is_one):
@@ -263,7 +263,7 @@ class Trial:
             self.world.rules.compare(machine, machine.node.core.applied)
 
     def settle(self) -> None:
-        """Clients finish, so does what a stuck disk had begun, and the zone becomes one."""
+        """Wait for the clients and for stuck disk writes, and then until the zone has converged."""
         self.crowd.stop()
         self.wait(CONVERGE_SECONDS, lambda: self.crowd.done, "a call is answered")
         busy_until = max(machine.loop.works_until for machine in self.world.machines.values())
@@ -271,7 +271,7 @@ class Trial:
         self.converge()
 
     def judge(self) -> None:
-        """The clients' histories, with a last look at everything."""
+        """Read everything once more, and check the clients' histories."""
         reader = self.crowd.client()
         reader.stay_at(self.leader().endpoint)
         records = self.crowd.records

@@ -1,4 +1,4 @@
-"""All of it wired together: machines, network, clients, and time that passes only by events."""
+"""The simulated world: machines, network, clients, and time that advances only by events."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ ZONE_UUID = "5a1e5a1e-0000-4000-8000-000000000001"
 SESSION = "oneadmin:secret"
 ENDPOINT = "http://zone:2633/RPC2"
 STEPS_AT_ONCE_MAX = 50_000
-"""More steps than these in no time at all are a loop without an end."""
+"""More steps than this without time advancing are an endless loop."""
 
 REMOVAL_SECONDS = 6.0
 """After a removal was asked for: it may not have been done yet."""
@@ -78,7 +78,7 @@ class World:
         return self.machines[name]
 
     def chance(self, purpose: str) -> random.Random:
-        """A source of chance for one purpose, so that one more draw here moves nothing there."""
+        """Return the random generator for one purpose, so that its draws do not shift others."""
         found = self._chances.get(purpose)
         if found is None:
             found = self._chances[purpose] = random.Random(f"{self.seed} {purpose}")
@@ -89,7 +89,7 @@ class World:
         return self.chance("process").randbytes(count).hex()
 
     def set_chance(self, purpose: str, source: random.Random) -> random.Random:
-        """Draw from another source from now on; the one so far."""
+        """Replace a purpose's random generator, and return the previous one."""
         before, self._chances[purpose] = self.chance(purpose), source
         return before
 
@@ -159,7 +159,7 @@ class World:
                 yield machine, machine.node
 
     def level(self) -> int:
-        """The highest that a server ever knew of."""
+        """Return the highest level that any server has ever seen."""
         known = [node.core.configuration.level for _, node in self.nodes()]
         self._level = max(self._level, *known) if known else self._level
         return self._level
@@ -174,7 +174,7 @@ class World:
         return self.machines[max(leading)[1]] if leading else None
 
     def can_lose(self, victim: Machine) -> bool:
-        """Whether the zone can do without one more disk, for all that is known to be true."""
+        """Whether the zone can tolerate the loss of this disk, according to the ground truth."""
         leader = self.leader()
         if self.agenda.now < self.removed_at + REMOVAL_SECONDS:
             return False
@@ -192,7 +192,7 @@ class World:
         return whole - 1 > len(voters) // 2
 
     def note(self, text: str) -> None:
-        """Something worth telling: part of the trace."""
+        """Add a line to the trace."""
         line = f"{self.agenda.now:10.4f}  {text}"
         self.trace = zlib.crc32(line.encode(), self.trace)
         if self._tells:
@@ -201,7 +201,7 @@ class World:
     # --- time ------------------------------------------------------------------------------
 
     def later(self, seconds: float, work: Callable[[], object]) -> None:
-        """Have something done by the world itself."""
+        """Schedule a callback outside of any server."""
         self.agenda.at(
             self.agenda.now + seconds,
             self.outside,
@@ -235,6 +235,6 @@ class World:
         self.later(SILENT_SECONDS, self._look_for_dead)
 
     def end(self) -> None:
-        """Nothing happens any more."""
+        """Stop all event loops."""
         for loop in self.loops:
             loop.bury()

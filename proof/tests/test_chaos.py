@@ -1,4 +1,4 @@
-"""A minute of real processes under every fault, and the judgement's own teeth."""
+"""A minute of real processes under every fault, and tests that the checks detect errors."""
 
 from __future__ import annotations
 
@@ -119,8 +119,7 @@ async def test_a_stale_read_of_a_follower_that_hears_no_leader_is_caught(
         await zone.close()
     *written, read = [o.outcome for o in records.registers]
     assert written == [Outcome.OK] * 2
-    # Who asks for the truth may be told that there is none to be had: by then this server may have
-    # missed its leader for so long that it stands for election itself.
+    # A linearizable read may fail: by then this server may have started an election itself.
     assert read is Outcome.OK or (asks_for_the_truth and read is Outcome.FAILED)
     assert bool(judgement.judge(records)) is not asks_for_the_truth
 

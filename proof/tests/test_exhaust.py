@@ -314,7 +314,7 @@ def truncates_what_agrees(patch: pytest.MonkeyPatch) -> None:
 
 
 def takes_an_old_refusal_for_a_new_one(patch: pytest.MonkeyPatch) -> None:
-    """A request of a former term is refused by its index, as the core once did."""
+    """A request of an older term is refused by its index."""
     original = following.reply
 
     def reply(state: State, request: Any, **answer: Any) -> None:
@@ -328,7 +328,7 @@ def takes_an_old_refusal_for_a_new_one(patch: pytest.MonkeyPatch) -> None:
 
 
 def drops_what_follows_a_snapshot(patch: pytest.MonkeyPatch) -> None:
-    """A snapshot that ends at the log's base is taken to differ, as the database once did."""
+    """A snapshot that ends at the log's base is treated as conflicting."""
 
     def install(self: Any, index: Index, term: Term, configuration: Any, tables: Any) -> None:
         self.disk = self.disk._replace(

@@ -1,4 +1,4 @@
-"""The judge is judged: against brute force, and against histories known to be wrong."""
+"""Tests the checker against brute force, and against histories that are known to be wrong."""
 
 from __future__ import annotations
 

@@ -39,7 +39,7 @@ QUICK = (
     "disk-not-synced",
 )
 QUICK_SEEDS = 30
-"""Within so many these are found; the table tells after how many exactly."""
+"""These mutants are found within this many seeds."""
 
 
 def code_of(text: str) -> str:

@@ -1,4 +1,4 @@
-"""The simulator: a sample of its seeds, that they repeat, and that a fault is told and cut down."""
+"""The simulator: a sample of seeds, their determinism, and reporting and shrinking of a failure."""
 
 from __future__ import annotations
 
@@ -243,7 +243,7 @@ for tenths in range(20, 30):
 
 
 def test_followers_that_lost_each_other_reconnect_at_once_when_the_leader_dies() -> None:
-    """They waited for their next attempt to connect, up to a second, before they could elect."""
+    """They must not wait for their next connection attempt, up to a second, before they elect."""
     done = run(code=RECONNECT)
     assert done.returncode == 0, done.stderr
 

@@ -41,7 +41,7 @@ def effect_of(work: dict[str, Any]) -> str:
 
 
 class Output:
-    """Takes whole lines from many threads. Its reader may be gone."""
+    """Writes whole lines for many threads, even if its reader is gone."""
 
     def __init__(self, descriptor: int) -> None:
         self.file = os.fdopen(descriptor, "wb")

@@ -1,4 +1,4 @@
-"""In place of ssh: each connection starts an agent process, which outlives it and its server."""
+"""Simulates SSH: each connection starts an agent process, which outlives it and its server."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from proof.sim.loop import Callback, Loop
 from proof.sim.world import World
 
 SILENT_SECONDS = 10.0
-"""After which a connection is given up, as ``oned.controller.drivers.interface`` says."""
+"""The timeout of a silent connection, as in ``oned.controller.drivers.interface``."""
 
 T = TypeVar("T")
 _Reply = Callable[[object, float], None]
@@ -29,10 +29,10 @@ _Reply = Callable[[object, float], None]
 
 @dataclass(slots=True)
 class Route:
-    """The way to a host: the longest delay, and the chances of each message.
+    """The network path to a host: its longest delay, and the probabilities of message faults.
 
-    A message that is lost breaks its connection, as it does with TCP. All reports, or all results,
-    may be late by some more seconds.
+    A lost message breaks its connection, as with TCP. All reports, or all results, may be delayed
+    by some more seconds.
     """
 
     delay_seconds: float = 0.002

@@ -48,7 +48,7 @@ def kill_agents(world: CloudWorld, host: Hypervisor, noticed_seconds: float = 0.
 
 
 def stall_agents(world: CloudWorld, host: Hypervisor) -> Stop:
-    """Those that run now stand still, with their locks."""
+    """Pause the running agents, which keep their locks."""
     loops = [connection.agent_loop for connection in world.driver.to(host)]
     for loop in loops:
         loop.pause()
@@ -116,7 +116,7 @@ def _libvirt_down(world: CloudWorld, host: Hypervisor) -> Stop | None:
 
 
 def _foreign_directory(world: CloudWorld, host: Hypervisor) -> None:
-    """It has the id that the next VM gets."""
+    """Create a directory with the ID that the next VM will get."""
     if host.name != STORAGE_HOST:
         world.judge.storage.add_foreign_directory(host, len(world.judge.tables.vms))
 
@@ -146,7 +146,7 @@ def _route(name: str, value: float) -> HostFault:
 
 
 def _on_some_host(fault: HostFault) -> Begin:
-    """Mostly on one that has an open order."""
+    """Apply a fault to a random host, usually one with an open order."""
 
     def begin(trial: Trial, chance: random.Random) -> Stop | None:
         world = trial.world

@@ -54,7 +54,7 @@ def _rank(token: Token) -> tuple[int, int]:
 
 
 FSCK_ENTRIES = 32
-"""fsck runs after one in so many entries, and at the end."""
+"""fsck runs after every this many entries, and at the end."""
 
 
 class Judge(Observer):
@@ -268,7 +268,7 @@ class Judge(Observer):
                     yield "a pending VM says why", str(vm)
 
     def outcome(self, vm: Vm) -> Findings:
-        """Of a VM without an open order, while no call for it is under way."""
+        """Check a VM that has no open order and no call in progress."""
         requests = self.requests[vm.name]
         if vm.state == "CLONING_FAILURE":
             is_right = any(image_state(it) == "ERROR" for it in self.tables.images_of(vm))

@@ -18,7 +18,7 @@ from proof.sim.trial import Fault
 
 HOSTILE_SECONDS = 6.0
 RECOVER_EVERY = 3
-"""In one seed of so many an administrator uses ``recover``. The others must do without it."""
+"""One seed in this many uses ``recover``. The others must succeed without it."""
 
 _TERMINATE = ("terminate", "terminate-hard")
 RECOVERIES = [name for name in VERBS if name.startswith("recover-")]

@@ -1,7 +1,7 @@
-"""One seed of features that meet: a random series of operations on a few VMs, without faults.
+"""One seed of interacting features: a random series of operations on a few VMs, without faults.
 
-Each step of ``series_steps`` says what it is aimed at. After it, all other markers must be as they
-were, and no other NIC may let more through.
+Each step of ``series_steps`` declares its targets. Afterwards all other markers must be unchanged,
+and no other NIC may allow more traffic.
 """
 
 from __future__ import annotations

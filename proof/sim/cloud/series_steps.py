@@ -1,4 +1,4 @@
-"""The steps of a series. What they are aimed at follows from the calls, never from the servers."""
+"""The steps of a series. Their targets are derived from the calls, never from the servers."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ class Steps:
             self.backup(vm)
 
     def perform(self, name: str) -> list[Place]:
-        """Mostly on the VM of the last step, so that the steps meet."""
+        """Run a step, usually on the VM of the previous one, so that steps interact."""
         if self._tables.vms[self._vm].state == "DONE" or self._chance.random() < 0.15:
             self._vm = self._chance.choice(self._tables.live_vms).oid
         self._name, vm = name, self._tables.vms[self._vm]

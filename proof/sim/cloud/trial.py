@@ -127,7 +127,7 @@ def run_cloud(
     notes: bool = False,
     verbose: bool = False,
 ) -> Result:
-    """Set a zone up, have it go through ``live``, heal it, and judge it."""
+    """Set up a zone, run ``live`` on it, heal it, and check it."""
 
     def whole(trial: CloudTrial) -> None:
         trial.set_up()

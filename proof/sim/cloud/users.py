@@ -1,4 +1,4 @@
-"""What people do through the API. They look at the committed tables to choose and to wait."""
+"""The simulated users' API calls. They read the committed tables to choose and to wait."""
 
 from __future__ import annotations
 

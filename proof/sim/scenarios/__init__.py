@@ -1,7 +1,7 @@
-"""Situations that a mistake needs to do harm, and that chance alone hardly ever makes.
+"""Scenarios that expose bugs which random faults hardly ever reach.
 
-A healed zone goes through each of them, the rules look on, and it must be as one again. Most come
-from the papers, or from a mutant (``proof.mutants``) that got away.
+Each runs on a healed zone while the rules are checked, and the zone must converge afterwards. Most
+come from the papers, or from a mutant (``proof.mutants``) that survived.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from proof.sim.trial import Trial
 
 TAIL_ENTRIES = 24
-"""Entries of a leader that is cut off: as many as are not compacted before it is back."""
+"""Entries of an isolated leader: few enough not to be compacted before it is back."""
 
 REFUSALS_MAX = 8
 NEVER_CAUGHT_UP = 0
@@ -31,7 +31,7 @@ RESIGNED = 1.0 / (1 - DRIFT) + HEARTBEAT
 
 
 def _cut_off_with_a_tail(trial: Trial) -> Machine:
-    """The leader, alone with many entries that nobody else has; the others have another one."""
+    """Isolate the leader with many unreplicated entries, let the others elect one, and return it."""
     leader = trial.leader()
     trial.isolate(leader)
     trial.burst(leader, TAIL_ENTRIES + 12)
@@ -41,7 +41,7 @@ def _cut_off_with_a_tail(trial: Trial) -> Machine:
 
 
 def long_divergence(trial: Trial) -> None:
-    """Where two logs part long before their ends, that is found in few refusals."""
+    """A long divergence of two logs is found with few refusals."""
     former = _cut_off_with_a_tail(trial)
     second = trial.leader()
     trial.burst(second, TAIL_ENTRIES)
@@ -146,7 +146,7 @@ def successor_behind(trial: Trial) -> None:
 
 
 def failed_transfer(trial: Trial) -> None:
-    """A leader whose successor does not take over goes on."""
+    """A leader whose successor does not take over stays the leader."""
     leader = trial.leader()
     successor = others(trial, leader)[0]
     successor.pause()
@@ -220,7 +220,7 @@ def learner_and_no_quorum(trial: Trial) -> None:
 
 
 def impostor(trial: Trial) -> None:
-    """A member that sends in the leader's name is not heard."""
+    """A member that impersonates the leader is ignored."""
     leader = trial.leader()
     liar, victim = others(trial, leader)[:2]
     assert leader.node is not None

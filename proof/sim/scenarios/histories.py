@@ -24,11 +24,11 @@ _GHOST = "INSERT INTO system_attributes VALUES ('ghost', '')"
 
 
 def _come_back(trial: Trial, victim: Machine, *, told_by_logs: bool = False) -> None:
-    """Start the victim; in some worlds the zone cannot do without its vote then, and has to.
+    """Start the victim. In some worlds the zone needs its vote then, but must not use it.
 
-    With ``told_by_logs`` the others know it by an entry that theirs has not. Once that is compacted
-    nobody can compare it. Then its vote counts, which is a true one, and its data is replaced like
-    that of any server that is so far behind.
+    With ``told_by_logs``, the others recognize it by an entry that their logs lack. Once that index
+    is compacted, nobody can compare it. Its vote is then valid and counts, and its data is replaced
+    like that of any server that is so far behind.
     """
     leader, disk = trial.leader(), victim.disk.durable.disk
     last = victim.disk.durable.last
@@ -131,7 +131,7 @@ def late_greetings(trial: Trial) -> None:
 
 
 def truncated_on_a_slow_disk(trial: Trial) -> None:
-    """A follower's log is truncated in a term not yet durable; the former leader remembers more."""
+    """A follower truncates its log in a term that is not durable yet; the old leader saw more."""
     leader = trial.leader()
     victim, *rest = others(trial, leader)
     if len(rest) < THREE:

@@ -1,4 +1,4 @@
-"""Scenarios: a leader that does not know yet that it is none shows nothing that is old."""
+"""Scenarios: a deposed leader that does not know it yet serves no stale read."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ ROUNDS = 3
 
 
 class _LowDraws(random.Random):
-    """Draws that are as good as any other, and low: elections come as soon as they may."""
+    """A generator of low random values, so that elections start as early as possible."""
 
     @override
     def random(self) -> float:
@@ -32,7 +32,7 @@ class _LowDraws(random.Random):
 
 
 def end_of_a_lease(trial: Trial) -> None:
-    """With the slowest clock that may be, a lease ends before another leader can be elected."""
+    """Even with the slowest allowed clock, a lease ends before another leader can be elected."""
     registers = trial.crowd.records.registers
     if not registers:
         return
@@ -58,15 +58,15 @@ def _set_clocks(trial: Trial, leader: Machine) -> None:
 
 
 def refuse_all(trial: Trial, machine: Machine) -> None:
-    """A machine lives, and to the others and to itself it looks as if processes had ended."""
+    """Refuse all connections to and from a live machine, as if the processes had exited."""
     trial.world.network.refuse(cut_between([machine], others(trial, machine)))
 
 
 def word_of_the_last_follower(trial: Trial) -> None:
-    """Who alone still hears the leader does not stand against it when its connections close.
+    """The last follower in contact does not campaign when its connections to the leader close.
 
-    The leader's lease rests on the answers of just as many as it needs. The rest have
-    not heard it for longer than a lease, and would elect anybody.
+    The leader's lease rests on a bare quorum. The other servers have not heard from it for longer
+    than a lease, and would elect anybody.
     """
     leader = trial.leader()
     *needed, last = others(trial, leader)[: len(trial.world.machines) // 2]
@@ -86,7 +86,7 @@ def word_of_the_last_follower(trial: Trial) -> None:
 
 
 def reads_at_a_former_leader(trial: Trial) -> None:
-    """A leader that is cut off, by time, a pause or a transfer, shows nothing that is old."""
+    """A leader that is deposed by a partition, a pause or a transfer serves no stale read."""
     registers = trial.crowd.records.registers
     if not registers:
         return

@@ -1,4 +1,4 @@
-"""Scenarios: what must not come back from a log, a former term or a change that was refused."""
+"""Scenarios: truncated entries, old terms and refused changes must have no effect."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ if TYPE_CHECKING:
 
 FIVE = 5
 _COUNT = Statement("UPDATE pool_control SET last_oid = last_oid + 1 WHERE tablename = 'acl'")
-"""Anything but idempotent."""
+"""A statement that is not idempotent."""
 
 _AGAIN = Statement("INSERT INTO pool_control (tablename, last_oid) VALUES ('acl', 1)")
-"""Contradicts a row that is there."""
+"""A statement that conflicts with an existing row."""
 
 
 def _propose(machine: Machine, change: Change, told: list[str], term: Term | None = None) -> None:
@@ -68,7 +68,7 @@ def refused_change(trial: Trial) -> None:
 
 
 def change_of_a_former_term(trial: Trial) -> None:
-    """What was built on reads in one term is not made in another."""
+    """A change that is based on reads in one term is not applied in another."""
     leader = trial.leader()
     assert leader.node is not None
     term = leader.node.core.term
@@ -85,7 +85,7 @@ def change_of_a_former_term(trial: Trial) -> None:
 
 
 def appends_at_once(trial: Trial) -> None:
-    """Of changes to one document that come at once none is lost."""
+    """No concurrent change to one document is lost."""
     sets = trial.crowd.records.sets
     if not sets:
         return
@@ -99,7 +99,7 @@ def appends_at_once(trial: Trial) -> None:
 
 
 def change_that_never_was(trial: Trial) -> None:
-    """A change of the members that was removed from a log is in force no more."""
+    """A membership change that was truncated from a log no longer applies."""
     former = trial.leader()
     other = others(trial, former)[0]
     assert other.node is not None

@@ -1,4 +1,4 @@
-"""Scenarios: changes of the members that must not meet (dissertation, 4.1 and its correction)."""
+"""Scenarios: membership changes must not overlap (dissertation, 4.1 and its correction)."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def shrink_and_grow(trial: Trial) -> None:
 
 
 def removed_leader(trial: Trial) -> None:
-    """A leader that leads its own removal to its end leads no more."""
+    """A leader steps down once its own removal is committed."""
     leader = trial.leader()
     _remove_at_once(leader, leader)
     trial.wait(TIMEOUT, lambda: not trial.leads(leader), "a removed leader steps down")

@@ -1,4 +1,4 @@
-"""Scenarios: what a read must not show, although an answer came in time."""
+"""Scenarios: a read must not be confirmed by a response that predates it."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _read(trial: Trial, machine: Machine, document: int) -> None:
 
 
 def round_of_before(trial: Trial) -> None:
-    """A round that was answered before a read began proves nothing for it."""
+    """A heartbeat round that was answered before a read began does not confirm that read."""
     document = _register(trial)
     if document is None:
         return
@@ -63,7 +63,7 @@ def round_of_before(trial: Trial) -> None:
 
 
 def beside_a_former_leader(trial: Trial) -> None:
-    """A follower whose leader has a successor by now learns nothing from it."""
+    """A follower cannot confirm a read with a deposed leader."""
     document = _register(trial)
     if document is None or len(trial.world.machines) < FIVE:
         return
@@ -86,7 +86,7 @@ def beside_a_former_leader(trial: Trial) -> None:
 
 
 def answer_of_before(trial: Trial) -> None:
-    """An answer that was on its way when a read began says nothing of what came between."""
+    """A response that was in flight when a read began does not confirm that read."""
     document = _register(trial)
     if document is None:
         return

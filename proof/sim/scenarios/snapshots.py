@@ -1,4 +1,4 @@
-"""Scenarios: what a snapshot must not take away, and what must not outlast it."""
+"""Scenarios: what installing a snapshot must keep, and what it must discard."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def snapshot_before_acknowledged_entries(trial: Trial) -> None:
 
 
 def snapshot_before_a_tail(trial: Trial) -> None:
-    """A long tail that nobody else has goes, when a snapshot takes the place of its beginning."""
+    """A long unreplicated tail is discarded when a snapshot replaces its beginning."""
     former = trial.leader()
     trial.isolate(former)
     trial.burst(former, 3 * LOG_RETENTION)
@@ -72,7 +72,7 @@ def snapshot_before_a_tail(trial: Trial) -> None:
     trial.world.run(2 * PURGE_SECONDS)
     if trial.leader() is not leader:
         return
-    # What waited on the cut would have told it where the logs part.
+    # The messages that waited in the cut would reveal where the logs diverge.
     trial.world.network.reset(lambda c: former.name in (c.near.host, c.far.host))
     trial.world.network.set_cut(set())
     trial.wait(STREAM_SECONDS + TIMEOUT, trial.is_one, "a server that is far behind catches up")

@@ -1,4 +1,4 @@
-"""Scenarios: who is heard although the receiver does not know it, and who is not."""
+"""Scenarios: which unknown senders a server accepts, and which it ignores."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A scenario for each world that still has servers of two releases at its end."""
+"""A scenario for worlds that still have servers of two versions at their end."""
 
 from __future__ import annotations
 
