@@ -118,7 +118,7 @@ class MariaDB:
         return self._child.pid
 
     def start(self) -> None:
-        """Initialize the data directory if necessary, start the server, and wait until it answers."""
+        """Create the data directory if necessary, start the server, and wait for it."""
         if not (self.directory / "data").exists():
             self._install()
             self._launch()
@@ -229,9 +229,7 @@ class MariaDB:
 
 
 def _own(directory: Path | str) -> dict[str, str]:
-    """Use a private TMPDIR: temporary files are named by PID, which is not unique across
-    namespaces.
-    """
+    """Use a private TMPDIR: temporary files are named by PID, which namespaces may share."""
     return {"TMPDIR": str(directory)}
 
 

@@ -1,9 +1,15 @@
-"""Evidence that `oned` keeps its promises, and the programs that produce it.
+"""Programs that verify `oned` beyond its tests. Not shipped.
 
-`python -m proof.sim`      the shipped servers in a simulated world, thousands of seeds
-`python -m proof.mutants`  named faults in the shipped source, each of which the simulator must find
-`python -m proof.exhaust`  every reachable state of a small zone of the shipped core
-`python -m proof.chaos`    real processes under kills, partitions and full disks, histories judged
+sim       the shipped servers in a deterministic simulation, over thousands of seeds
+mutants   named bugs injected into the shipped source, each of which must be detected
+exhaust   model checking: every reachable state of a small zone of the Raft core
+chaos     real processes under kills, partitions and disk faults, with checked histories
+cloud     real servers and hypervisors: every VM operation under every fault of the leader
+tenants   random users on all resources, with a recount and checks of isolation
+fuzz      malformed calls, frames and dumps
+hostile   clients that try to overload a server
+
+Run each with `python -m proof.NAME`.
 """
 
 from lab import compat

@@ -53,16 +53,18 @@ def run(system: Oned, plan: Plan, directory: Path) -> Results:
     generator.outcome()
     if done.returncode:
         raise BenchmarkError(f"py-spy failed: {done.stderr.strip()[-500:]}")
-    rooms, libraries = _count(output.read_text())
-    total = sum(rooms.values())
-    for room, samples in rooms.most_common(ROWS):
-        table.add(room, f"{100 * samples / total:.0f}", f"{100 * libraries[room] / samples:.0f} %")
+    packages, libraries = _count(output.read_text())
+    total = sum(packages.values())
+    for package, samples in packages.most_common(ROWS):
+        table.add(
+            package, f"{100 * samples / total:.0f}", f"{100 * libraries[package] / samples:.0f} %"
+        )
     return Results([table])
 
 
 def _count(stacks: str) -> tuple[Counter[str], Counter[str]]:
     """Count the samples of each package, and those that were in a library that it called."""
-    rooms: Counter[str] = Counter()
+    packages: Counter[str] = Counter()
     libraries: Counter[str] = Counter()
     for line in stacks.splitlines():
         stack, _, count = line.rpartition(" ")
@@ -70,11 +72,11 @@ def _count(stacks: str) -> tuple[Counter[str], Counter[str]]:
         for depth, frame in enumerate(reversed(frames)):
             found = _FRAME.search(frame)
             if found is not None and found[1] not in ("cli", "daemon", "__main__"):
-                room = found[1]
-                libraries[room] += int(count) if depth else 0
+                package = found[1]
+                libraries[package] += int(count) if depth else 0
                 break
         else:
-            room = "none: HTTP server and event loop"
-            libraries[room] += int(count)
-        rooms[room] += int(count)
-    return rooms, libraries
+            package = "none: HTTP server and event loop"
+            libraries[package] += int(count)
+        packages[package] += int(count)
+    return packages, libraries

@@ -1,9 +1,10 @@
-"""Real servers under a nemesis: their clients' histories are judged, their tables compared.
+"""Injects faults into real servers, checks their clients' histories, and compares their tables.
 
 The servers are those of ``lab.zonelab``.
 
-clients   workers over XML-RPC, who write down what they were told
-nemesis   faults, each with a start and a stop, in an order drawn from a seed
-judgement what must hold once the zone has healed
-table     the summary, and the page that keeps it
+clients    XML-RPC clients that record their histories
+nemesis    the faults, in an order drawn from a seed
+damage     corrupts the files of a database
+judgement  the checks after the zone has healed
+table      saves the results
 """

@@ -58,7 +58,7 @@ def lateness(server: Server) -> dict[float, int]:
 
 
 def latest(since: dict[float, int], now: dict[float, int]) -> float:
-    """Return the largest event loop lag between two samples of ``lateness``, as a bucket's bound."""
+    """Return the largest event loop lag between two ``lateness`` samples, as a bucket."""
     counts = {seconds: now[seconds] - since.get(seconds, 0) for seconds in now}
     return min(seconds for seconds, count in counts.items() if count == max(counts.values()))
 

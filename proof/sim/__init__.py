@@ -1,27 +1,27 @@
-"""The shipped servers in a simulated world: one seed decides all that happens.
+"""A deterministic simulation of the shipped servers: one seed decides everything that happens.
 
-What runs is the shipped source: the driver, the core, the API from XML to XML, the peers' links
-and frames, the database rules on real SQLite. What is simulated is what they stand on:
+The driver, the Raft core, the API, the peer protocol and the storage code are the shipped ones,
+on real SQLite. Only their environment is simulated.
 
-clock       true time, and each machine's own view of it: drift, steps
-loop        one event loop a process; all of them take turns on the simulated time
+clock       true time, and each machine's drift and steps
+loop        one event loop per process, on simulated time
 logs        the servers' logs, with simulated time
-disk        SQLite in memory; a crash keeps any commit from the last synced one on
-network     connections that delay, hold, lose, double and reorder; partitions; resets
-machine     one server: processes that live, pause and die on a disk and a clock
-clients     calls by XML-RPC, and what was told of them
-faults      the plan of a seed: which faults, when, against whom
-ledger      what is true: who led, what was committed, the reference tables
-rules       what must hold, looked at after every event
-liveness    scenarios with a bound on time: what a healed zone must be able to do
-scenarios   others, which lead a healed zone where mistakes show
-situations  what several scenarios need: who is cut from whom, who leads after whom
-world       all of it wired together
-trial       what faults and scenarios can do with a world, and ask of it
+disk        SQLite in memory; a crash may lose unsynced commits
+network     delayed, lost, duplicated and reordered messages; partitions; resets
+machine     one server: a process with a disk and a clock
+clients     XML-RPC clients that record their histories
+faults      the faults, and each seed's plan of them
+ledger      the ground truth: leaders, committed entries, the reference tables
+rules       safety invariants, checked after every event
+liveness    scenarios that a healed zone must complete within a time limit
+scenarios   scenarios that expose bugs which random faults rarely reach
+situations  building blocks of scenarios
+world       wires all of these together
+trial       the operations and queries that faults and scenarios use
 run         one seed, from the first event to the verdict
 cloud       the same with hosts and virtual machines
-suites      the two kinds of seeds
-fork        something tried on a copy of a world
-shrink      the smallest plan that still breaks a rule
-table       what many seeds came to
+suites      the kinds of seeds
+fork        tries something on a copy of a world
+shrink      finds the smallest plan that still breaks a rule
+table       sums up the results of many seeds
 """

@@ -28,7 +28,7 @@ DEAD_SECONDS = 10.0
 
 @dataclass(slots=True)
 class Weather:
-    """Network conditions: the range of delays in seconds, and the probabilities of message faults."""
+    """Network conditions: delays in seconds, and the probabilities of message faults."""
 
     delay: tuple[float, float] = (0.0002, 0.002)
     loss: float = 0.0

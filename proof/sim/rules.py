@@ -190,7 +190,7 @@ class Rules:
             )
 
     def _counts(self, core: Raft) -> None:
-        """Check that the newest leader's match indexes are on its voters' disks, and match its log."""
+        """Check the newest leader's match indexes against its voters' disks and its own log."""
         assert core.leadership is not None
         for peer, progress in core.leadership.progress.items():
             if progress.match <= self._counted.get((core.term, peer), 0):

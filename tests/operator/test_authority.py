@@ -1,4 +1,4 @@
-"""The certificates have the form that the servers expect."""
+"""The certificates have the form that the servers expect (docs/development/contracts.md)."""
 
 from __future__ import annotations
 

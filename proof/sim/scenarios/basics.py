@@ -31,7 +31,7 @@ RESIGNED = 1.0 / (1 - DRIFT) + HEARTBEAT
 
 
 def _cut_off_with_a_tail(trial: Trial) -> Machine:
-    """Isolate the leader with many unreplicated entries, let the others elect one, and return it."""
+    """Isolate the leader with many unreplicated entries, and return it once it is replaced."""
     leader = trial.leader()
     trial.isolate(leader)
     trial.burst(leader, TAIL_ENTRIES + 12)

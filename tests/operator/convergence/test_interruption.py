@@ -118,7 +118,7 @@ class Course:
                 yield call, "after"
 
     def world_before(self, call: int) -> tuple[int, World]:
-        """Return the number of passes before the one with this call, and the world at that point."""
+        """Return the number of passes before the one with this call, and the world then."""
         found = max(number for number, (calls, _) in enumerate(self.before_pass) if calls < call)
         return found, pickle.loads(self.before_pass[found][1])
 
