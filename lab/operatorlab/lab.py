@@ -101,10 +101,6 @@ class Lab:
     ) -> None:
         self.stop()
 
-    @property
-    def simulator_pid(self) -> int:
-        return self._simulator.pid
-
     def stop(self) -> None:
         for child in reversed(self.children):
             child.end()
