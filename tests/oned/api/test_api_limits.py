@@ -3,23 +3,34 @@
 from __future__ import annotations
 
 import asyncio
+import weakref
 import xmlrpc.client
+from contextlib import closing
 from dataclasses import replace
 
 import pyone
 import pytest
 from aiohttp import ClientSession
 
-from oned.api import bodies, listings
+from oned.api import bodies, listings, long_answers
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
+from oned.api.steps.request import Envelope
+from oned.api.xmlrpc import PIECE, write_success
 from oned.config.settings import DocumentQuotaSettings, XmlRpcSettings
 from oned.errors import NotLeader
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry
 from oned.model.tables import attributes
 from oned.transactions.budget import Budget
-from oned.transactions.fair_scheduling import BATCH_SECONDS, ROUND_SECONDS, Turns, Work, pause
+from oned.transactions.fair_scheduling import (
+    BATCH_SECONDS,
+    ROUND_SECONDS,
+    Account,
+    Turns,
+    Work,
+    pause,
+)
 from oned.transactions.reservations import CHANGE_MAX
 from tests.oned.api.conftest import ONEADMIN, Client
 
@@ -113,6 +124,29 @@ async def test_a_list_that_is_longer_than_memory_allows_is_sent_in_pieces(one, s
     with pytest.raises(pyone.OneInternalException, match="ask for a part of it"):
         await one("documentpool.info", -2, -1, -1, TYPE)
     assert len((await one("documentpool.info", -2, 0, -2, TYPE)).DOCUMENT) == 2
+
+
+async def test_a_call_that_waits_for_memory_does_not_keep_its_answer(database, config, monkeypatch):
+    class Text(str):
+        __slots__ = ("__weakref__",)
+
+    made = []
+
+    def long_text(_call):
+        made.append(weakref.ref(text := Text("x" * (PIECE + 1))))
+        return text
+
+    monkeypatch.setattr(long_answers, "EACH", PIECE)
+    registry = Registry()
+    registry.read("one.test.long", long_text)
+    dispatcher = ApiServer(database, config, registry=registry).internals.dispatcher
+    envelope = Envelope(encode(ONEADMIN, "one.test.long"), Work(Account()))
+    with closing(await dispatcher.answer(envelope)):
+        waiting = asyncio.create_task(dispatcher.answer(envelope))
+        await pause()
+        assert (waiting.done(), made[1]()) == (False, None)
+    with closing(await waiting) as answer:
+        assert b"".join(answer.pieces) == write_success("x" * (PIECE + 1))
 
 
 async def test_documents_have_a_quota(database, config):

@@ -74,7 +74,9 @@ class Execution:
             await self._report(events.succeeded(call, answer), request, call.caller)
         if is_short(answer):
             return write_success(answer)
-        return await self._long_answers.take(call.caller.uid, answer, read)
+        admission = self._long_answers.take(call.caller.uid, answer, read)
+        del answer  # A call that waits for memory must not hold its answer.
+        return await admission
 
     async def _report(self, event: call_events.CallEvent, request: Request, caller: Caller) -> None:
         """Publish a read. Only the leader can queue its hooks, so a follower repeats it there."""
