@@ -5,7 +5,7 @@ from __future__ import annotations
 from proof.mutants.faults import DIRECTORIES, DISKS, MACHINES
 from proof.mutants.mutant import Edit, Mutant
 
-_SHARED = "oned.agent.storage.shared"
+_SHARED = "oned.agent.storage.files.shared"
 _CONTRACT = "tests/cloud/test_storage_contract.py::test_{}[simulated-shared]"
 _AGENT = "tests/oned/agent/storage/test_backends.py::test_{}"
 

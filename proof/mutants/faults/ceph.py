@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from proof.mutants.mutant import Edit, Mutant
 
-_IMAGE, _VOLUME = "oned.agent.storage.rbd", "oned.agent.storage.rbd_volume"
+_IMAGE, _VOLUME = "oned.agent.storage.ceph.rbd", "oned.agent.storage.ceph.volume"
 _CONTRACT = "tests/cloud/test_storage_contract.py::test_{}[simulated-ceph]"
 _AGENT = "tests/cloud/test_rbd.py::test_{}"
 
@@ -42,7 +42,7 @@ MUTANTS = (
     Mutant(
         "rbd-blocklist-expires",
         "A host stays on the blocklist for years.",
-        (Edit("oned.agent.actions.blocklist", "(entry, LIFETIME_SECONDS)", "(entry, 3600)"),),
+        (Edit("oned.agent.storage.ceph.blocklist", "(entry, LIFETIME_SECONDS)", "(entry, 3600)"),),
         runs=_AGENT.format("a_whole_host_is_blocklisted_for_years"),
     ),
     Mutant(

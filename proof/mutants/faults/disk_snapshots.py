@@ -44,7 +44,7 @@ MUTANTS = (
         "The snapshots of a persistent disk are copied back to its image.",
         (
             Edit(
-                "oned.agent.storage.snapshot_files",
+                "oned.agent.storage.files.snapshot_files",
                 "await copy(attempt, disk, image, kept)",
                 "pass",
             ),
@@ -60,7 +60,7 @@ MUTANTS = (
     Mutant(
         "saved-image-needs-its-original",
         "An image that is saved from a thin clone has no backing file.",
-        (Edit("oned.agent.storage.file_content", "info.backing or info.internal", "False"),),
+        (Edit("oned.agent.storage.files.content", "info.backing or info.internal", "False"),),
         runs="disk-saveas:shared",
     ),
     Mutant(
@@ -72,7 +72,7 @@ MUTANTS = (
     Mutant(
         "leftover-snapshot-reused",
         "A new snapshot never has the data of a former one with its ID.",
-        (Edit("oned.agent.storage.file_content", 'not attempt.noted("vacated")', "False"),),
+        (Edit("oned.agent.storage.files.content", 'not attempt.noted("vacated")', "False"),),
         runs=f"{_CONTRACT}_snapshots_keep_content_and_size[simulated-local-copy]",
     ),
 )

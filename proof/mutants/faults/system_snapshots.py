@@ -8,7 +8,7 @@ MUTANTS = (
     Mutant(
         "memory-stays-in-the-image",
         "System snapshots are deleted from a persistent disk before its image is released.",
-        (Edit("oned.agent.storage.internal_snapshots", "if name in names:", "if False:"),),
+        (Edit("oned.agent.storage.files.internal_snapshots", "if name in names:", "if False:"),),
         runs="snapshots-purged",
     ),
 )

@@ -19,7 +19,7 @@ from oned.agent.guests import machines
 from oned.agent.network import firewall
 from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, footprints
 from oned.agent.reporting import Reporter, measure
-from oned.agent.storage import images
+from oned.agent.storage.files import images
 from oned.agent.system import Lock, System
 
 _ACTIONS = declared()

@@ -11,11 +11,11 @@ from oned.agent.errors import Failed, Stalled, Unavailable
 from oned.agent.execution.attempt import clock
 from oned.agent.execution.leader_token import Fence
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
-from oned.agent.facets.ceph import CEPH, Cluster
 from oned.agent.guests import halts
 from oned.agent.guests.watch import DomainWatch
 from oned.agent.protocol import Measure, Report, Result, vm_of_volume
 from oned.agent.storage import directories
+from oned.agent.storage.ceph.facet import CEPH, Cluster
 
 _WATCH_SECONDS = 0.5
 _RECHECK_SECONDS = 10

@@ -7,8 +7,8 @@ from functools import partial
 from posixpath import split
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.facets.ceph import Clusters
 from oned.agent.protocol import Ceph, Space
+from oned.agent.storage.ceph.facet import Clusters
 from oned.agent.system import Lock
 from proof.sim.cloud.ceph import ROOT, SECRETS, Cluster, RbdImage, images, path_of
 from proof.sim.cloud.files import Content, Directory, DiskImage

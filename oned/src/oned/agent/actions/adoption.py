@@ -8,8 +8,6 @@ from posixpath import dirname
 from xml.etree import ElementTree as ET
 
 from oned.agent import files, network, storage
-from oned.agent.adoption import fetching, links, pooled
-from oned.agent.adoption.layers import Chain
 from oned.agent.errors import Failed
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
@@ -28,7 +26,10 @@ from oned.agent.protocol.adoption import (
 from oned.agent.protocol.devices import TPM_STATE
 from oned.agent.protocol.system_snapshots import description_file
 from oned.agent.storage import directories
-from oned.agent.storage.file_volume import data_path
+from oned.agent.storage.ceph import adoption
+from oned.agent.storage.files.adoption import fetching, links
+from oned.agent.storage.files.adoption.layers import Chain
+from oned.agent.storage.files.volume import data_path
 from oned.agent.storage.guest import Guest
 
 _DEPLOYMENT = "deployment."
@@ -50,11 +51,11 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
     found = Findings(definition=[], thin=[], reserved={})
     for disk in work["disks"].values():
         if "volume" in disk and disk.get("kind") != "link":
-            await pooled.claim(attempt, disk["volume"])
+            await adoption.claim(attempt, disk["volume"])
     if work["has_directory"]:
         await _claim_directory(attempt, work)
         if "checkpoint" in work and uuid is None:
-            await pooled.move_checkpoint(attempt, work["checkpoint"], machine["directory"])
+            await adoption.move_checkpoint(attempt, work["checkpoint"], machine["directory"])
         definition = await _definition(attempt, machine, uuid)
         work = _with_formats(work, definition, found, is_running=uuid is not None)
         found["definition"] = re.findall("<[^<]*", definition)
@@ -70,7 +71,7 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
 async def adopt_image(attempt: Attempt, work: AdoptImage) -> Result:
     path, layers = work["image"]["path"], work["snapshots"]
     if "ceph" in work["image"]:
-        await pooled.claim(attempt, work["image"])
+        await adoption.claim(attempt, work["image"])
         return {"outcome": "done"}
     if work["front_ends"]:
         await fetching.image(attempt, path, work["front_ends"], layers)

@@ -11,7 +11,9 @@ from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.guests import machines
 from oned.agent.protocol import Result
-from oned.agent.storage import disks, images, rbd_images
+from oned.agent.storage import disks
+from oned.agent.storage.ceph import images as rbd_images
+from oned.agent.storage.files import images
 
 _Handler = Callable[[Attempt, Any], Awaitable[Result]]
 

@@ -12,10 +12,11 @@ from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.guests import machines
 from oned.agent.protocol import Result
 from oned.agent.protocol.disks import ChangeDisk, ChangeImage, Verb
-from oned.agent.storage import allocation, disks
+from oned.agent.storage import disks
+from oned.agent.storage.ceph.rbd import RbdImage
 from oned.agent.storage.content import Content
+from oned.agent.storage.files import allocation
 from oned.agent.storage.guest import Guest
-from oned.agent.storage.rbd import RbdImage
 
 
 async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:

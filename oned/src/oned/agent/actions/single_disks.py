@@ -8,8 +8,8 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.guests import machines
 from oned.agent.protocol import Result
 from oned.agent.protocol.disks import DiskWork
-from oned.agent.storage import allocation, internal_snapshots
-from oned.agent.storage.file_content import require_closed
+from oned.agent.storage.files import allocation, internal_snapshots
+from oned.agent.storage.files.content import require_closed
 
 
 async def create(attempt: Attempt, work: DiskWork) -> Result:

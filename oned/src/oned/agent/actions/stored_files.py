@@ -16,7 +16,8 @@ from oned.agent.migration import target
 from oned.agent.protocol import SNAPSHOTS_SUFFIX, Result
 from oned.agent.protocol.migration import Receive
 from oned.agent.protocol.placements import Reserve, Transfer
-from oned.agent.storage import directories, disks, snapshot_files, trees
+from oned.agent.storage import directories, disks, trees
+from oned.agent.storage.files import snapshot_files
 
 
 async def reserve(attempt: Attempt, work: Reserve) -> Result:

@@ -14,7 +14,7 @@ from oned.agent.guests import machines
 from oned.agent.protocol import Result
 from oned.agent.protocol.system_snapshots import SystemSnapshot, description_file
 from oned.agent.storage import disks
-from oned.agent.storage.file_volume import data_path
+from oned.agent.storage.files.volume import data_path
 
 
 async def create(attempt: Attempt, work: SystemSnapshot) -> Result:

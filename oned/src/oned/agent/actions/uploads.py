@@ -18,7 +18,7 @@ from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.disks import MB
 from oned.agent.protocol.uploads import AwaitUpload, EndUpload
-from oned.agent.storage import images
+from oned.agent.storage.files import images
 
 _VERIFY_SECONDS = 3600
 

@@ -15,10 +15,10 @@ from oned.agent.guests import machines
 from oned.agent.protocol import Disk, Result
 from oned.agent.protocol.backups import RestoreDisks, RestoreImage
 from oned.agent.storage import disks
-from oned.agent.storage.file_content import require_closed
-from oned.agent.storage.file_volume import data_path
-from oned.agent.storage.rbd import RbdImage
-from oned.agent.storage.rbd_volume import RbdVolume
+from oned.agent.storage.ceph.rbd import RbdImage
+from oned.agent.storage.ceph.volume import RbdVolume
+from oned.agent.storage.files.content import require_closed
+from oned.agent.storage.files.volume import data_path
 
 
 async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:

@@ -17,10 +17,10 @@ from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.protocol import Disk, Location, Machine
 from oned.agent.protocol.backups import SourceDisk
 from oned.agent.storage import disks
-from oned.agent.storage.file_content import require_closed
-from oned.agent.storage.file_volume import data_path
-from oned.agent.storage.rbd import RbdImage
-from oned.agent.storage.rbd_volume import RbdVolume
+from oned.agent.storage.ceph.rbd import RbdImage
+from oned.agent.storage.ceph.volume import RbdVolume
+from oned.agent.storage.files.content import require_closed
+from oned.agent.storage.files.volume import data_path
 
 _PREFIX = "onezone-backup-"
 OF_BACKUPS = re.compile(rf"{_PREFIX}\w+|one-[0-9]+-[0-9]+|one_backup_[0-9]+")

@@ -23,14 +23,8 @@ from oned.agent.protocol import (
     Result,
     Save,
 )
-from oned.agent.storage import (
-    allocation,
-    disks,
-    inspection,
-    internal_snapshots,
-    snapshot_files,
-    vm_files,
-)
+from oned.agent.storage import disks, vm_files
+from oned.agent.storage.files import allocation, inspection, internal_snapshots, snapshot_files
 from oned.agent.system import CRASHED, Signal, System
 
 _POWER_BUTTON_SECONDS = 3

@@ -16,8 +16,10 @@ from xml.etree import ElementTree as ET
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.backups import DiskBackups, DiskFile
 from oned.agent.facets.migrations import Progress
-from oned.agent.linux import ceph, disk_files, extents, files, libvirt, programs, rbd_exports
+from oned.agent.linux import disk_files, extents, files, libvirt, programs
 from oned.agent.protocol import Location
+from oned.agent.storage.ceph import exports as rbd_exports
+from oned.agent.storage.ceph import linux
 from oned.agent.system import Lock
 
 _ANSWER_SECONDS = 20
@@ -58,7 +60,7 @@ class _Backups:
             await _convert(lock, "-f", disk_format, "-O", "qcow2", source, path)
             return
         if "ceph" in disk:
-            changed = await ceph.Cluster(disk["ceph"], lock).changes(disk["path"], since)
+            changed = await linux.Cluster(disk["ceph"], lock).changes(disk["path"], since)
         else:
             changed = await extents.dirty(source, since, lock)
         await extents.copy(source, disk_format, changed, path, lock)
@@ -132,7 +134,7 @@ def facet() -> DiskBackups:
 
 
 def _qemu_name(disk: Location) -> str:
-    return ceph.Cluster(disk["ceph"]).qemu_name(disk["path"]) if "ceph" in disk else disk["path"]
+    return linux.Cluster(disk["ceph"]).qemu_name(disk["path"]) if "ceph" in disk else disk["path"]
 
 
 def _layered(chain: Sequence[str]) -> str:

@@ -6,9 +6,10 @@ import json
 import sys
 
 from oned.agent.facets.marketplaces import Marketplaces
-from oned.agent.linux import ceph, programs, remote
+from oned.agent.linux import programs, remote
 from oned.agent.protocol import Location
 from oned.agent.protocol.bucket import Bucket
+from oned.agent.storage.ceph import linux
 from oned.agent.system import Lock
 
 _S3 = (
@@ -23,7 +24,7 @@ class _Marketplaces:
         return (await programs.run("md5sum", "--", path)).lstrip("\\")[:32]
 
     async def export_rbd(self, image: Location, path: str, lock: Lock) -> None:
-        await ceph.export(image["ceph"], image["path"], path, lock)
+        await linux.export(image["ceph"], image["path"], path, lock)
 
     async def make_public(self, file: Location) -> None:
         command = ("chmod", "644", "--", file["path"])

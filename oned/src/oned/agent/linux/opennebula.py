@@ -8,8 +8,9 @@ from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.opennebula import Leftovers
-from oned.agent.linux import ceph, checkpoints, disks, libvirt, migrations, programs, remote
+from oned.agent.linux import checkpoints, disks, libvirt, migrations, programs, remote
 from oned.agent.protocol import Location
+from oned.agent.storage.ceph import linux
 from oned.agent.system import Lock
 
 _SECONDS = 60
@@ -50,7 +51,7 @@ class _Leftovers:
         await programs.run("sync", "--file-system", "--", target)
 
     async def export(self, image: Location, path: str, lock: Lock) -> None:
-        await ceph.export(image["ceph"], image["path"], path, lock)
+        await linux.export(image["ceph"], image["path"], path, lock)
 
     async def remove_rules(self, tap: str, lock: Lock) -> None:
         def is_own(name: str) -> bool:

@@ -9,15 +9,15 @@ from oned.agent.errors import AgentError
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Location, Machine
 from oned.agent.storage import disks
+from oned.agent.storage.ceph.content import RbdContent
+from oned.agent.storage.ceph.volume import RbdVolume
 from oned.agent.storage.content import Content
-from oned.agent.storage.file_content import FileContent
-from oned.agent.storage.file_volume import FileVolume
+from oned.agent.storage.files.content import FileContent
+from oned.agent.storage.files.local import LocalStore
+from oned.agent.storage.files.shared import SharedStore
+from oned.agent.storage.files.volume import FileVolume
 from oned.agent.storage.interface import Store, Volume
-from oned.agent.storage.local import LocalStore
-from oned.agent.storage.pooled import PooledStore
-from oned.agent.storage.rbd_content import RbdContent
-from oned.agent.storage.rbd_volume import RbdVolume
-from oned.agent.storage.shared import SharedStore
+from oned.agent.storage.vm_storage import PooledStore
 
 BACKENDS: dict[str, Callable[[Attempt, Machine], Store]] = {
     "local": LocalStore,

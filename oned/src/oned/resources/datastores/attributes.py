@@ -15,8 +15,9 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.clusters import DEFAULT
-from oned.resources.datastores import ceph, repositories
+from oned.resources.datastores import repositories
 from oned.resources.datastores.backends import BY_TM_MAD, DERIVED, LOCAL
+from oned.resources.datastores.backends.ceph import settings
 from oned.resources.datastores.model import LIMIT, NO_DRIVER, Datastore, Type
 from oned.template import Template, types
 from oned.template.schema import Schema
@@ -97,12 +98,12 @@ SCHEMA = Schema(
 
 _CEPH = Schema(
     {
-        **ceph.SETTINGS,
+        **settings.SETTINGS,
         "DRIVER": types.Choice("raw"),
         "RBD_FORMAT": types.Unsupported("2"),
         "CEPH_TRASH": types.UNSUPPORTED,
     },
-    guarded=tuple(ceph.SETTINGS),
+    guarded=tuple(settings.SETTINGS),
 )
 """Checked whole, since a datastore may have had these attributes before it moved to Ceph."""
 
@@ -193,7 +194,7 @@ def _apply_backend(datastore: Datastore) -> None:
         datastore.disk_type == disk_type and types.bare(template.get("DISK_TYPE")).upper() == "RBD"
     ):
         raise internal_error("DISK_TYPE RBD needs TM_MAD ceph.")
-    ceph.check(datastore)
+    settings.check(datastore)
     datastore.disk_type = disk_type
 
 

@@ -12,7 +12,8 @@ from oned.model.calls.failures import Failure
 from oned.model.pools import xml
 from oned.model.tables import rows
 from oned.model.vm_states import State
-from oned.resources.datastores import buckets, ceph, repositories
+from oned.resources.datastores import buckets, repositories
+from oned.resources.datastores.backends.ceph import settings as ceph
 from oned.resources.datastores.model import Datastore
 from oned.template import Template
 

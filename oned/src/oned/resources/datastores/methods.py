@@ -17,9 +17,10 @@ from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources import clusters
-from oned.resources.datastores import attributes, ceph, model, repositories
+from oned.resources.datastores import attributes, model, repositories
 from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOVED
 from oned.resources.datastores.backends import CEPH
+from oned.resources.datastores.backends.ceph import settings
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
 
@@ -57,7 +58,7 @@ def _check_level(call: Call, datastore: Datastore) -> None:
 
 def _places(datastore: Datastore) -> dict[str, str]:
     """Return the settings that tell hosts where to connect with their own credentials."""
-    return repositories.places(datastore) if datastore.is_backup else ceph.settings(datastore)
+    return repositories.places(datastore) if datastore.is_backup else settings.settings(datastore)
 
 
 def _check_place_rights(call: Call, datastore: Datastore, former: dict[str, str]) -> None:
@@ -82,7 +83,7 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     is_replaced |= datastore.is_system and datastore.backend != old.backend
     is_replaced |= datastore.is_backup and datastore.ds_mad != old.ds_mad
     is_moved |= repositories.address(datastore)[1] != repositories.address(old)[1]
-    is_replaced |= ceph.pool(datastore) != ceph.pool(old)
+    is_replaced |= settings.pool(datastore) != settings.pool(old)
     if is_replaced and (reason := _in_use(call, old)):
         kept = "POOL_NAME, TYPE" if old.backend.has_pool else "TYPE"
         raise internal_error(f"Cannot update template. {kept} and drivers must stay: {reason}")

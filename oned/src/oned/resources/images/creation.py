@@ -26,7 +26,8 @@ from oned.model.common import checks, sealing, usage, verbs
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY, Target
 from oned.resources import datastores
-from oned.resources.datastores import Datastore, ceph
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends.ceph import settings as ceph
 from oned.resources.images import attributes, files, origins, uploads
 from oned.resources.images.attributes import UPLOAD
 from oned.resources.images.model import (

@@ -14,9 +14,10 @@ from oned.model.common import checks, references
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
-from oned.resources.datastores import Datastore, ceph, check_space
+from oned.resources.datastores import Datastore, check_space
 from oned.resources.datastores.attributes import COMPATIBLE
 from oned.resources.datastores.backends import DiskType
+from oned.resources.datastores.backends.ceph import settings
 from oned.resources.images import attributes, uploads
 from oned.resources.images.model import Image, State, Type
 from oned.template import types
@@ -144,7 +145,7 @@ def _datastore_keys(datastore: Datastore) -> dict[str, str]:
         "CLUSTER_ID": ",".join(map(str, sorted(datastore.clusters))),
         **{name: datastore.template.get(name) for name in copied},
         **checks.given({COMPATIBLE: datastore.template.get(COMPATIBLE)}),
-        **ceph.settings(datastore),
+        **settings.settings(datastore),
     }
 
 
@@ -169,6 +170,6 @@ def location(call: Call, image: Image) -> Location:
     datastore = call.view(Datastore, image.datastore_id)
     if not image.is_pooled:
         return Location(host=datastore.storage_host, path=image.source)
-    found = ceph.location(datastore, image.source)
+    found = settings.location(datastore, image.source)
     found["owner"] = f"{orders.name(Image.KIND.root, image.oid)}-{image.regtime}"
     return found

@@ -19,7 +19,8 @@ from oned.model.pools.objects import NO_OID
 from oned.model.tables import orders, rows
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
-from oned.resources.datastores import Datastore, ceph
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends.ceph import settings
 from oned.resources.images import backups, uploads
 from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, SAVE_AS, SOURCE_END, Image, State
@@ -38,7 +39,7 @@ _SAME_SOURCE = rows.loose(
 def new_source(call: Call, datastore: Datastore, image: Image) -> str:
     """A path that no other image has, even when a restored database gives its id again."""
     if datastore.backend.has_pool:  # OpenNebula's name. The host checks whose image it is.
-        return f"{ceph.pool(datastore)}/one-{image.oid}"
+        return f"{settings.pool(datastore)}/one-{image.oid}"
     return f"{datastore.base_path}/{_prefix(image)}{call.fresh[:16]}"
 
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from oned.model.tables.orders import DUMMY
-from oned.resources.datastores import Datastore, ceph
+from oned.resources.datastores import Datastore
 from oned.resources.datastores.backends import BY_TM_MAD
+from oned.resources.datastores.backends.ceph import settings
 from oned.resources.images import Image
 from oned.resources.vms.storage import disks, rbd
 from oned.template.types import bare
@@ -102,7 +103,7 @@ def bind(
     """Record what an updated DISK without obstacles is, as ``volumes.describe`` does."""
     disk.pop("VOLUME_TYPE", None)
     if rbd.is_pooled(disk):
-        pool = disk.get("POOL_NAME") or ceph.pool(system)
+        pool = disk.get("POOL_NAME") or settings.pool(system)
         rbd.bind(disk, vm_id, system)
         if image is None:
             disk["RBD_NAME"] = f"{pool}/{disk['RBD_NAME'].partition('/')[2]}"

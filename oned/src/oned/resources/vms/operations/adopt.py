@@ -13,7 +13,8 @@ from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
-from oned.resources.datastores import Datastore, ceph
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends.ceph import settings
 from oned.resources.vms.adoption import imported, imported_disks
 from oned.resources.vms.lifecycle import (
     COMMIT,
@@ -152,8 +153,8 @@ def _pooled_checkpoint(run: Run) -> Location | None:
     if not _is_saved(run):
         return None
     system = run.call.view(Datastore, run.vm.current_history.ds_id)
-    name = f"{ceph.pool(system)}/one-sys-{run.vm.oid}-checkpoint"
-    return ceph.location(system, name) if system.backend.has_pool else None
+    name = f"{settings.pool(system)}/one-sys-{run.vm.oid}-checkpoint"
+    return settings.location(system, name) if system.backend.has_pool else None
 
 
 def _disk(run: Run, disk: Mapping[str, str]) -> Disk:

@@ -8,7 +8,8 @@ from lxml import etree
 
 from oned.agent.protocol import Location
 from oned.model.calls.call import Call
-from oned.resources.datastores import Datastore, ceph
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends.ceph import settings
 
 
 def is_pooled(disk: Mapping[str, str]) -> bool:
@@ -24,18 +25,18 @@ def bind(disk: MutableMapping[str, str], vm_id: int, system: Datastore) -> None:
             disk["RBD_NAME"] = disk["SOURCE"] + (suffix if disk["CLONE"] == "YES" else "")
         return
     if is_pooled(disk):  # The VM is recreated, perhaps in another datastore.
-        for name in ("RBD_NAME", "DATASTORE", "DATASTORE_ID", *ceph.SETTINGS):
+        for name in ("RBD_NAME", "DATASTORE", "DATASTORE_ID", *settings.SETTINGS):
             disk.pop(name, None)
         disk["DISK_TYPE"] = "FILE"
     if system.backend.has_pool:
-        disk.update(ceph.settings(system), DATASTORE=system.name, DATASTORE_ID=str(system.oid))
+        disk.update(settings.settings(system), DATASTORE=system.name, DATASTORE_ID=str(system.oid))
         disk.update(DISK_TYPE="RBD", FORMAT="raw", DRIVER="raw")
-        disk["RBD_NAME"] = f"{ceph.pool(system)}/one-sys{suffix}"
+        disk["RBD_NAME"] = f"{settings.pool(system)}/one-sys{suffix}"
 
 
 def location(call: Call, disk: Mapping[str, str]) -> Location:
     """With the datastore's present settings. Those that a DISK shows may be old, or a user's."""
-    return ceph.location(call.view(Datastore, int(disk["DATASTORE_ID"])), disk["RBD_NAME"])
+    return settings.location(call.view(Datastore, int(disk["DATASTORE_ID"])), disk["RBD_NAME"])
 
 
 def add_source(node: etree._Element, volume: Location) -> None:

@@ -14,7 +14,6 @@ from collections.abc import Sequence
 from posixpath import basename, dirname
 
 from oned.agent import files
-from oned.agent.adoption import links, write_lock
 from oned.agent.errors import Failed
 from oned.agent.execution import progress
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt
@@ -25,7 +24,9 @@ from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import layer_names
 from oned.agent.protocol.disks import MB
-from oned.agent.storage import disks, snapshot_files
+from oned.agent.storage import disks
+from oned.agent.storage.files import snapshot_files
+from oned.agent.storage.files.adoption import links, write_lock
 from oned.agent.storage.guest import Guest
 
 _CURRENT = ".current"

@@ -7,7 +7,7 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage.file_volume import data_path
+from oned.agent.storage.files.volume import data_path
 
 
 async def apply(attempt: Attempt, machine: Machine, disk: Disk) -> None:

@@ -9,7 +9,7 @@ from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Machine, layer_names
-from oned.agent.storage.file_volume import data_path
+from oned.agent.storage.files.volume import data_path
 from oned.agent.system import System
 
 

@@ -7,7 +7,7 @@ from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.protocol import Result, Work
-from oned.agent.storage.file_volume import data_path
+from oned.agent.storage.files.volume import data_path
 
 
 async def purge(attempt: Attempt, work: Work) -> Result:

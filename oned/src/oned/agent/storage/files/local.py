@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage import directories, disks, inspection, snapshot_files
+from oned.agent.storage import directories, disks
+from oned.agent.storage.files import inspection, snapshot_files
 
 
 class LocalStore:

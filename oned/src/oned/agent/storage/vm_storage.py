@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from oned.agent.execution.attempt import Attempt
-from oned.agent.facets.ceph import CEPH
 from oned.agent.protocol import Disk, Machine
+from oned.agent.storage.ceph.facet import CEPH
+from oned.agent.storage.ceph.volume import RbdVolume
 from oned.agent.storage.interface import Store
-from oned.agent.storage.rbd_volume import RbdVolume
 
 
 class PooledStore:

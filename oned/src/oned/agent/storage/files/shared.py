@@ -15,8 +15,9 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import SHARED_MARKER
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage import directories, disks, inspection
-from oned.agent.storage.local import LocalStore
+from oned.agent.storage import directories, disks
+from oned.agent.storage.files import inspection
+from oned.agent.storage.files.local import LocalStore
 
 
 class SharedStore(LocalStore):

@@ -10,11 +10,12 @@ from datetime import datetime
 from typing import Any
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.facets.ceph import Clusters
-from oned.agent.linux import ceph_secrets, programs
+from oned.agent.linux import programs
 from oned.agent.linux.programs import ProgramFailed
 from oned.agent.protocol import Ceph, Space
 from oned.agent.protocol.disks import MB, megabytes
+from oned.agent.storage.ceph import libvirt_secrets
+from oned.agent.storage.ceph.facet import Clusters
 from oned.agent.system import Lock
 
 _CONNECT_SECONDS = 10
@@ -176,7 +177,7 @@ class Cluster:
 
     async def provide_secret(self) -> None:
         if self._ceph["secret"]:
-            await ceph_secrets.provide(self._ceph)
+            await libvirt_secrets.provide(self._ceph)
 
     async def _query(self, *command: str) -> Any:
         try:

@@ -10,8 +10,8 @@ from typing import cast
 from oned.agent.errors import Failed, Superseded
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Import, Remove, Result, Work
-from oned.agent.storage import images
-from oned.agent.storage.rbd import RbdImage
+from oned.agent.storage.ceph.rbd import RbdImage
+from oned.agent.storage.files import images
 
 
 async def import_file(attempt: Attempt, work: Work) -> Result:

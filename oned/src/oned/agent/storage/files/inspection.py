@@ -11,7 +11,8 @@ from oned.agent.errors import Failed
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Location, Machine
-from oned.agent.storage import disks, snapshot_files
+from oned.agent.storage import disks
+from oned.agent.storage.files import snapshot_files
 from oned.agent.system import System
 
 

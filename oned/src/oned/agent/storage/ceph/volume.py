@@ -12,9 +12,9 @@ from hashlib import sha256
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
+from oned.agent.storage.ceph.content import RbdContent
+from oned.agent.storage.ceph.rbd import BASE, RbdImage
 from oned.agent.storage.guest import Guest
-from oned.agent.storage.rbd import BASE, RbdImage
-from oned.agent.storage.rbd_content import RbdContent
 
 _EPOCH = "onezone.epoch."
 _EVICTION_SECONDS = 30 * 24 * 3600

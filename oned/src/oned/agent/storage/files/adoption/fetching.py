@@ -6,13 +6,14 @@ from collections.abc import Sequence
 from posixpath import dirname, split
 
 from oned.agent import files
-from oned.agent.adoption import write_lock
-from oned.agent.adoption.layers import Chain
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.protocol import Location
-from oned.agent.storage import directories, snapshot_files
+from oned.agent.storage import directories
+from oned.agent.storage.files import snapshot_files
+from oned.agent.storage.files.adoption import write_lock
+from oned.agent.storage.files.adoption.layers import Chain
 
 
 async def image(

@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from posixpath import split
 
-from oned.agent.adoption import write_lock
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.checkpoints import CHECKPOINTS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.protocol import CHECKPOINT, Location
 from oned.agent.storage import disks
-from oned.agent.storage.rbd import OWNER, RbdImage
+from oned.agent.storage.ceph.rbd import OWNER, RbdImage
+from oned.agent.storage.files.adoption import write_lock
 
 
 async def claim(attempt: Attempt, location: Location) -> None:

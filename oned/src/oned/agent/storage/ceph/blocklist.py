@@ -11,8 +11,8 @@ from typing import Literal, TypedDict
 from oned.agent.errors import Failed
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
-from oned.agent.facets.ceph import CEPH, Cluster
 from oned.agent.protocol import Ceph, Result
+from oned.agent.storage.ceph.facet import CEPH, Cluster
 
 LIFETIME_SECONDS = 10 * 365 * 24 * 3600
 """After Ceph's default of one hour, the host's guests could write again."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from oned.agent import files
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage import inspection, snapshot_files
 from oned.agent.storage.content import Content
-from oned.agent.storage.file_content import FileContent, require_closed
+from oned.agent.storage.files import inspection, snapshot_files
+from oned.agent.storage.files.content import FileContent, require_closed
 from oned.agent.storage.guest import Guest
 from oned.agent.storage.interface import Store
 

@@ -7,8 +7,8 @@ from functools import partial
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Location
+from oned.agent.storage.ceph.rbd import RbdImage
 from oned.agent.storage.guest import Guest
-from oned.agent.storage.rbd import RbdImage
 
 _EXPORT = "export"
 """The temporary snapshot from which the present content is copied."""

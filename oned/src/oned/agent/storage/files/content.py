@@ -18,7 +18,8 @@ from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.trees import TREES
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Location
-from oned.agent.storage import disks, inspection, snapshot_files
+from oned.agent.storage import disks
+from oned.agent.storage.files import inspection, snapshot_files
 from oned.agent.storage.guest import Guest
 
 

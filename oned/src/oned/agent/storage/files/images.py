@@ -22,7 +22,8 @@ from oned.agent.protocol import (
     Result,
 )
 from oned.agent.protocol.path_rules import PRIVATE_DIRECTORIES, is_within
-from oned.agent.storage import disks, snapshot_files
+from oned.agent.storage import disks
+from oned.agent.storage.files import snapshot_files
 from oned.agent.system import ImageInfo
 
 _UPLOAD_RETRIES = 2

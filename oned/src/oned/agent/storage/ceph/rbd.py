@@ -12,9 +12,9 @@ from posixpath import dirname
 
 from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.execution.attempt import Attempt, clock
-from oned.agent.facets.ceph import CEPH
 from oned.agent.protocol import Disk, Location
 from oned.agent.storage import disks
+from oned.agent.storage.ceph.facet import CEPH
 
 OWNER = "onezone.owner"
 BASE = "snap"

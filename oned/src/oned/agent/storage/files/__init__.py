@@ -1,0 +1,1 @@
+"""Volumes as files in the directory of their VM, on a host or on a shared file system."""

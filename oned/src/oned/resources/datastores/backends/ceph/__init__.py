@@ -1,0 +1,1 @@
+"""Volumes as RBD images in a Ceph pool."""
