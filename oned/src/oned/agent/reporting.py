@@ -7,44 +7,25 @@ from collections.abc import AsyncGenerator
 from contextlib import suppress
 from posixpath import basename
 
+from oned.agent import storage
 from oned.agent.errors import Failed, Stalled, Unavailable
 from oned.agent.execution.attempt import clock
 from oned.agent.execution.leader_token import Fence
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.guests import halts
 from oned.agent.guests.watch import DomainWatch
-from oned.agent.protocol import Measure, Report, Result, vm_of_volume
+from oned.agent.protocol import Measure, Report, Result
 from oned.agent.storage import directories
-from oned.agent.storage.ceph.facet import CEPH, Cluster
 
 _WATCH_SECONDS = 0.5
 _RECHECK_SECONDS = 10
 """Between the reports of a host with problems, so that a repair shows soon."""
 _UNLISTED_MAX = 16
 """Warnings about datastores in one report. The leader rejects a report with too many."""
-_ORPHANS_MAX = 100
 
 
 async def measure(mounts: Mounts, query: Measure) -> Result:
-    if "ceph" in query:
-        return await _measure_pool(mounts.system.facet(CEPH)(query["ceph"]), query)
-    directory = query["directory"]
-    result = Result(outcome="done", space=await mounts.space(directory))
-    if "vms" in query:
-        await mounts.require_shared(directory)
-        names = await mounts.read(mounts.system.names, directory, SPACE_SECONDS)
-        unknown = set(filter(directories.is_vm, names)) - set(map(str, query["vms"]))
-        result["orphans"] = sorted(unknown)[:_ORPHANS_MAX]
-    return result
-
-
-async def _measure_pool(cluster: Cluster, query: Measure) -> Result:
-    result = Result(outcome="done", space=await cluster.space(query["directory"]))
-    if "vms" in query:
-        names, known = await cluster.names(query["directory"]), {"", *map(str, query["vms"])}
-        unknown = (it for it in names if ".aside-" in it or vm_of_volume(it) not in known)
-        result["orphans"] = sorted(unknown)[:_ORPHANS_MAX]
-    return result
+    return await storage.backend(query).measure(mounts, query)
 
 
 class Reporter:

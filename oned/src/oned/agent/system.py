@@ -22,11 +22,12 @@ class Facet(Generic[T]):
     """Names a further group of primitives, whose protocol ``T`` is in ``oned.agent.facets``.
 
     ``oned.agent.linux`` and the simulator each have a module of this name with a function
-    ``facet`` that returns their implementation.
+    ``facet`` that returns their implementation. A storage backend keeps the protocol and the real
+    implementation in its own folder, and names that module as ``linux``.
     """
 
-    def __init__(self, name: str) -> None:
-        self.name = name
+    def __init__(self, name: str, *, linux: str = "") -> None:
+        self.name, self.linux = name, linux or f"oned.agent.linux.{name}"
 
 
 class Lock(Protocol):

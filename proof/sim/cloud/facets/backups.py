@@ -10,7 +10,6 @@ from oned.agent.facets.backups import DiskBackups, DiskFile
 from oned.agent.facets.migrations import Progress
 from oned.agent.protocol import Location
 from oned.agent.system import Lock
-from proof.sim.cloud import ceph
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.files import DiskImage, File
 from proof.sim.cloud.system import COMMAND_SECONDS, SimSystem, lock_path
@@ -20,7 +19,7 @@ def joined(chain: Sequence[DiskImage]) -> DiskImage:
     return DiskImage("qcow2", chain[-1].size_mb, writes=sum((it.writes for it in chain), ()))
 
 
-def _changes(disk: DiskImage, start: int) -> DiskImage:
+def changes(disk: DiskImage, start: int) -> DiskImage:
     return DiskImage("qcow2", disk.size_mb, writes=disk.writes[start:], base=disk.writes[:start])
 
 
@@ -65,17 +64,8 @@ class _Backups:
         path: str,
         lock: Lock,
     ) -> None:
-        if "ceph" in disk:
-            name, _, snapshot = disk["path"].partition("@")
-            image = self.system.host.files.open(ceph.path_of(name))
-            assert isinstance(image, ceph.RbdImage)
-            now, before = image.snapshots[snapshot], image.snapshots.get(since, DiskImage())
-            assert isinstance(now, DiskImage)
-            assert isinstance(before, DiskImage)
-            copy = _changes(now, len(before.writes))
-        else:
-            now = self.system.disk(disk["path"])
-            copy = _changes(now, _start(now, since))
+        now = self.system.disk(disk["path"])
+        copy = changes(now, _start(now, since))
         await self.system.fill({"host": "", "path": path}, copy, lock_path(lock))
 
     async def start_job(
@@ -95,7 +85,7 @@ class _Backups:
                 raise Failed("cannot acquire state change lock")
             for file, path in copies.items():
                 now, target = self.system.disk(file.path), DiskImage(complete=False)
-                contents[host.files.write(path, target)] = _changes(now, _start(now, since))
+                contents[host.files.write(path, target)] = changes(now, _start(now, since))
                 if checkpoint:
                     self._edit(file.path, lambda disk: _marked(disk, checkpoint))
             domain.backup = job = object()
@@ -126,9 +116,6 @@ class _Backups:
         whole = replace(joined(list(map(self.system.disk, chain))), format=disk_format)
         await self.system.fill({"host": "", "path": path}, whole, lock_path(lock))
 
-    async def convert_exports(self, exports: Sequence[str], path: str, lock: Lock) -> None:
-        await self.flatten(exports, path, "qcow2", lock)
-
     async def overwrite(
         self,
         chain: Sequence[str],
@@ -136,7 +123,7 @@ class _Backups:
         disk_format: str,  # noqa: ARG002
         lock: Lock,  # noqa: ARG002
     ) -> None:
-        path, writes = ceph.path_of(disk["path"]), joined(list(map(self.system.disk, chain))).writes
+        path, writes = disk["path"], joined(list(map(self.system.disk, chain))).writes
         self._edit(path, lambda it: replace(it, complete=False))
         await self.system.step(f"fill {path}", self.system.host.health.copy_seconds)
         if self.system.host.health.copies_fail:

@@ -7,18 +7,20 @@ from functools import partial
 from posixpath import split
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.protocol import Ceph, Space
+from oned.agent.protocol import Space
+from oned.agent.protocol.disk_types.ceph import Ceph
 from oned.agent.storage.ceph.facet import Clusters
 from oned.agent.system import Lock
 from proof.sim.cloud.ceph import ROOT, SECRETS, Cluster, RbdImage, images, path_of
+from proof.sim.cloud.facets.backups import changes
 from proof.sim.cloud.files import Content, Directory, DiskImage
-from proof.sim.cloud.system import SimSystem
+from proof.sim.cloud.system import SimSystem, lock_path
 
 
 class _Cluster:
-    def __init__(self, system: SimSystem, ceph: Ceph, lock: Lock | None = None) -> None:  # noqa: ARG002
+    def __init__(self, system: SimSystem, ceph: Ceph, lock: Lock | None = None) -> None:
         self._system, self._host, self._files = system, system.host, system.host.files
-        self._secret = ceph["secret"]
+        self._secret, self._lock = ceph["secret"], lock
         cluster = self._files.find(ROOT)
         if not isinstance(cluster, Cluster):
             raise Failed("rbd is not installed")
@@ -99,6 +101,18 @@ class _Cluster:
         assert self._system.disk(path).format == disk_format
         await self._fill(image, replace(self._system.disk(path), format="raw"))
 
+    def qemu_name(self, image: str) -> str:
+        return path_of(image)
+
+    async def export(self, image: str, path: str) -> None:
+        await self._write_file(path, self._read(image))
+
+    async def back_up(self, snapshot: str, since: str, path: str) -> None:
+        now, before = self._read(snapshot), self._open(snapshot).snapshots.get(since, DiskImage())
+        assert isinstance(now, DiskImage)
+        assert isinstance(before, DiskImage)
+        await self._write_file(path, changes(now, len(before.writes)))
+
     async def children(self, snapshot: str) -> list[str]:
         parent = self._open(snapshot)
         return [name for name, it in images(self._files) if it.parent is parent]
@@ -137,6 +151,10 @@ class _Cluster:
     async def provide_secret(self) -> None:
         if self._secret:
             self._files.put(f"{SECRETS}/{self._secret}", b"key")
+
+    async def _write_file(self, path: str, content: Content) -> None:
+        assert self._lock is not None
+        await self._system.fill({"host": "", "path": path}, content, lock_path(self._lock))
 
     def _pool(self, pool: str) -> Directory:
         if not isinstance(found := self._files.find(path_of(pool)), Directory):

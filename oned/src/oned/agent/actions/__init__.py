@@ -1,4 +1,7 @@
-"""Host actions. Each module has ``ACTIONS``: its ``Action`` objects by name."""
+"""What a host does for each kind of order. Its type is in ``oned.agent.protocol``.
+
+Each module has ``ACTIONS``: its ``Action`` objects by name. A storage backend may add its own.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ from functools import cache
 from importlib import import_module
 from pkgutil import iter_modules
 
+from oned.agent import storage
 from oned.agent.execution.action import Action
 
 
@@ -14,8 +18,9 @@ from oned.agent.execution.action import Action
 def declared() -> Mapping[str, Action]:
     """All actions, by the ``action`` key of their work."""
     found: dict[str, Action] = {}
-    for module in iter_modules(__path__, f"{__name__}."):
-        own = import_module(module.name).ACTIONS
-        assert found.keys().isdisjoint(own), f"{module.name} declares an action again"
+    modules = (import_module(it.name) for it in iter_modules(__path__, f"{__name__}."))
+    backends = storage.backends().values()
+    for own in (*(it.ACTIONS for it in modules), *(it.actions for it in backends)):
+        assert found.keys().isdisjoint(own), f"declared twice: {found.keys() & own.keys()}"
         found.update(own)
     return found

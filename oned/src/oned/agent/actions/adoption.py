@@ -17,7 +17,7 @@ from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.formats import snapshot_xml
-from oned.agent.protocol import CHECKPOINT, Machine, Result, Work
+from oned.agent.protocol import CHECKPOINT, Machine, Result, Work, disk_types
 from oned.agent.protocol.adoption import (
     AdoptImage,
     AdoptVm,
@@ -26,7 +26,6 @@ from oned.agent.protocol.adoption import (
 from oned.agent.protocol.devices import TPM_STATE
 from oned.agent.protocol.system_snapshots import description_file
 from oned.agent.storage import directories
-from oned.agent.storage.ceph import adoption
 from oned.agent.storage.files.adoption import fetching, links
 from oned.agent.storage.files.adoption.layers import Chain
 from oned.agent.storage.files.volume import data_path
@@ -50,12 +49,12 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
         uuid = (await attempt.system.domains()).get(machine["domain"])
     found = Findings(definition=[], thin=[], reserved={})
     for disk in work["disks"].values():
-        if "volume" in disk and disk.get("kind") != "link":
-            await adoption.claim(attempt, disk["volume"])
+        if not storage.is_file(disk):
+            await storage.volume(attempt, machine, disk).adopt()
     if work["has_directory"]:
         await _claim_directory(attempt, work)
-        if "checkpoint" in work and uuid is None:
-            await adoption.move_checkpoint(attempt, work["checkpoint"], machine["directory"])
+        if (saved := work.get("checkpoint")) and uuid is None:
+            await storage.backend(saved).adopt_checkpoint(attempt, saved, machine["directory"])
         definition = await _definition(attempt, machine, uuid)
         work = _with_formats(work, definition, found, is_running=uuid is not None)
         found["definition"] = re.findall("<[^<]*", definition)
@@ -69,16 +68,7 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
 
 
 async def adopt_image(attempt: Attempt, work: AdoptImage) -> Result:
-    path, layers = work["image"]["path"], work["snapshots"]
-    if "ceph" in work["image"]:
-        await adoption.claim(attempt, work["image"])
-        return {"outcome": "done"}
-    if work["front_ends"]:
-        await fetching.image(attempt, path, work["front_ends"], layers)
-    if layers is not None:
-        await Chain(attempt, path, "", None).convert(layers)
-    elif not await attempt.system.exists(path):
-        raise Failed(f"{path} is missing. Check that its datastore is mounted")
+    await storage.backend(work["image"]).adopt_image(attempt, work)
     return {"outcome": "done"}
 
 
@@ -109,7 +99,7 @@ def _with_formats(work: AdoptVm, definition: str, found: Findings, *, is_running
         device = "".join(it.get("dev", "") for it in node.iterfind("target"))
         used = "".join(it.get("type", "") for it in node.iterfind("driver"))
         disk = disks.get(device)
-        if disk is None or "volume" in disk or used in ("", disk["format"]):
+        if disk is None or not storage.is_file(disk) or used in ("", disk["format"]):
             continue
         if is_running or device in work.get("as_defined", ()):
             problem = f"The guest uses {disk['name']} as {used}, not as {disk['format']}"
@@ -125,7 +115,7 @@ def _with_formats(work: AdoptVm, definition: str, found: Findings, *, is_running
 async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found: Findings) -> None:
     system, machine = attempt.system, work["machine"]
     drives = await system.facet(MIGRATIONS).drives(uuid) if uuid else {}
-    own = {device: disk for device, disk in work["disks"].items() if "volume" not in disk}
+    own = {device: disk for device, disk in work["disks"].items() if storage.is_file(disk)}
     for disk in own.values():
         await links.check(system, machine, disk)
     for device, disk in own.items():
@@ -191,7 +181,7 @@ async def _adopt_system_snapshots(attempt: Attempt, work: AdoptVm, uuid: str | N
     for name in work["system_snapshots"]:
         times = [0]
         for disk in work["disks"].values():
-            if disk["format"] == "qcow2" and "volume" not in disk:
+            if disk["format"] == "qcow2" and storage.is_file(disk):
                 info = await system.facet(DISK_FILES).describe(data_path(machine, disk), "qcow2")
                 times.append(info.internal.get(name, 0))
         path = f"{machine['directory']}/{description_file(name)}"
@@ -212,7 +202,7 @@ async def _remove_old_rules(attempt: Attempt, machine: Machine) -> None:
 
 
 def _image_mounts(work: AdoptImage) -> list[str]:
-    return [] if "ceph" in work["image"] else [dirname(work["image"]["path"])]
+    return [dirname(work["image"]["path"])] if disk_types.is_file(work["image"]) else []
 
 
 ACTIONS = {

@@ -13,7 +13,6 @@ from oned.agent.guests import machines
 from oned.agent.protocol import Result
 from oned.agent.protocol.disks import ChangeDisk, ChangeImage, Verb
 from oned.agent.storage import disks
-from oned.agent.storage.ceph.rbd import RbdImage
 from oned.agent.storage.content import Content
 from oned.agent.storage.files import allocation
 from oned.agent.storage.guest import Guest
@@ -41,9 +40,9 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
 
 
 async def change_image(attempt: Attempt, work: ChangeImage) -> Result:
-    if "ceph" in work["image"]:
-        await RbdImage(attempt, work["image"]).require_no_other_owner()
-    content = storage.image_content(attempt, work["image"], work["format"])
+    content = await storage.backend(work["image"]).open_image(
+        attempt, work["image"], work["format"]
+    )
     change = content.revert if work["action"] == "revert-image" else content.delete_snapshot
     try:
         for number in work["snapshots"]:
@@ -82,8 +81,6 @@ ACTIONS = {
     ),
     **dict.fromkeys(
         ("revert-image", "delete-image-snapshots"),
-        Action(
-            change_image, lambda it: [] if "ceph" in it["image"] else disks.mounts([it["image"]])
-        ),
+        Action(change_image, lambda it: disks.mounts([it["image"]])),
     ),
 }

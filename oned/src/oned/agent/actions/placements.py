@@ -11,7 +11,7 @@ from oned.agent.migration import target
 from oned.agent.protocol import Result
 from oned.agent.protocol.migration import Adopt
 from oned.agent.protocol.placements import Handover, TakeOver
-from oned.agent.storage import directories, vm_storage
+from oned.agent.storage import directories
 from oned.agent.storage.files import internal_snapshots
 
 
@@ -22,7 +22,7 @@ async def take_over(attempt: Attempt, work: TakeOver) -> Result:
         await attempt.system.remove(directories.scratch_path(attempt, machine["directory"], suffix))
     if (disks := work["disks"]) is not None:
         await machines.prepare(attempt, {"action": "prepare", "machine": machine, "disks": disks})
-    if (volumes := vm_storage.volumes(attempt, machine)) and not await machines.is_running(
+    if (volumes := storage.volumes(attempt, machine)) and not await machines.is_running(
         attempt.system, machine
     ):
         for volume in volumes:
@@ -42,7 +42,7 @@ async def delete(attempt: Attempt, work: Handover) -> Result:
     machine = work["machine"]
     if await machines.is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be deleted")
-    for volume in vm_storage.volumes(attempt, machine) if work.get("with_volumes") else ():
+    for volume in storage.volumes(attempt, machine) if work.get("with_volumes") else ():
         await volume.delete()
     result = await internal_snapshots.purge(attempt, work)
     await storage.of(attempt, machine).delete_all()

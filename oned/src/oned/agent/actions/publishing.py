@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 from posixpath import dirname
 
+from oned.agent import storage
 from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
@@ -48,10 +50,8 @@ async def _local_file(attempt: Attempt, work: Publish) -> str:
         return await system.real_path(source["path"])
     if not await disks.is_published(system, staged):
         await system.make_directory(dirname(staged))
-        export = system.facet(MARKETPLACES).export_rbd
-        await disks.publish(
-            attempt, disks.local(staged), lambda it: export(source, it, attempt.lock)
-        )
+        export = partial(storage.backend(source).export_image, attempt, source)
+        await disks.publish(attempt, disks.local(staged), export)
     return staged
 
 

@@ -8,7 +8,6 @@ from contextlib import asynccontextmanager, suppress
 from posixpath import basename, dirname
 
 from oned.agent.backups import tracking
-from oned.agent.backups.tracking import Tracked, TrackedFile, TrackedRbd
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution import progress
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
@@ -19,6 +18,7 @@ from oned.agent.guests import machines
 from oned.agent.protocol import Result, backups
 from oned.agent.protocol.backups import DESCRIPTION, Await, Capture
 from oned.agent.protocol.disks import megabytes
+from oned.agent.storage.interface import Tracked
 
 _PAUSED = "paused (user)"
 
@@ -105,16 +105,12 @@ class _Capture:
 
     async def copy(self) -> None:
         attempt, name = self._attempt, self._name if self._tracks else ""
-        open_files = {
-            disk.file: path
-            for disk, path in self._copies.items()
-            if isinstance(disk, TrackedFile) and self.is_live
-        }
-        others = {it: path for it, path in self._copies.items() if path not in open_files.values()}
+        open_files = {it.open_file: path for it, path in self._copies.items() if it.open_file}
+        others = {it: path for it, path in self._copies.items() if not it.open_file}
         await attempt.check()
         async with self._frozen():
             for disk in others:
-                if name or isinstance(disk, TrackedRbd):
+                if name or disk.exports_checkpoint:
                     await disk.add(self._name)
             if open_files:
                 await self._qemu.start_job(open_files, self._since, name, attempt.lock)

@@ -10,6 +10,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 
+from oned.agent import storage
 from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.backups import BACKUPS
@@ -19,9 +20,9 @@ from oned.agent.protocol import Result, backups, wire
 from oned.agent.protocol.backups import DESCRIPTION, Delete, Link, Merge, Store
 from oned.agent.protocol.disks import megabytes
 from oned.agent.protocol.repositories import Describe, Repository
+from oned.agent.storage.interface import Exports
 from oned.agent.system import System
 
-_DISK = re.compile(r"(disk\.[0-9]+)\.([0-9]+|rbd2|[0-9]+\.rbdiff)")
 _DESCRIPTION_MAX = 1_000_000
 """It must fit into one reply."""
 
@@ -127,21 +128,23 @@ async def fetch(
 ) -> list[str]:
     """Return local qcow2 files with the layers of one disk, the full copy first."""
     await attempt.system.make_directory(directory)
-    # OpenNebula 7.0 stored Ceph's own exports.
-    export, paths = f"{disk}.rbd2", list[str]()
-    is_export = export in await archive.names(chain[0]["source"])
+    first, paths = await archive.names(chain[0]["source"]), list[str]()
+    exports = next((it for it in _exports() if f"{disk}.{it.full}" in first), None)
     for link in chain:
         name = backups.file_name(disk, link["id"])
-        if is_export:
-            name = f"{name}.rbdiff" if paths else export
+        if exports:
+            name = f"{name}.{exports.increment}" if paths else f"{disk}.{exports.full}"
         if name not in await archive.names(link["source"]):
             raise Failed(f"{name} is missing in the backup {link['source']}")
         paths.append(await archive.fetch(link["source"], name, f"{directory}/{name}"))
-    if is_export:
-        whole = f"{directory}/{disk}.qcow2"
-        await attempt.system.facet(BACKUPS).convert_exports(paths, whole, attempt.lock)
+    if exports:
+        await exports.convert(attempt, paths, whole := f"{directory}/{disk}.qcow2")
         return [whole]
     return paths
+
+
+def _exports() -> list[Exports]:
+    return [it.exports for it in storage.backends().values() if it.exports]
 
 
 async def _store(attempt: Attempt, archive: Archive, directory: str, work: Store | Merge) -> str:
@@ -156,4 +159,6 @@ def _find(labels: dict[str, str], label: str) -> str:
 
 
 def _disks(names: Sequence[str]) -> list[str]:
-    return [found[1] for found in map(_DISK.fullmatch, names) if found]
+    suffixes = ("[0-9]+", *(rf"{it.full}|[0-9]+\.{it.increment}" for it in _exports()))
+    pattern = re.compile(rf"(disk\.[0-9]+)\.({'|'.join(suffixes)})")
+    return [found[1] for found in map(pattern.fullmatch, names) if found]

@@ -33,7 +33,7 @@ class DiskBackups(Protocol):
     async def export(
         self, disk: Location, disk_format: str, since: str, path: str, lock: Lock
     ) -> None:
-        """Copy a closed file or an RBD snapshot; with ``since``, only the changes after that."""
+        """Copy a closed file; with ``since``, only the changes after that."""
 
     async def start_job(
         self, copies: Mapping[DiskFile, str], since: str, checkpoint: str, lock: Lock
@@ -52,13 +52,10 @@ class DiskBackups(Protocol):
     async def flatten(self, chain: Sequence[str], path: str, disk_format: str, lock: Lock) -> None:
         """Create a standalone disk from a full copy and the changes that follow it."""
 
-    async def convert_exports(self, exports: Sequence[str], path: str, lock: Lock) -> None:
-        """Create a full copy from the export of an RBD image, and the diffs that follow it."""
-
     async def overwrite(
         self, chain: Sequence[str], disk: Location, disk_format: str, lock: Lock
     ) -> None:
-        """Write the same content, zeros included, to a file or RBD image that is large enough."""
+        """Write the same content, zeros included, to anything large enough that QEMU opens."""
 
 
 BACKUPS = Facet[DiskBackups]("backups")

@@ -12,9 +12,6 @@ from oned.agent.system import Facet, Lock
 class Marketplaces(Protocol):
     async def md5(self, path: str) -> str: ...
 
-    async def export_rbd(self, image: Location, path: str, lock: Lock) -> None:
-        """Copy an RBD image to a new raw file."""
-
     async def make_public(self, file: Location) -> None:
         """Let everybody read a file, as its web server must."""
 

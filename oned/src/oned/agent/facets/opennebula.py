@@ -31,9 +31,6 @@ class Leftovers(Protocol):
     async def fetch(self, source: Location, names: Sequence[str], target: str, lock: Lock) -> None:
         """Copy entries of a directory, with holes and links, and sync them. May be cancelled."""
 
-    async def export(self, image: Location, path: str, lock: Lock) -> None:
-        """Copy an RBD image to a new file."""
-
     async def remove_rules(self, tap: str, lock: Lock) -> None:
         """Delete the iptables chains and the ipsets of a NIC, if there are any."""
 

@@ -20,7 +20,7 @@ class Linux:
         self.write = files.Reserve(f"{self.home}/.journal-reserve").write
 
     def facet(self, facet: Facet[T]) -> T:
-        return cast("T", import_module(f"{__name__}.{facet.name}").facet())
+        return cast("T", import_module(facet.linux).facet())
 
     now = staticmethod(time.time)
 

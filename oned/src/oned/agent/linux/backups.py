@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import re
 import tempfile
 import time
@@ -16,10 +15,8 @@ from xml.etree import ElementTree as ET
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.backups import DiskBackups, DiskFile
 from oned.agent.facets.migrations import Progress
-from oned.agent.linux import disk_files, extents, files, libvirt, programs
+from oned.agent.linux import disk_files, extents, libvirt, programs
 from oned.agent.protocol import Location
-from oned.agent.storage.ceph import exports as rbd_exports
-from oned.agent.storage.ceph import linux
 from oned.agent.system import Lock
 
 _ANSWER_SECONDS = 20
@@ -55,14 +52,11 @@ class _Backups:
     async def export(
         self, disk: Location, disk_format: str, since: str, path: str, lock: Lock
     ) -> None:
-        source = _qemu_name(disk)
+        source = disk["path"]
         if not since:
             await _convert(lock, "-f", disk_format, "-O", "qcow2", source, path)
             return
-        if "ceph" in disk:
-            changed = await linux.Cluster(disk["ceph"], lock).changes(disk["path"], since)
-        else:
-            changed = await extents.dirty(source, since, lock)
+        changed = await extents.dirty(source, since, lock)
         await extents.copy(source, disk_format, changed, path, lock)
 
     async def start_job(
@@ -117,24 +111,15 @@ class _Backups:
     async def flatten(self, chain: Sequence[str], path: str, disk_format: str, lock: Lock) -> None:
         await _convert(lock, "-O", disk_format, _layered(chain), path)
 
-    async def convert_exports(self, exports: Sequence[str], path: str, lock: Lock) -> None:
-        await rbd_exports.replay(exports, raw := f"{path}.raw")
-        await _convert(lock, "-f", "raw", "-O", "qcow2", raw, path)
-        await files.in_thread(os.unlink, raw)
-
     async def overwrite(
         self, chain: Sequence[str], disk: Location, disk_format: str, lock: Lock
     ) -> None:
         options = ("-n", "-t", "writeback", "-O", disk_format)
-        await _convert(lock, *options, _layered(chain), _qemu_name(disk))
+        await _convert(lock, *options, _layered(chain), disk["path"])
 
 
 def facet() -> DiskBackups:
     return _Backups()
-
-
-def _qemu_name(disk: Location) -> str:
-    return linux.Cluster(disk["ceph"]).qemu_name(disk["path"]) if "ceph" in disk else disk["path"]
 
 
 def _layered(chain: Sequence[str]) -> str:

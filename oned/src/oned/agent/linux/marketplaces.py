@@ -9,7 +9,6 @@ from oned.agent.facets.marketplaces import Marketplaces
 from oned.agent.linux import programs, remote
 from oned.agent.protocol import Location
 from oned.agent.protocol.bucket import Bucket
-from oned.agent.storage.ceph import linux
 from oned.agent.system import Lock
 
 _S3 = (
@@ -22,9 +21,6 @@ class _Marketplaces:
     async def md5(self, path: str) -> str:
         # md5sum starts its line with a backslash if it has escaped the name.
         return (await programs.run("md5sum", "--", path)).lstrip("\\")[:32]
-
-    async def export_rbd(self, image: Location, path: str, lock: Lock) -> None:
-        await linux.export(image["ceph"], image["path"], path, lock)
 
     async def make_public(self, file: Location) -> None:
         command = ("chmod", "644", "--", file["path"])

@@ -10,7 +10,6 @@ from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.opennebula import Leftovers
 from oned.agent.linux import checkpoints, disks, libvirt, migrations, programs, remote
 from oned.agent.protocol import Location
-from oned.agent.storage.ceph import linux
 from oned.agent.system import Lock
 
 _SECONDS = 60
@@ -49,9 +48,6 @@ class _Leftovers:
         unpack = ("tar", "-xf", "-", "-b", "256", "--no-same-owner", "-C", target)
         await disks.pipe(source["host"], pack, "", unpack, lock)
         await programs.run("sync", "--file-system", "--", target)
-
-    async def export(self, image: Location, path: str, lock: Lock) -> None:
-        await linux.export(image["ceph"], image["path"], path, lock)
 
     async def remove_rules(self, tap: str, lock: Lock) -> None:
         def is_own(name: str) -> bool:

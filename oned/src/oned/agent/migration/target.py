@@ -13,7 +13,7 @@ from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
 from oned.agent.guests import machines, tpm
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result
 from oned.agent.protocol.migration import Adopt, Arrival, Receive
-from oned.agent.storage import directories, disks, vm_files, vm_storage
+from oned.agent.storage import directories, disks, vm_files
 
 _INCOMING = ".incoming-"
 """Followed by the ID of the migration that created the directory, until the VM is adopted."""
@@ -22,7 +22,7 @@ _INCOMING = ".incoming-"
 async def receive(attempt: Attempt, work: Receive) -> Result:
     machine, source = work["machine"], work["source"]
     await network.before(attempt, machine.get("nics", ()))
-    await vm_storage.prepare_arrival(attempt, machine)
+    await storage.prepare_arrival(attempt, machine)
     if source is None:
         await storage.of(attempt, machine).require()
     else:

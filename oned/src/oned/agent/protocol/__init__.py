@@ -6,7 +6,6 @@ it during an upgrade: add optional keys, and never change what a key means.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
@@ -45,12 +44,6 @@ STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""
 
 
-def vm_of_volume(name: str) -> str:
-    """The VM's ID in the name of an RBD disk, such as ``one-3-7-0``; empty for other names."""
-    found = re.fullmatch(r"one-(?:sys|[0-9]+)-([0-9]+)-[0-9]+(\.part-.*)?", name)
-    return found[1] if found else ""
-
-
 class Token(TypedDict):
     """The fencing token of a leader; ``history`` is that of ``oned.model.tables.zone_history``."""
 
@@ -58,35 +51,16 @@ class Token(TypedDict):
     term: int
 
 
-class Ceph(TypedDict):
-    """How a host connects to a Ceph cluster. Empty values leave Ceph's defaults. None is secret.
-
-    Attributes:
-        monitors: each as ``host:port``.
-        config: the path of ceph.conf on the host.
-        key_file: the path of the user's key there, if it is in no keyring.
-        secret: the UUID under which libvirt has that key.
-        data_pool: an erasure-coded pool for the data of new images.
-    """
-
-    monitors: list[str]
-    config: str
-    user: str
-    key_file: str
-    secret: str
-    data_pool: str
-
-
 class _LocationOptions(TypedDict, total=False):
-    ceph: Ceph
+    backend: str
     owner: str
 
 
 class Location(_LocationOptions):
     """A file on a storage host. Without a ``host`` it is on a mount that every host has.
 
-    With ``ceph`` it is an RBD image, and ``path`` is ``pool/image``. ``owner`` is the subject
-    that it belongs to, by default that of the order.
+    With ``backend``, it is a volume of that storage backend, which may add keys of its own: see
+    ``disk_types``. ``owner`` is the subject that it belongs to, by default that of the order.
     """
 
     host: str
@@ -150,11 +124,11 @@ class Machine(_MachineOptions):
     """A VM on its host: the directory of its files, and name and UUID of its domain.
 
     Attributes:
-        storage: a key of ``oned.agent.storage.BACKENDS``; ``local`` by default.
+        storage: the name of its system datastore's backend; ``local`` by default.
         state_files: UEFI variables and TPM state in the directory, from the first boot on.
         epoch: grows with each placement of the VM. Shared storage requires it.
         is_stored: it is stopped or undeployed. Only its files are here, and libvirt may not be.
-        volumes: its disks that are RBD images.
+        volumes: its disks that are not in the directory.
         links: the names in its directory that stand for images which it uses in place.
     """
 
@@ -176,7 +150,7 @@ class Disk(_DiskOptions):
 
     ``filesystem`` is what an empty one is formatted with: ``ext4``, ``swap``, or nothing.
     A ``thin`` disk holds only the changes to its source, and a ``link`` is the source itself.
-    With ``volume``, the disk is that RBD image and has no file.
+    With ``volume``, the disk is that volume and has no file.
     ``snapshots`` are those of a persistent source, which are copied with it.
     With ``is_thick``, the file's whole size is allocated when it is created or grown.
     """
@@ -353,14 +327,14 @@ class Stat(TypedDict):
 
 class _MeasureOptions(TypedDict, total=False):
     vms: list[int]
-    ceph: Ceph
+    backend: str
 
 
 class Measure(_MeasureOptions):
     """Ask for the ``space`` of a datastore's directory.
 
     For a shared system datastore, ``vms`` are the zone's VMs. Other directories are ``orphans``.
-    With ``ceph``, the directory is the name of a pool.
+    With ``backend``, the directory is whatever holds that backend's volumes.
     """
 
     query: Literal["measure"]

@@ -17,12 +17,12 @@ class AdoptVm(_AdoptVmOptions):
 
     Attributes:
         disks: by device, each with the IDs of its snapshots.
-        has_directory: False for an undeployed VM that has only RBD disks.
+        has_directory: False for an undeployed VM that has no file.
         former_directory: where the ``front_ends`` have the files of a stored VM; or empty.
         memory: the VM's MEMORY, for its system snapshots.
         as_defined: the devices that get their format from the domain's definition even if the
             guest is not running. Without this item, the leader would not record another format.
-        checkpoint: the RBD image that may hold the guest's memory.
+        checkpoint: the volume that may hold the guest's memory.
     """
 
     action: Literal["adopt-vm"]

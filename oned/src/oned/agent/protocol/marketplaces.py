@@ -22,7 +22,7 @@ class Place(TypedDict, total=False):
 class Publish(Place):
     """Copy an image of this host. The result's ``details`` have its ``md5``.
 
-    An RBD image is first exported to the file ``staged``.
+    An image that is not a file is first exported to the file ``staged``.
     """
 
     action: Literal["publish"]

@@ -16,7 +16,7 @@ class Handover(_HandoverOptions):
 
     activate  take over its volumes, so that orders of earlier epochs are rejected on every host
     release   destroy its domain and clean up its network; no volume is touched
-    delete    delete its directory, and ``with_volumes`` its RBD disks, unless a guest uses them
+    delete    delete its directory, and ``with_volumes`` its other disks, unless a guest uses them
     """
 
     action: Literal["activate", "release", "delete"]

@@ -1,56 +1,115 @@
-"""The host's half of the storage backends. ``oned.resources.datastores.backends`` has the other."""
+"""The host's half of storage. Actions reach every backend through the functions below.
+
+Each subfolder is one backend, and has a ``BACKEND`` that implements ``interface``. The modules
+beside them serve all backends: a VM's directory, and files that are complete or absent.
+See docs/development/storage-backends.md.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable, Mapping
+from functools import cache
+from importlib import import_module
+from pkgutil import iter_modules
 from posixpath import dirname
 
 from oned.agent.errors import AgentError
 from oned.agent.execution.attempt import Attempt
-from oned.agent.protocol import Disk, Location, Machine
+from oned.agent.protocol import Disk, Machine, disk_types
 from oned.agent.storage import disks
-from oned.agent.storage.ceph.content import RbdContent
-from oned.agent.storage.ceph.volume import RbdVolume
-from oned.agent.storage.content import Content
-from oned.agent.storage.files.content import FileContent
-from oned.agent.storage.files.local import LocalStore
-from oned.agent.storage.files.shared import SharedStore
-from oned.agent.storage.files.volume import FileVolume
-from oned.agent.storage.interface import Store, Volume
-from oned.agent.storage.vm_storage import PooledStore
+from oned.agent.storage.interface import Backend, Store, Volume
 
-BACKENDS: dict[str, Callable[[Attempt, Machine], Store]] = {
-    "local": LocalStore,
-    "shared": SharedStore,
-    "ceph": LocalStore,
-}
-"""The kind of directory that each backend gives a VM. Any of them can have RBD disks beside it."""
+
+@cache
+def backends() -> Mapping[str, Backend]:
+    """All backends, by the name of their folder."""
+    folders = (it.name for it in iter_modules(__path__) if it.ispkg)
+    return {name: import_module(f"{__name__}.{name}").BACKEND for name in folders}
+
+
+def backend(place: Mapping[str, object] | None) -> Backend:
+    """Choose the backend of a ``Location`` or a ``Measure``. None stands for a file."""
+    name = disk_types.backend_of(place)
+    if name not in backends():
+        raise _unknown(name)
+    return backends()[name]
+
+
+def directory(attempt: Attempt, machine: Machine) -> Store:
+    """The VM's directory alone, without its other disks."""
+    name = machine.get("storage", "local")
+    for each in backends().values():
+        if name in each.stores:
+            return each.stores[name](attempt, machine)
+    raise _unknown(name)
 
 
 def of(attempt: Attempt, machine: Machine) -> Store:
-    """The volumes of a VM in its system datastore."""
-    name = machine.get("storage", "local")
-    if name not in BACKENDS:
-        raise AgentError(f"This release has no storage backend {name}. Finish the zone's upgrade")
-    store = BACKENDS[name](attempt, machine)
-    return PooledStore(attempt, machine, store) if machine.get("volumes") else store
+    """The VM's directory and all its disks."""
+    store = directory(attempt, machine)
+    return VmStorage(attempt, machine, store) if machine.get("volumes") else store
 
 
 def volume(attempt: Attempt, machine: Machine, disk: Disk) -> Volume:
-    """Choose the backend of one disk."""
-    if "volume" in disk:
-        return RbdVolume(attempt, machine, disk)
-    return FileVolume(attempt, machine, disk, of(attempt, machine))
+    return backend(disk.get("volume")).volume(attempt, machine, disk)
 
 
-def image_content(attempt: Attempt, image: Location, disk_format: str) -> Content:
-    """Open an image that no VM uses, on its storage host."""
-    if "ceph" in image:
-        return RbdContent(attempt, image, None)
-    return FileContent(attempt, image["path"], disk_format, None)
+def volumes(attempt: Attempt, machine: Machine) -> list[Volume]:
+    """The VM's disks that are outside its directory."""
+    return [volume(attempt, machine, disk) for disk in machine.get("volumes", ())]
+
+
+def is_file(disk: Disk) -> bool:
+    """Whether a disk is a file, or a link to one, in its VM's directory."""
+    return disk_types.is_file(disk.get("volume"))
 
 
 def mounts(machine: Machine, volumes: Iterable[Disk] = ()) -> list[str]:
     """The directories on this host of a VM's system datastore, and of these volumes' images."""
-    images = (it["source"] for it in volumes if "volume" not in it)
-    return [dirname(machine["directory"]), *disks.mounts(images)]
+    return [dirname(machine["directory"]), *disks.mounts(it["source"] for it in volumes)]
+
+
+async def prepare_arrival(attempt: Attempt, machine: Machine) -> None:
+    """Let this host open a VM's disks outside its directory, without taking them over."""
+    for each in volumes(attempt, machine):
+        await each.prepare_arrival()
+    await _connect(attempt, machine)
+
+
+class VmStorage:
+    """The ``Store`` of a VM that has disks outside its directory.
+
+    They stay when the directory is deleted: the VM may have moved to another host.
+    """
+
+    def __init__(self, attempt: Attempt, machine: Machine, directory: Store) -> None:
+        self._attempt, self._machine, self._directory = attempt, machine, directory
+        self.path, self.claim, self.require = directory.path, directory.claim, directory.require
+        self.delete = directory.delete
+
+    async def activate(self) -> None:
+        attempt, machine = self._attempt, self._machine
+        await self._directory.activate()
+        is_open = machine["uuid"] in (await attempt.system.domains()).values()
+        if not is_open:
+            await _connect(attempt, machine)
+        for each in volumes(attempt, machine):
+            await each.activate(is_open=is_open)
+
+    async def create(self, disk: Disk) -> None:
+        await volume(self._attempt, self._machine, disk).create()
+
+    async def delete_all(self) -> None:
+        for each in volumes(self._attempt, self._machine):
+            await each.deactivate()
+        await self._directory.delete_all()
+
+
+async def _connect(attempt: Attempt, machine: Machine) -> None:
+    for each in backends().values():
+        if own := [it for it in machine.get("volumes", ()) if backend(it["volume"]) is each]:
+            await each.connect(attempt, own)
+
+
+def _unknown(name: str) -> AgentError:
+    return AgentError(f"This release has no storage backend {name}. Finish the zone's upgrade")

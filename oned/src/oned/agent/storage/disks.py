@@ -11,7 +11,7 @@ from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.execution import progress
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.volumes import VOLUMES
-from oned.agent.protocol import Disk, Location
+from oned.agent.protocol import Disk, Location, disk_types
 from oned.agent.system import System
 
 _PARTIAL = ".part-"
@@ -27,7 +27,8 @@ def display(location: Location) -> str:
 
 def mounts(locations: Iterable[Location | None]) -> list[str]:
     """The directories of those files that this host reads without SSH."""
-    return [split(it["path"])[0] for it in locations if it and not it["host"]]
+    found = (it for it in locations if it and not it["host"] and disk_types.is_file(it))
+    return [split(it["path"])[0] for it in found]
 
 
 async def publish(

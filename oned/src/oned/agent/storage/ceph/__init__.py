@@ -1,1 +1,63 @@
-"""Volumes as RBD images in a Ceph pool."""
+"""The backend for Ceph: disks and images are RBD images, which all hosts reach.
+
+``facet`` has its primitives, and ``linux`` implements them. Nothing outside imports this folder.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import ClassVar
+
+from oned.agent.execution.attempt import Attempt
+from oned.agent.execution.mounts import Mounts
+from oned.agent.protocol import Disk, Location, Machine, Measure, Result, Work
+from oned.agent.protocol.disk_types.ceph import cluster_of, vm_of_volume
+from oned.agent.storage.ceph import adoption, backups, blocklist, images
+from oned.agent.storage.ceph.content import RbdContent
+from oned.agent.storage.ceph.facet import CEPH
+from oned.agent.storage.ceph.rbd import RbdImage
+from oned.agent.storage.ceph.volume import RbdVolume
+from oned.agent.storage.files.local import LocalStore
+from oned.agent.storage.interface import ORPHANS_MAX, Backend, Exports, Store
+
+
+class CephBackend(Backend):
+    stores: ClassVar[Mapping[str, Callable[[Attempt, Machine], Store]]] = {"ceph": LocalStore}
+    actions = blocklist.ACTIONS
+    exports = Exports("rbd2", "rbdiff", backups.convert_exports)
+
+    import_image = staticmethod(images.import_file)
+    create_image = staticmethod(images.create)
+    remove_image = staticmethod(images.remove)
+    restore_image = staticmethod(backups.restore_image)
+    adopt_checkpoint = staticmethod(adoption.move_checkpoint)
+
+    def volume(self, attempt: Attempt, machine: Machine, disk: Disk) -> RbdVolume:
+        return RbdVolume(attempt, machine, disk)
+
+    async def connect(self, attempt: Attempt, disks: Sequence[Disk]) -> None:
+        clusters = (cluster_of(disk["volume"]) for disk in disks)
+        for cluster in {it["secret"]: it for it in clusters}.values():
+            await attempt.system.facet(CEPH)(cluster, attempt.lock).provide_secret()
+
+    async def measure(self, mounts: Mounts, query: Measure) -> Result:
+        cluster, pool = mounts.system.facet(CEPH)(cluster_of(query)), query["directory"]
+        result = Result(outcome="done", space=await cluster.space(pool))
+        if "vms" in query:
+            names, known = await cluster.names(pool), {"", *map(str, query["vms"])}
+            unknown = (it for it in names if ".aside-" in it or vm_of_volume(it) not in known)
+            result["orphans"] = sorted(unknown)[:ORPHANS_MAX]
+        return result
+
+    async def adopt_image(self, attempt: Attempt, work: Work) -> None:
+        await adoption.claim(attempt, work["image"])
+
+    async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> RbdContent:  # noqa: ARG002
+        await RbdImage(attempt, image).require_no_other_owner()
+        return RbdContent(attempt, image, None)
+
+    async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
+        await RbdImage(attempt, image).cluster.export(image["path"], path)
+
+
+BACKEND = CephBackend()

@@ -8,7 +8,6 @@ from posixpath import split
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.checkpoints import CHECKPOINTS
-from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.protocol import CHECKPOINT, Location
 from oned.agent.storage import disks
 from oned.agent.storage.ceph.rbd import OWNER, RbdImage
@@ -35,16 +34,16 @@ async def claim(attempt: Attempt, location: Location) -> None:
     await image.adopt([f"{pool}/{it[0]}" for it in newest_first])
 
 
-async def move_checkpoint(attempt: Attempt, location: Location, directory: str) -> None:
+async def move_checkpoint(attempt: Attempt, volume: Location, directory: str) -> None:
     """Turn the RBD image with a guest's memory into the checkpoint file in its directory."""
-    system, image, path = attempt.system, RbdImage(attempt, location), f"{directory}/{CHECKPOINT}"
+    system, image, path = attempt.system, RbdImage(attempt, volume), f"{directory}/{CHECKPOINT}"
     checkpoints = system.facet(CHECKPOINTS)
 
     async def write(temporary: str) -> None:
         size_mb = await image.cluster.size_mb(image.name)
         async with write_lock.taken(attempt, directory, size_mb, f"export {image.name}"):
             await attempt.say(f"Copying the guest's memory from {image.name}")
-            await system.facet(OPENNEBULA).export(location, temporary, attempt.lock)
+            await image.cluster.export(image.name, temporary)
         if not await checkpoints.is_complete(temporary):
             raise Failed(f"{image.name} is no checkpoint. To go on without it, rename it with rbd")
 

@@ -6,24 +6,16 @@ An entry for one client would not do, because a new process on that host could w
 from __future__ import annotations
 
 from ipaddress import ip_address
-from typing import Literal, TypedDict
 
 from oned.agent.errors import Failed
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
-from oned.agent.protocol import Ceph, Result
+from oned.agent.protocol import Result
+from oned.agent.protocol.disk_types.ceph import Blocklist
 from oned.agent.storage.ceph.facet import CEPH, Cluster
 
 LIFETIME_SECONDS = 10 * 365 * 24 * 3600
 """After Ceph's default of one hour, the host's guests could write again."""
-
-
-class Blocklist(TypedDict):
-    """Add a host's IP addresses to the blocklists of these clusters, or remove them."""
-
-    action: Literal["blocklist-add", "blocklist-remove"]
-    clusters: list[Ceph]
-    addresses: list[str]
 
 
 async def add(attempt: Attempt, work: Blocklist) -> Result:

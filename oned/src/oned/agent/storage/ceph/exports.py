@@ -6,19 +6,32 @@ OpenNebula 7.0 stored the increments of Ceph disks like that. Reading them needs
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Generator, Iterator, Sequence
 from posixpath import basename
 from typing import BinaryIO
 
 from oned.agent.errors import Failed
-from oned.agent.linux import files
+from oned.agent.linux import files, programs
 from oned.agent.protocol.disks import MB
+from oned.agent.storage.ceph.facet import Converter
+from oned.agent.system import Lock
 
 _IMAGE, _DIFFS = b"rbd image v2\n", b"rbd image diffs v2\n"
 _DIFF_V1, _DIFF_V2 = b"rbd diff v1\n", b"rbd diff v2\n"
 _OF_BACKUP = b"one_backup_"
 _STEP_BYTES = 4 * MB
 _NAME_BYTES_MAX = 4096
+
+
+def facet() -> Converter:
+    return _convert
+
+
+async def _convert(exports: Sequence[str], path: str, lock: Lock) -> None:
+    await replay(exports, raw := f"{path}.raw")
+    await programs.run("qemu-img", "convert", "-f", "raw", "-O", "qcow2", raw, path, lock=lock)
+    await files.in_thread(os.unlink, raw)
 
 
 async def replay(paths: Sequence[str], target: str) -> None:

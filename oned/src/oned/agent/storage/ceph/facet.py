@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Protocol
 
-from oned.agent.protocol import Ceph, Space
+from oned.agent.protocol import Space
+from oned.agent.protocol.disk_types.ceph import Ceph
 from oned.agent.system import Facet, Lock
 
 
@@ -55,6 +57,9 @@ class Cluster(Protocol):
     async def children(self, snapshot: str) -> list[str]:
         """The clones that depend on a snapshot."""
 
+    def qemu_name(self, image: str) -> str:
+        """Return the file name under which QEMU's tools open an image or a snapshot."""
+
     # These take long. They may be cancelled, and then leave a partial image.
 
     async def copy(self, source: str, image: str) -> None:
@@ -62,6 +67,12 @@ class Cluster(Protocol):
 
     async def upload(self, path: str, disk_format: str, image: str) -> None:
         """Write a file's content into an empty image."""
+
+    async def export(self, image: str, path: str) -> None:
+        """Copy an image to a new raw file, with its holes."""
+
+    async def back_up(self, snapshot: str, since: str, path: str) -> None:
+        """Copy a snapshot to a new qcow2 file; with ``since``, only its changes after that one."""
 
     async def flatten(self, image: str) -> None:
         """Make a clone independent of its parent. A guest may be writing."""
@@ -93,4 +104,10 @@ class Clusters(Protocol):
     def __call__(self, ceph: Ceph, lock: Lock | None = None) -> Cluster: ...
 
 
-CEPH = Facet[Clusters]("ceph")
+class Converter(Protocol):
+    async def __call__(self, exports: Sequence[str], path: str, lock: Lock) -> None:
+        """Create a qcow2 file from the export of an image, and the diffs that follow it."""
+
+
+CEPH = Facet[Clusters]("ceph", linux=f"{__package__}.linux")
+EXPORTS = Facet[Converter]("rbd_exports", linux=f"{__package__}.exports")

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from oned.agent.errors import Failed
 from oned.agent.linux import files, libvirt, programs
-from oned.agent.protocol import Ceph
+from oned.agent.protocol.disk_types.ceph import Ceph
 
 _STDIN = "/proc/self/fd/0"
 _ANSWER_SECONDS = 20

@@ -10,9 +10,10 @@ from datetime import datetime
 from typing import Any
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.linux import programs
+from oned.agent.linux import extents, programs
 from oned.agent.linux.programs import ProgramFailed
-from oned.agent.protocol import Ceph, Space
+from oned.agent.protocol import Space
+from oned.agent.protocol.disk_types.ceph import Ceph
 from oned.agent.protocol.disks import MB, megabytes
 from oned.agent.storage.ceph import libvirt_secrets
 from oned.agent.storage.ceph.facet import Clusters
@@ -136,7 +137,6 @@ class Cluster:
         await self._convert("-f", "raw", self.qemu_name(snapshot), self.qemu_name(image))
 
     def qemu_name(self, image: str) -> str:
-        """Return the file name under which QEMU's tools open an image or a snapshot."""
         words = (image, *(f"{name}={value}" for name, value in self._options.items()))
         return ":".join(("rbd", *(word.replace(":", r"\:") for word in words)))
 
@@ -150,7 +150,16 @@ class Cluster:
     async def export(self, image: str, path: str) -> None:
         await self._rbd("export", "--no-progress", image, path, seconds=None)
 
-    async def changes(self, snapshot: str, since: str) -> list[tuple[int, int]]:
+    async def back_up(self, snapshot: str, since: str, path: str) -> None:
+        source, lock = self.qemu_name(snapshot), self._lock
+        assert lock is not None
+        if since:
+            await extents.copy(source, "raw", await self._changes(snapshot, since), path, lock)
+        else:
+            convert = ("convert", "-f", "raw", "-O", "qcow2")
+            await programs.run("qemu-img", *convert, source, path, lock=lock)
+
+    async def _changes(self, snapshot: str, since: str) -> list[tuple[int, int]]:
         """List offset and length of what was written or discarded between two snapshots."""
         command = ("diff", "--format=json", f"--from-snap={since}", snapshot)
         output = await self._run("rbd", *command, seconds=None)
@@ -199,11 +208,6 @@ class Cluster:
             return await programs.run(program, *settings, *arguments, **options)
         except ProgramFailed as error:
             raise _explained(error) from error
-
-
-async def export(ceph: Ceph, image: str, path: str, lock: Lock) -> None:
-    """Copy an image to a new raw file, with its holes."""
-    await Cluster(ceph, lock).export(image, path)
 
 
 def facet() -> Clusters:

@@ -13,6 +13,7 @@ from posixpath import dirname
 from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.execution.attempt import Attempt, clock
 from oned.agent.protocol import Disk, Location
+from oned.agent.protocol.disk_types.ceph import cluster_of
 from oned.agent.storage import disks
 from oned.agent.storage.ceph.facet import CEPH
 
@@ -31,7 +32,7 @@ _POLL_SECONDS = 2
 class RbdImage:
     def __init__(self, attempt: Attempt, location: Location) -> None:
         self.name = location["path"]
-        self.cluster = attempt.system.facet(CEPH)(location["ceph"], attempt.lock)
+        self.cluster = attempt.system.facet(CEPH)(cluster_of(location), attempt.lock)
         self._attempt = attempt
         subject = location.get("owner", attempt.order["subject"])
         self._zone = attempt.fence.token["history"].partition(".")[0]

@@ -12,16 +12,19 @@ from hashlib import sha256
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
+from oned.agent.storage.ceph import adoption
+from oned.agent.storage.ceph.backups import RbdReplacement, TrackedRbd
 from oned.agent.storage.ceph.content import RbdContent
 from oned.agent.storage.ceph.rbd import BASE, RbdImage
 from oned.agent.storage.guest import Guest
+from oned.agent.storage.interface import Volume
 
 _EPOCH = "onezone.epoch."
 _EVICTION_SECONDS = 30 * 24 * 3600
 """For one client of a fenced host. Nobody removes these entries, so they must expire."""
 
 
-class RbdVolume:
+class RbdVolume(Volume):
     def __init__(self, attempt: Attempt, machine: Machine, disk: Disk) -> None:
         self._attempt, self._machine, self._disk = attempt, machine, disk
         self._image = RbdImage(attempt, disk["volume"])
@@ -57,6 +60,21 @@ class RbdVolume:
         if not self._is_link:
             await self._inspect()
             await self._image.delete()
+
+    async def track(self, device: str) -> TrackedRbd:  # noqa: ARG002
+        await self._image.finish_revert(await self.require())
+        return TrackedRbd(self._attempt, self._disk["volume"])
+
+    async def replace(self) -> RbdReplacement:
+        await self.require()
+        return RbdReplacement(self._attempt, self._disk["volume"])
+
+    async def prepare_arrival(self) -> None:
+        await self.require()
+
+    async def adopt(self) -> None:
+        if not self._is_link:
+            await adoption.claim(self._attempt, self._disk["volume"])
 
     async def require(self) -> dict[str, str]:
         """Return the metadata; raise ``Failed`` unless the volume is this placement's to use."""

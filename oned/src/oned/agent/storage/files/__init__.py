@@ -1,1 +1,88 @@
-"""Volumes as files in the directory of their VM, on a host or on a shared file system."""
+"""The backend for files: disks in their VM's directory, on a host or on a shared file system.
+
+Every VM has such a directory, so actions and other backends may use these modules.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import ClassVar, cast
+
+from oned.agent import storage
+from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
+from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
+from oned.agent.facets.backups import BACKUPS
+from oned.agent.protocol import (
+    Create,
+    Disk,
+    Import,
+    Location,
+    Machine,
+    Measure,
+    Remove,
+    Result,
+    Work,
+)
+from oned.agent.storage import directories, disks
+from oned.agent.storage.content import Content
+from oned.agent.storage.files import images
+from oned.agent.storage.files.adoption import fetching
+from oned.agent.storage.files.adoption.layers import Chain
+from oned.agent.storage.files.content import FileContent
+from oned.agent.storage.files.local import LocalStore
+from oned.agent.storage.files.shared import SharedStore
+from oned.agent.storage.files.volume import FileVolume
+from oned.agent.storage.interface import ORPHANS_MAX, Backend, Fetch, Store, Volume
+
+
+class FileBackend(Backend):
+    stores: ClassVar[Mapping[str, Callable[[Attempt, Machine], Store]]] = {
+        "local": LocalStore,
+        "shared": SharedStore,
+    }
+
+    def volume(self, attempt: Attempt, machine: Machine, disk: Disk) -> Volume:
+        return FileVolume(attempt, machine, disk, storage.directory(attempt, machine))
+
+    async def measure(self, mounts: Mounts, query: Measure) -> Result:
+        directory = query["directory"]
+        result = Result(outcome="done", space=await mounts.space(directory))
+        if "vms" in query:
+            await mounts.require_shared(directory)
+            names = await mounts.read(mounts.system.names, directory, SPACE_SECONDS)
+            unknown = set(filter(directories.is_vm, names)) - set(map(str, query["vms"]))
+            result["orphans"] = sorted(unknown)[:ORPHANS_MAX]
+        return result
+
+    async def import_image(self, attempt: Attempt, work: Work) -> Result:
+        return await images.import_file(attempt, cast("Import", work))
+
+    async def create_image(self, attempt: Attempt, work: Work) -> Result:
+        return await images.create(attempt, cast("Create", work))
+
+    async def remove_image(self, attempt: Attempt, work: Work) -> Result:
+        return await images.remove(attempt, cast("Remove", work))
+
+    async def restore_image(self, attempt: Attempt, work: Work, fetch: Fetch) -> None:
+        async def write(temporary: str) -> None:
+            flatten = attempt.system.facet(BACKUPS).flatten
+            await flatten(await fetch(), temporary, work["format"], attempt.lock)
+
+        if not await disks.is_published(attempt.system, work["path"]):
+            await disks.publish(attempt, disks.local(work["path"]), write)
+
+    async def adopt_image(self, attempt: Attempt, work: Work) -> None:
+        path, layers = work["image"]["path"], work["snapshots"]
+        if work["front_ends"]:
+            await fetching.image(attempt, path, work["front_ends"], layers)
+        if layers is not None:
+            await Chain(attempt, path, "", None).convert(layers)
+        elif not await attempt.system.exists(path):
+            raise Failed(f"{path} is missing. Check that its datastore is mounted")
+
+    async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> Content:
+        return FileContent(attempt, image["path"], disk_format, None)
+
+
+BACKEND = FileBackend()

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from oned.agent import files
 from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.backups import DiskFile
 from oned.agent.protocol import Disk, Machine
 from oned.agent.storage.content import Content
 from oned.agent.storage.files import inspection, snapshot_files
+from oned.agent.storage.files.backups import FileReplacement, TrackedFile
 from oned.agent.storage.files.content import FileContent, require_closed
 from oned.agent.storage.guest import Guest
-from oned.agent.storage.interface import Store
+from oned.agent.storage.interface import Replacement, Store, Tracked, Volume
 
 
-class FileVolume:
+class FileVolume(Volume):
     def __init__(self, attempt: Attempt, machine: Machine, disk: Disk, store: Store) -> None:
         self._attempt, self._machine, self._disk, self._store = attempt, machine, disk, store
 
@@ -44,6 +46,22 @@ class FileVolume:
                 self._attempt.system, self._store.path(self._disk["name"])
             )
         await self._store.delete(self._disk["name"])
+
+    async def track(self, device: str) -> Tracked:
+        file = DiskFile(await self._data_path(), self._disk["format"])
+        if device:
+            file = file._replace(uuid=self._machine["uuid"], device=device)
+        else:
+            await require_closed(self._attempt, file.path)
+        return TrackedFile(self._attempt, file)
+
+    async def replace(self) -> Replacement:
+        await require_closed(self._attempt, path := await self._data_path())
+        return FileReplacement(self._attempt, self._disk, path)
+
+    async def _data_path(self) -> str:
+        await self._store.require()
+        return await self._attempt.system.real_path(data_path(self._machine, self._disk))
 
 
 def data_path(machine: Machine, disk: Disk) -> str:
