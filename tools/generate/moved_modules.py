@@ -16,6 +16,7 @@ SOURCE = "oned/src"
 TABLE = ROOT / SOURCE / "oned/compat/moved_modules.py"
 
 SUCCESSORS = {
+    "oned.agent.storage.pooled": "oned.agent.storage",
     "oned.aliases": "oned.compat",
     "oned.api.calls": "oned.model.calls.call",
     "oned.api.ids": "oned.model.tables.counters",
@@ -33,6 +34,7 @@ SUCCESSORS = {
     "oned.placement": "",
     "oned.resources.backupjobs": "oned.resources.vm_sets.backupjobs",
     "oned.resources.vms.leniency": "oned.resources.vms.definition.spec",
+    "oned.resources.vms.rbd": "oned.compat.storage",
     "oned.state": "",
     "oned.state.documents": "oned.resources.documents",
 }

@@ -3,6 +3,7 @@
 moved_modules   generated from git's renames by ``make generate``
 moved_names     classes, functions and constants that moved or were renamed; written by hand
 retired         released names that have no successor
+storage         the same for storage backends
 finder          the import hook that serves both tables
 
 Code that reads what an earlier release stored is in a ``compat`` module or folder of the package

@@ -59,7 +59,7 @@ def on_hosts(content: Content) -> list[Placement]:
 
 def _implied(vm: Object) -> Placement:
     at = vm.first(RECORD)
-    files = [disk for disk in vm.each(DISK) if not sizes.is_in_ceph(disk)]
+    files = [disk for disk in vm.each(DISK) if sizes.disk_type(disk).is_in_directory]
     return Placement(
         *(vm.oid, 0, HOME, at.number("HID"), at.text("HOSTNAME"), at.number("CID")),
         *(at.text("VM_MAD"), at.number("DS_ID"), at.text("TM_MAD")),

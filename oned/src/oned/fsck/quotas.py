@@ -107,7 +107,7 @@ def _of_vm(vm: Object) -> Amounts:
     for disk in vm.each(DISK):
         if "IMAGE_ID" in disk:
             yield ("IMAGE", disk.text("IMAGE_ID"), "RVMS"), 1
-        if sizes.is_in_ceph(disk) and disk.text("CLONE") == "YES":
+        if sizes.disk_type(disk).clones_beside_image and disk.text("CLONE") == "YES":
             yield ("DATASTORE", disk.text("DATASTORE_ID"), "SIZE"), sizes.disk_mb(disk)
         elif (disk.text("CLONE"), disk.text("LN_TARGET")) != ("NO", "NONE"):
             system_mb += sizes.disk_mb(disk)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from math import ceil
 
+from oned.agent.protocol import disk_types
 from oned.fsck.objects import Items, Object
 
 
@@ -21,5 +22,6 @@ def disk_mb(disk: Items) -> int:
     return disk.number("SIZE") + disk.number("DISK_SNAPSHOT_TOTAL_SIZE", 0)
 
 
-def is_in_ceph(disk: Items) -> bool:
-    return disk.text("DISK_TYPE") == "RBD"
+def disk_type(disk: Items) -> disk_types.DiskType:
+    """Return what its backend declares about it. All counting is fsck's own."""
+    return disk_types.named(disk.text("DISK_TYPE"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from oned.agent.protocol import disk_types
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import TemplateFile
 from oned.cli.declare.program import (
@@ -21,12 +22,15 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import Value, count, free_share, joined, numbered, size, text
+from oned.cli.declare.values import Value, count, free_share, joined, numbered, size, text, word
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
 _TYPE = numbered("TYPE", "IMAGE SYSTEM FILE BACKUP")
+_DISK_TYPES = {"1": "CD_ROM", "2": "BLOCK"} | {
+    str(it.number): it.name for it in disk_types.declared()
+}
 
 
 def _if_shared(value: Value) -> Value:
@@ -75,7 +79,7 @@ PROGRAM = Program(
                 ("DS_MAD", text("DS_MAD")),
                 ("TM_MAD", text("TM_MAD")),
                 ("BASE PATH", text("BASE_PATH")),
-                ("DISK_TYPE", numbered("DISK_TYPE", "FILE CD_ROM BLOCK RBD")),
+                ("DISK_TYPE", word("DISK_TYPE", _DISK_TYPES)),
                 ("STATE", numbered("STATE", "READY DISABLED")),
             ),
             15,

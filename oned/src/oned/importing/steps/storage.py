@@ -12,7 +12,7 @@ from oned.importing.steps import hosts
 from oned.importing.workspace import WAIT, Workspace
 from oned.model.common import checks
 from oned.model.pools import encryption
-from oned.resources.datastores import Datastore, attributes, buckets
+from oned.resources.datastores import Datastore, attributes, backends, buckets
 from oned.resources.datastores.model import DISABLED, Type
 from oned.resources.images import attributes as image_attributes
 from oned.resources.images import model as images
@@ -32,7 +32,8 @@ def read(space: Workspace) -> None:
 def _datastore(space: Workspace, datastore: Datastore) -> None:
     hosts.join_clusters(space, datastore)
     first, *others = datastore.bridges or [""]
-    if others and datastore.tm_mad != "ceph" and not datastore.is_backup:
+    backend = backends.BY_TM_MAD.get(datastore.tm_mad, backends.LOCAL)
+    if others and not (backend.has_several_bridges or datastore.is_backup):
         space.note(datastore, f"Only {first} stays in BRIDGE_LIST, without {' '.join(others)}")
         datastore.template.set("BRIDGE_LIST", first)
     with space.checking(datastore, _MOVE):
@@ -54,7 +55,7 @@ def _datastore(space: Workspace, datastore: Datastore) -> None:
     elif (
         datastore.type in (Type.IMAGE_DS, Type.FILE_DS)
         and datastore.images
-        and not (datastore.is_dummy or datastore.backend.is_central or first)
+        and not (datastore.is_dummy or datastore.backend.shares_volumes or first)
     ):
         action = "Before activation, name a storage host in its BRIDGE_LIST."
         space.note(datastore, "Its images are on the old front-end", action)
@@ -79,8 +80,8 @@ def _image(space: Workspace, image: Image) -> None:
     if image.type not in set(images.Type):
         space.unsupported(image, f"Images of type {image.type} are not supported", "Delete it.")
     elif image.is_backup:
-        if image.format == "rbd":
-            problem = "Ceph's incremental backups can be deleted here, but not restored"
+        if title := backends.titles(lambda it: it.imports.backup_format == image.format):
+            problem = f"{title}'s incremental backups can be deleted here, but not restored"
             space.note(image, problem, "Make a full backup after activation.")
     elif not (datastore.is_dummy or image.is_file or image.has_failed):
         image.format = imported_disks.read_format(image.format)

@@ -69,7 +69,7 @@ def publish(draft: Draft, app: App, market: Marketplace) -> None:
     work = Publish(
         action="publish",
         source=images.location(call, image),
-        staged=staged if image.is_pooled else "",
+        staged="" if image.backend.has_image_files else staged,
     )
     _order(draft, app, target, {**work, **_place(draft, app, market)}, PUBLISH)
 

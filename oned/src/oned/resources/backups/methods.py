@@ -129,11 +129,11 @@ def _check(backup: Image, datastore: Datastore, only: int) -> None:
 
 
 def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> Image:
-    is_raw = datastore.backend.has_pool or disk.get("FORMAT", disk.get("DRIVER")) == "raw"
+    is_raw = disk.get("FORMAT", disk.get("DRIVER")) == "raw"
     image = Image(
         name=name,
         type=ImageType.DATABLOCK,
-        format="raw" if is_raw else "qcow2",
+        format=datastore.backend.only_format or ("raw" if is_raw else "qcow2"),
         size=int(disk["SIZE"]),
     )
     image.template.set("FROM_BACKUP_DS", str(backup.datastore_id))

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from ipaddress import ip_network
 
+from oned.agent.protocol import disk_types
 from oned.config import Config
 from oned.config.kinds import is_host
 from oned.model.access.permissions import MEMBERS_USE
@@ -15,9 +16,8 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.clusters import DEFAULT
-from oned.resources.datastores import repositories
-from oned.resources.datastores.backends import BY_TM_MAD, DERIVED, LOCAL
-from oned.resources.datastores.backends.ceph import settings
+from oned.resources.datastores import backends, repositories
+from oned.resources.datastores.backends import BY_TM_MAD, DERIVED, DS_MADS, LOCAL
 from oned.resources.datastores.model import LIMIT, NO_DRIVER, Datastore, Type
 from oned.template import Template, types
 from oned.template.schema import Schema
@@ -87,25 +87,13 @@ SCHEMA = Schema(
         "BRIDGE_LIST": STORAGE_HOSTS,
         "LIMIT_MB": LIMIT,
         "DRIVER": types.Choice("raw", "qcow2"),
-        "DISK_TYPE": types.Unsupported("FILE", "RBD"),
+        "DISK_TYPE": types.Unsupported(*(it.name for it in disk_types.declared())),
         COMPATIBLE: IDS.lenient(),
         "LIMIT_TRANSFER_BW": BANDWIDTH,
     },
     hinted=(*_GUARDS, "SAFE_ADDRESSES", "DATASTORE_CAPACITY_CHECK", "LIMIT_TRANSFER_BW"),
     rewritten=(*_GUARDS, "DRIVER"),
 )
-
-
-_CEPH = Schema(
-    {
-        **settings.SETTINGS,
-        "DRIVER": types.Choice("raw"),
-        "RBD_FORMAT": types.Unsupported("2"),
-        "CEPH_TRASH": types.UNSUPPORTED,
-    },
-    guarded=tuple(settings.SETTINGS),
-)
-"""Checked whole, since a datastore may have had these attributes before it moved to Ceph."""
 
 
 def first_datastores(config: Config, uname: str, gname: str) -> list[Datastore]:
@@ -140,7 +128,7 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
     """Take type and drivers from the template; those that it does not name stay.
 
     Raises:
-        Failure: an attribute is wrong, or asks for what this release does not have.
+        Failure: an attribute is wrong, or asks for what is not supported.
     """
     template = datastore.template
     datastore.type = kind = _type(types.bare(template.get("TYPE")) or Type(datastore.type).name)
@@ -156,7 +144,7 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
         datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, tuple(BY_TM_MAD))
         derived = datastore.backend.system_attributes()
     else:
-        datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, ("fs", "ceph", DUMMY))
+        datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, (*DS_MADS, DUMMY))
         datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, tuple(BY_TM_MAD))
         # Below its level a backend's images are always copied, and count in quotas as copies.
         backend = datastore.backend if has_level(datastore.backend.level) else LOCAL
@@ -178,24 +166,20 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
 
 
 def _apply_backend(datastore: Datastore) -> None:
-    template, disk_type = datastore.template, datastore.backend.disk_type
-    if datastore.backend.has_pool:
-        if datastore.type == Type.FILE_DS:
-            raise internal_error("A FILE_DS cannot be on Ceph: use DS_MAD=fs.")
-        checks.validate(_CEPH, template)
-        template.set("DRIVER", "raw")
-        if template.get("STAGING_DIR"):
-            checks.warn(
-                template, f"STAGING_DIR has no effect: imports are staged in {datastore.base_path}."
-            )
-    elif len(datastore.bridges) > 1 and not datastore.is_backup:
-        raise not_supported("Without Ceph, a BRIDGE_LIST other than one host")
-    elif (
-        datastore.disk_type == disk_type and types.bare(template.get("DISK_TYPE")).upper() == "RBD"
-    ):
-        raise internal_error("DISK_TYPE RBD needs TM_MAD ceph.")
-    settings.check(datastore)
-    datastore.disk_type = disk_type
+    backend = datastore.backend
+    if datastore.type == Type.FILE_DS and not backend.has_image_files:
+        raise internal_error(f"A FILE_DS cannot be on {backend.title}: use DS_MAD=fs.")
+    if len(datastore.bridges) > 1 and not (backend.has_several_bridges or datastore.is_backup):
+        able = backends.titles(lambda it: it.has_several_bridges)
+        raise not_supported(f"Without {able}, a BRIDGE_LIST other than one host")
+    # After a change of drivers, the template still has the former type.
+    if datastore.disk_type == backend.disk_type.number:
+        given = types.bare(datastore.template.get("DISK_TYPE")).upper()
+        wanted = backends.of_disk({"DISK_TYPE": given})
+        if wanted.disk_type not in (disk_types.FILE, backend.disk_type):
+            raise internal_error(f"DISK_TYPE {given} needs TM_MAD {wanted.tm_mads[0]}.")
+    backend.check(datastore)
+    datastore.disk_type = backend.disk_type.number
 
 
 def _type(text: str) -> Type:
@@ -211,7 +195,7 @@ def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple
     if name in supported:
         datastore.template.set(attribute, name)
         return name
-    if name in _OTHER_DRIVERS or (datastore.is_backup and name in ("fs", "ceph")):
+    if name in _OTHER_DRIVERS or (datastore.is_backup and name in DS_MADS):
         choices = f"{Type(datastore.type).name} takes {', '.join(supported)}"
         raise not_supported(f"{choices}: {attribute} {name}")
     raise internal_error(f'{attribute} named "{name[:64]}" is not defined in oned.conf')

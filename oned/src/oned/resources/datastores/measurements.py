@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from oned.agent.protocol import Measure, Result, vm_of_volume
+from oned.agent.protocol import Measure, Result
 from oned.agent.protocol.repositories import Describe
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
@@ -13,7 +13,6 @@ from oned.model.pools import xml
 from oned.model.tables import rows
 from oned.model.vm_states import State
 from oned.resources.datastores import buckets, repositories
-from oned.resources.datastores.backends.ceph import settings as ceph
 from oned.resources.datastores.model import Datastore
 from oned.template import Template
 
@@ -37,9 +36,7 @@ def query(call: Call, datastore: Datastore) -> Measure | Describe:
             with suppress(Failure):  # This server lacks the zone's key: S3's refusal is recorded.
                 repository = repositories.with_password(call, repository)
         return Describe(query="backup", repository=repository, source="")
-    asked = Measure(query="measure", directory=datastore.base_path)
-    if datastore.backend.has_pool:
-        asked["directory"], asked["ceph"] = ceph.pool(datastore), ceph.connection(datastore)
+    asked = datastore.backend.measure(datastore)
     if datastore.is_system:
         asked["vms"] = _live_vms(call)
     return asked
@@ -54,10 +51,10 @@ def record(call: Call, oid: int, result: Result) -> None:
     if "space" in result:
         is_counted = buckets.is_s3(datastore)
         datastore.set_space(buckets.space(call, datastore) if is_counted else result["space"])
-    if datastore.is_system or datastore.is_backup or datastore.backend.has_pool:
+    if datastore.is_system or datastore.is_backup or datastore.backend.shows_errors:
         if orphans := set(result.get("orphans", ())):
             live = set(map(str, _live_vms(call)))  # They may be newer than the query.
-            orphans = {it for it in orphans if (vm_of_volume(it) or it) not in live}
+            orphans = {it for it in orphans if datastore.backend.vm_of(it) not in live}
         findings = {"ERROR": result.get("message", ""), "ORPHANS": ", ".join(sorted(orphans))}
         for name, text in findings.items():
             if text:

@@ -17,10 +17,8 @@ from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources import clusters
-from oned.resources.datastores import attributes, model, repositories
+from oned.resources.datastores import attributes, backends, model, repositories
 from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOVED
-from oned.resources.datastores.backends import CEPH
-from oned.resources.datastores.backends.ceph import settings
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
 
@@ -52,13 +50,24 @@ def _check_level(call: Call, datastore: Datastore) -> None:
         call.require(Level.OPERATIONS, "A backup datastore")
     if datastore.is_system:
         call.require(datastore.backend.level, f"A system datastore with TM_MAD {datastore.tm_mad}")
-    elif "ceph" in (datastore.ds_mad, datastore.tm_mad):
-        call.require(CEPH.level, "A Ceph datastore")
+        return
+    # Images that are files need no level: below it, they are copied.
+    for backend in (it for it in backends.ALL if not it.has_image_files):
+        if datastore.ds_mad == backend.ds_mad or datastore.tm_mad in backend.tm_mads:
+            call.require(backend.level, f"A {backend.title} datastore")
 
 
 def _places(datastore: Datastore) -> dict[str, str]:
     """Return the settings that tell hosts where to connect with their own credentials."""
-    return repositories.places(datastore) if datastore.is_backup else settings.settings(datastore)
+    if datastore.is_backup:
+        return repositories.places(datastore)
+    return datastore.backend.read_settings(datastore)
+
+
+def _fixed(datastore: Datastore) -> tuple[object, ...]:
+    """Return what cannot change while a datastore has volumes."""
+    backend = datastore.backend
+    return backend.disk_type, *map(backend.read_settings(datastore).get, backend.fixed_settings)
 
 
 def _check_place_rights(call: Call, datastore: Datastore, former: dict[str, str]) -> None:
@@ -83,9 +92,9 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     is_replaced |= datastore.is_system and datastore.backend != old.backend
     is_replaced |= datastore.is_backup and datastore.ds_mad != old.ds_mad
     is_moved |= repositories.address(datastore)[1] != repositories.address(old)[1]
-    is_replaced |= settings.pool(datastore) != settings.pool(old)
+    is_replaced |= _fixed(datastore) != _fixed(old)
     if is_replaced and (reason := _in_use(call, old)):
-        kept = "POOL_NAME, TYPE" if old.backend.has_pool else "TYPE"
+        kept = ", ".join((*old.backend.fixed_settings, "TYPE"))
         raise internal_error(f"Cannot update template. {kept} and drivers must stay: {reason}")
     # Activation brings the images of an imported datastore to its storage host.
     is_fetched = datastore.backend == old.backend and (activation.is_inactive_import(call.reader))
@@ -98,7 +107,7 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
 
 def _check_no_dependents(call: Call, datastore: Datastore) -> None:
     """Thin clones and disks that are used in place need their images on every host."""
-    if not datastore.backend.is_shared:
+    if not datastore.backend.shares_directories:
         return
     # The keys of a DISK are stored in alphabetical order.
     disk = f"%<DATASTORE_ID><![CDATA[{datastore.oid}]]>%<LN_TARGET><![CDATA[NONE]]>%"
@@ -111,7 +120,7 @@ def _check_no_dependents(call: Call, datastore: Datastore) -> None:
 
 def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None:
     path = datastore.base_path
-    if not (datastore.bridge or datastore.backend.is_shared or datastore.is_backup):
+    if not (datastore.bridge or datastore.backend.shares_directories or datastore.is_backup):
         raise internal_error(
             "Cannot update template. A datastore with images needs its BRIDGE_LIST."
         )

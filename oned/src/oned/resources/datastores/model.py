@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar
 
-from oned.agent.protocol import Space
+from oned.agent.protocol import Space, disk_types
 from oned.model.access.acl import ObjectType
 from oned.model.pools.elements import (
     ID,
@@ -24,7 +24,7 @@ from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources.clusters import Member
-from oned.resources.datastores.backends import BY_TM_MAD, LOCAL, Backend, DiskType
+from oned.resources.datastores.backends import BY_TM_MAD, LOCAL, Backend
 from oned.template import types
 
 READY, DISABLED = 0, 1
@@ -71,7 +71,7 @@ class Datastore(Member):
     tm_mad: str = ""
     base_path: str = ""
     type: int = Type.IMAGE_DS
-    disk_type: int = DiskType.FILE
+    disk_type: int = disk_types.FILE.number
     state: int = READY
     total_mb: int = 0
     free_mb: int = 0
@@ -102,7 +102,7 @@ class Datastore(Member):
     @property
     def has_own_space(self) -> bool:
         """False for a local system datastore: each host reports its own part of that."""
-        return not self.is_system or self.backend.is_central
+        return not self.is_system or self.backend.shares_volumes
 
     @property
     def bridge(self) -> str:
@@ -111,13 +111,13 @@ class Datastore(Member):
 
     @property
     def bridges(self) -> list[str]:
-        """All such hosts. Only Ceph and backup datastores can have several."""
+        """All such hosts. A backup datastore can have several, and so can some backends."""
         return self.template.get("BRIDGE_LIST").split()
 
     @property
     def storage_host(self) -> str:
         """The host from which others copy its images; empty when each host has them."""
-        return "" if self.backend.is_central or self.is_dummy or self.is_backup else self.bridge
+        return "" if self.backend.shares_volumes or self.is_dummy or self.is_backup else self.bridge
 
     @property
     def disk_defaults(self) -> dict[str, str]:

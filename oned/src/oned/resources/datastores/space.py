@@ -32,7 +32,7 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
     user, server = repositories.address(datastore)
     if server and user == repositories.LOGIN:
         return Target(SSH, server)
-    if not (server or datastore.backend.is_central):
+    if not (server or datastore.backend.shares_volumes):
         return None
     working: list[Target] = []
     drivers = set()
@@ -63,7 +63,7 @@ def required_target(call: Call, datastore: Datastore) -> Target:
     if found := target(call, datastore):
         return found
     update = f"echo BRIDGE_LIST=HOST | onedatastore update {datastore.oid} --append"
-    if datastore.backend.is_central or datastore.is_backup:
+    if datastore.backend.shares_volumes or datastore.is_backup:
         raise action_error(
             f"No host in the clusters of datastore {datastore.oid} is MONITORED. See"
             f' "onehost list", or name a host that reaches its storage: {update}'

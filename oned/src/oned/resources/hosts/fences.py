@@ -7,12 +7,11 @@ While a host has this row it gets no placements, and its orders are held back.
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 from msgspec import Struct, field
 
-from oned.agent.protocol import Ceph
 from oned.model.calls.draft import Draft
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
@@ -66,7 +65,7 @@ class Fence(Struct):
     Attributes:
         is_declared: an administrator has said that it is off.
         is_returning: it has answered again.
-        clusters: the Ceph clusters that may have ``addresses`` on their blocklist.
+        clusters: the backends' scopes that may have ``addresses`` on their blocklist.
         disconnected: VMs that may have lost their disks to the blocklist, and are not handled yet.
     """
 
@@ -77,7 +76,7 @@ class Fence(Struct):
     is_returning: bool = False
     power: Job = field(default_factory=lambda: Job("power"))
     blocklist: Job = field(default_factory=lambda: Job("blocklist"))
-    clusters: list[Ceph] = field(default_factory=list)
+    clusters: list[dict[str, Any]] = field(default_factory=list)
     addresses: list[str] = field(default_factory=list)
     disconnected: list[int] = field(default_factory=list)
 

@@ -29,7 +29,7 @@ class Boot(NamedTuple):
 
 
 class Addresses(NamedTuple):
-    """The IP addresses that a host last reported, separated by blanks, for Ceph's blocklist."""
+    """The IP addresses that a host last reported, separated by blanks, for a storage blocklist."""
 
     host_id: int
     body: str

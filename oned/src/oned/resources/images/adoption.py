@@ -24,13 +24,13 @@ def order(draft: Draft, image: Image, front_ends: Sequence[str]) -> None:
     if datastore.is_dummy or datastore.is_backup or not image.source:
         return
     target = datastores.required_target(draft.call, datastore)
-    is_base = datastore.backend.is_shared and bool(image.vms) and not image.persistent
+    is_base = datastore.backend.shares_directories and bool(image.vms) and not image.persistent
     is_disk = image.format == "qcow2" and image.may_persist
     work = AdoptImage(
         action="adopt-image",
         image=disks.location(draft.call, image),
         snapshots=image.snapshots.ids if is_disk and not is_base else None,
-        front_ends=[] if datastore.backend.is_central else list(front_ends),
+        front_ends=[] if datastore.backend.shares_volumes else list(front_ends),
     )
     image = draft.edit(Image, image.oid)
     if image.state != State.DISABLED and (not image.has_failed or has_failed(image)):

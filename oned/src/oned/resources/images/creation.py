@@ -27,7 +27,6 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
-from oned.resources.datastores.backends.ceph import settings as ceph
 from oned.resources.images import attributes, files, origins, uploads
 from oned.resources.images.attributes import UPLOAD
 from oned.resources.images.model import (
@@ -73,7 +72,7 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
             _ask_size(call, target, origin) if length is None else megabytes(length), 1
         )
         _check_quotas(call, datastore, image.size)
-    if warning := " ".join(_without_effect(image, given)):
+    if warning := " ".join(_without_effect(image, given, datastore)):
         template.set("WARNING", warning)
     check_space = check_space or not call.caller.is_admin
     if check_space and not image.source:
@@ -138,10 +137,7 @@ def clone(
         raise action_error("Clone only supported for IMAGE_DS Datastores")
     if (datastore.is_dummy, datastore.disk_type) != (home.is_dummy, home.disk_type):
         raise action_error("Clone only supported to same DS_MAD Datastores")
-    if not ceph.is_same_cluster(datastore, home):
-        raise action_error(
-            "Clone only supported to Datastores with the same CEPH_HOST and CEPH_CONF"
-        )
+    original.backend.check_clone(home, datastore)
     with verbs.creating(Image.KIND):
         if original.state not in (State.READY, State.USED, State.CLONE):
             raise internal_error(f"Cannot clone image in state: {original.state_name}")
@@ -222,7 +218,7 @@ def _check_quotas(call: Call, datastore: Datastore, size_mb: int) -> None:
     usage.charge(Draft(call), call.caller.uid, call.caller.gid, wanted)
 
 
-def _without_effect(image: Image, given: Template) -> Iterator[str]:
+def _without_effect(image: Image, given: Template, datastore: Datastore) -> Iterator[str]:
     """Name the values that cannot apply. OpenNebula accepts them, so clients send them."""
     if not image.may_persist and checks.is_yes(given, "PERSISTENT"):
         yield f"PERSISTENT has no effect on a {Type(image.type).name}, which is read-only."
@@ -233,8 +229,9 @@ def _without_effect(image: Image, given: Template) -> Iterator[str]:
             yield f"{name} has no effect without PATH."
     if image.path and checks.optional(given, "SIZE", types.Size(), 0) not in {0, image.size}:
         yield "SIZE has no effect with PATH. For a larger disk, set SIZE in the VM's DISK."
-    if image.format == "raw" and attributes.FORMAT.read(given.get("FORMAT"), "raw") != "raw":
-        yield "FORMAT has no effect on Ceph, where all images are raw."
+    title, only = datastore.backend.title, datastore.backend.only_format
+    if only and image.format == only != attributes.FORMAT.read(given.get("FORMAT"), only):
+        yield f"FORMAT has no effect on {title}, where all images are {only}."
     if image.path and given.get("FS"):
         yield "FS has no effect with PATH."
 
@@ -308,11 +305,7 @@ def _describe_file(image: Image, datastore: Datastore) -> None:
     if image.source:
         if not given:
             raise internal_error("SOURCE needs FORMAT to be set.")
-        if datastore.backend.has_pool:
-            if not ceph.IMAGE_NAME.fullmatch(image.source) or given.lower() != "raw":
-                raise internal_error("On Ceph, SOURCE must be POOL/IMAGE, and FORMAT must be raw.")
-        elif not (_is_line(image.source) and image.source.startswith("/")):
-            raise internal_error("SOURCE must be an absolute path on the storage host.")
+        datastore.backend.check_source(image.source, given)
         image.state = State.READY
     elif not image.may_persist:
         raise internal_error("No PATH nor SOURCE in template.")
@@ -321,8 +314,7 @@ def _describe_file(image: Image, datastore: Datastore) -> None:
     image.format = attributes.FORMAT.read(given or datastore.template.get("DRIVER") or "raw", "")
     if not image.format:
         raise internal_error("FORMAT must be raw or qcow2.")
-    if datastore.backend.has_pool:
-        image.format = "raw"
+    image.format = datastore.backend.only_format or image.format
 
 
 def _is_line(path: str) -> bool:

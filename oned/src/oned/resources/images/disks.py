@@ -16,8 +16,6 @@ from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore, check_space
 from oned.resources.datastores.attributes import COMPATIBLE
-from oned.resources.datastores.backends import DiskType
-from oned.resources.datastores.backends.ceph import settings
 from oned.resources.images import attributes, uploads
 from oned.resources.images.model import Image, State, Type
 from oned.template import types
@@ -55,7 +53,8 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     _check_state(image)
     size = checks.optional(disk, "SIZE", attributes.SIZE, image.size)
     _check_size(image, size)
-    if image.is_pooled and not image.persistent and image.type != Type.CDROM:
+    is_cloned = not image.persistent and image.type != Type.CDROM
+    if is_cloned and image.backend.disk_type.clones_beside_image:
         check_space(call, call.view(Datastore, image.datastore_id), size)  # for the clone
     inherited = {name: image.template.get(name) for name in attributes.OF_DISKS.fields}
     image.vms.add(vm.oid)
@@ -126,9 +125,9 @@ def image_keys(image: Image) -> dict[str, str]:
         keys["CLONING"] = "YES"
     if image.persistent and image.snapshots.next_id:
         keys["ORIGINAL_NEXT_SNAPSHOT"] = str(image.snapshots.next_id)
-    kind = DiskType(image.disk_type).name
+    kind = image.backend.disk_type.name
     if image.type == Type.CDROM:
-        kind = "RBD_CDROM" if image.is_pooled else "CDROM"
+        kind = image.backend.cdrom_type
         return keys | {"TYPE": kind, "CLONE": "NO", "SAVE": "NO", "READONLY": "YES"}
     if image.persistent:
         keys |= {"TYPE": kind, "CLONE": "NO", "SAVE": "YES", "PERSISTENT": "YES"}
@@ -145,7 +144,7 @@ def _datastore_keys(datastore: Datastore) -> dict[str, str]:
         "CLUSTER_ID": ",".join(map(str, sorted(datastore.clusters))),
         **{name: datastore.template.get(name) for name in copied},
         **checks.given({COMPATIBLE: datastore.template.get(COMPATIBLE)}),
-        **settings.settings(datastore),
+        **datastore.backend.read_settings(datastore),
     }
 
 
@@ -166,10 +165,7 @@ def release(draft: Draft, image_id: int, vm_id: int, *, damaged: bool = False) -
 
 
 def location(call: Call, image: Image) -> Location:
-    """Where hosts find the file of an image."""
+    """Where hosts find an image."""
     datastore = call.view(Datastore, image.datastore_id)
-    if not image.is_pooled:
-        return Location(host=datastore.storage_host, path=image.source)
-    found = settings.location(datastore, image.source)
-    found["owner"] = f"{orders.name(Image.KIND.root, image.oid)}-{image.regtime}"
-    return found
+    owner = f"{orders.name(Image.KIND.root, image.oid)}-{image.regtime}"
+    return image.backend.locate_image(datastore, image.source, owner)

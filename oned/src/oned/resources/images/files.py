@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-import re
-from pathlib import PurePosixPath
-
 from oned.agent.protocol import Remove, Result, Work
 from oned.agent.protocol.disks import MB
 from oned.agent.protocol.uploads import EndUpload
-from oned.model import activation
 from oned.model.access.permissions import Right
 from oned.model.calls import ordering
 from oned.model.calls.call import Call
@@ -20,7 +16,6 @@ from oned.model.tables import orders, rows
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
-from oned.resources.datastores.backends.ceph import settings
 from oned.resources.images import backups, uploads
 from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, SAVE_AS, SOURCE_END, Image, State
@@ -37,31 +32,12 @@ _SAME_SOURCE = rows.loose(
 
 
 def new_source(call: Call, datastore: Datastore, image: Image) -> str:
-    """A path that no other image has, even when a restored database gives its id again."""
-    if datastore.backend.has_pool:  # OpenNebula's name. The host checks whose image it is.
-        return f"{settings.pool(datastore)}/one-{image.oid}"
-    return f"{datastore.base_path}/{_prefix(image)}{call.fresh[:16]}"
-
-
-def _prefix(image: Image) -> str:
-    return f"image-{image.oid}-"
+    return datastore.backend.name_image(call, datastore, image.oid)
 
 
 def _is_registered(call: Call, image: Image) -> bool:
-    source = PurePosixPath(image.source)
-    if image.is_pooled:
-        return source.name != f"one-{image.oid}"
-    if source.parent != PurePosixPath(call.view(Datastore, image.datastore_id).base_path):
-        return True
-    return not (source.name.startswith(_prefix(image)) or _is_adopted(call, image, source))
-
-
-def _is_adopted(call: Call, image: Image, source: PurePosixPath) -> bool:
-    """OpenNebula names the files that it creates by a hash."""
-    imported = activation.read(call.reader)
-    if imported is None or not re.fullmatch(r"[0-9a-f]{32}", source.name):
-        return False
-    return imported.phase is not activation.Phase.ACTIVE or image.oid <= imported.last_image
+    datastore = call.view(Datastore, image.datastore_id)
+    return not image.backend.owns_image(call, datastore, image.oid, image.source)
 
 
 def _is_shared(call: Call, image: Image) -> bool:
@@ -71,8 +47,8 @@ def _is_shared(call: Call, image: Image) -> bool:
 
 
 def for_backend(call: Call, image: Image, work: Work) -> Work:
-    """Redirect the work on an image's file to its RBD image, if it has one."""
-    if not image.is_pooled:
+    """Redirect the work on an image's file to its volume, if it has one."""
+    if image.backend.has_image_files:
         return work
     volume, directory = location(call, image), call.view(Datastore, image.datastore_id).base_path
     staged = f"{directory}/{volume['owner']}.staged"

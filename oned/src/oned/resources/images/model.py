@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar, TypeVar
 
+from oned.agent.protocol import disk_types
 from oned.model.access.acl import ObjectType
 from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
@@ -30,7 +31,7 @@ from oned.model.pools.elements import (
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
-from oned.resources.datastores.backends import DiskType
+from oned.resources.datastores import backends
 from oned.resources.images import attributes, urls
 from oned.resources.images.increments import DISK_IDS, INCREMENTS, Increment
 from oned.resources.images.snapshot_tree import EMPTY, NONE, OF_IMAGE, Tree
@@ -89,7 +90,7 @@ class Image(PoolObject):
     """An image.
 
     Attributes:
-        source: its file, or its RBD image.
+        source: its file, or the name of its volume.
         path: where that was copied from. A URL's secrets are shown to the owner alone.
         format: raw or qcow2; empty during an import, and when the file could not be created.
         size: in MB, as a guest sees it.
@@ -124,7 +125,7 @@ class Image(PoolObject):
     )
 
     type: int = Type.OS
-    disk_type: int = DiskType.FILE
+    disk_type: int = disk_types.FILE.number
     persistent: bool = False
     regtime: int = 0
     modtime: int = 0
@@ -178,8 +179,8 @@ class Image(PoolObject):
         return self.state in (State.LOCKED, State.LOCKED_USED, State.LOCKED_USED_PERS)
 
     @property
-    def is_pooled(self) -> bool:
-        return self.disk_type == DiskType.RBD
+    def backend(self) -> backends.Backend:
+        return backends.of_number(self.disk_type)
 
     @property
     def is_file(self) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from oned.agent.protocol import disk_types
 from oned.cli.declare import ownership, snapshots
 from oned.cli.declare.parameters import (
     NAME,
@@ -35,6 +36,7 @@ from oned.cli.programs.oneimage import backups
 
 _STATE = numbered("STATE", "init rdy used disa lock err clon dele used lock lock")
 _TYPES = "OS, CDROM, DATABLOCK; KERNEL, RAMDISK, CONTEXT"
+_DISK_TYPES = " or ".join(it.name for it in disk_types.declared())
 _PERSISTENT = numbered("PERSISTENT", "No Yes")
 DATASTORE = Option("-d", "--datastore", "id|name", "Its datastore", of="datastore", default=None)
 
@@ -60,7 +62,7 @@ _ATTRIBUTES: dict[str, Option | Flag] = {
     "DEV_PREFIX": Option("", "--prefix", "prefix", "Bus in the guest: vd, sd or hd"),
     "TARGET": Option("", "--target", "target", "Device in the guest, such as vdb"),
     "DISK_TYPE": Option(
-        "", "--disk_type", "type", "That of its datastore: FILE or RBD", convert=str.upper
+        "", "--disk_type", "type", f"That of its datastore: {_DISK_TYPES}", convert=str.upper
     ),
 }
 

@@ -1,4 +1,4 @@
-"""The orders by which other hosts power a host off, or change Ceph's blocklist.
+"""The orders by which other hosts power a host off, or change a storage blocklist.
 
 An order that is no longer wanted is never just dropped, since it may still arrive. A ``withdraw``
 replaces it, and the executor's journal rejects it from then on.

@@ -9,11 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from oned.model.tables.orders import DUMMY
-from oned.resources.datastores import Datastore
-from oned.resources.datastores.backends import BY_TM_MAD
-from oned.resources.datastores.backends.ceph import settings
+from oned.resources.datastores import Datastore, backends
+from oned.resources.datastores.backends import BY_TM_MAD, LOCAL
 from oned.resources.images import Image
-from oned.resources.vms.storage import disks, rbd
+from oned.resources.vms.storage import disks
 from oned.template.types import bare
 
 Items = Mapping[str, str]
@@ -21,7 +20,7 @@ Items = Mapping[str, str]
 FORMATS = ("raw", "qcow2")
 FILE_SYSTEMS = ("ext2", "ext3", "ext4", "xfs")
 _RAW = (*FILE_SYSTEMS, "btrfs", "jfs", "reiserfs", "ntfs", "vfat", "swap", "save_as")
-_TYPES = ("FILE", "CDROM", "RBD", "RBD_CDROM", "FS", "SWAP")
+_TYPES = {"FS", "SWAP", *backends.CDROM_TYPES, *(it.disk_type.name for it in backends.ALL)}
 _COPYING = ("ssh", "local")
 _REPLACE = "Save it with 'onevm disk-saveas' if you need its data, and detach it."
 _RELINK = "Detach it, and attach its image again, with TM_MAD_SYSTEM=ssh if that is shared."
@@ -39,8 +38,9 @@ def updated(given: Items, image: Image | None) -> dict[str, str]:
     FORMAT becomes the one that its guest is started with. Without a DRIVER, that is a guess.
     """
     disk = dict(given)
-    if disk.setdefault("TYPE", "FILE").upper().startswith("RBD"):
-        disk["DISK_TYPE"] = "RBD"
+    disk.setdefault("TYPE", "FILE")
+    for backend in backends.ALL:
+        backend.recognize(disk)
     written = disk.get("FORMAT", "").lower()
     if image is None and written in FILE_SYSTEMS:
         disk.setdefault("FS", written)
@@ -60,8 +60,8 @@ def updated(given: Items, image: Image | None) -> dict[str, str]:
 def was_shared(disk: Items) -> bool:
     """Whether its file depends on its image: as a link, or as a thin clone."""
     drivers = (disk.get("TM_MAD", ""), disk.get("TM_MAD_SYSTEM") or disk.get("TM_MAD", ""))
-    backends = [BY_TM_MAD.get(it.lower()) for it in drivers]
-    return all(it and it.is_shared for it in backends) and disk.get("LN_TARGET", "NONE") == "NONE"
+    is_shared = all(BY_TM_MAD.get(it.lower(), LOCAL).shares_directories for it in drivers)
+    return is_shared and disk.get("LN_TARGET", "NONE") == "NONE"
 
 
 def was_link(disk: Items) -> bool:
@@ -79,17 +79,22 @@ def obstacles(disk: Items, home: Datastore | None, system: Datastore) -> Iterato
     name, driver = f"DISK {disk['DISK_ID']}", disk.get("TM_MAD", system.tm_mad)
     if DUMMY in (driver, system.tm_mad) or system.read_only or (home and home.read_only):
         return
+    backend, place = backends.of_disk(disk), home or system
+    formats = (backend.only_format,) if backend.only_format else FORMATS
+    is_copy = disk.get("TM_MAD_SYSTEM", "").lower() in _COPYING
     if driver.lower() not in BY_TM_MAD or disk["TYPE"].upper() not in _TYPES:
         yield f"{name} was created with TM_MAD {driver} and TYPE {disk['TYPE']}", _REPLACE
-    elif disk.get("FORMAT", "raw") not in (("raw",) if rbd.is_pooled(disk) else FORMATS):
+    elif disk.get("FORMAT", "raw") not in formats:
         yield f"{name} is a {disk['TYPE']} disk in the format {disk['FORMAT']}", _REPLACE
-    elif home and home.backend.has_pool and disk.get("TM_MAD_SYSTEM", "").lower() in _COPYING:
-        yield f"{name} is a local copy of a Ceph image", "Save it as an image, and use that."
-    elif rbd.is_pooled(disk) != (place := home or system).backend.has_pool:
-        if home or rbd.is_pooled(disk):  # A volatile disk may be a file in a Ceph datastore, too.
+    elif home and is_copy and not home.backend.has_image_files:
+        problem = f"{name} is a local copy of a {home.backend.title} image"
+        yield problem, "Save it as an image, and use that."
+    elif backend.disk_type != place.backend.disk_type:
+        # A volatile disk may be a file in any system datastore.
+        if home or not backend.disk_type.is_in_directory:
             yield f"{name} was created with another driver than {_driver_of(place)}", _REPLACE
     elif home and was_link(disk) and not is_plain_cdrom(disk):
-        for each in (it for it in (home, system) if not it.backend.is_shared):
+        for each in (it for it in (home, system) if not it.backend.shares_directories):
             yield f"{name} is a link to its image, which {_driver_of(each)} cannot keep", _RELINK
 
 
@@ -102,13 +107,14 @@ def bind(
 ) -> None:
     """Record what an updated DISK without obstacles is, as ``volumes.describe`` does."""
     disk.pop("VOLUME_TYPE", None)
-    if rbd.is_pooled(disk):
-        pool = disk.get("POOL_NAME") or settings.pool(system)
-        rbd.bind(disk, vm_id, system)
-        if image is None:
-            disk["RBD_NAME"] = f"{pool}/{disk['RBD_NAME'].partition('/')[2]}"
+    if not (backend := backends.of_disk(disk)).disk_type.is_in_directory:
+        backend.bind_imported(disk, vm_id, system)
     elif image and home:
-        is_shared = was_shared(disk) and home.backend.is_shared and system.backend.is_shared
+        is_shared = (
+            was_shared(disk)
+            and home.backend.shares_directories
+            and system.backend.shares_directories
+        )
         disk["LN_TARGET"] = "NONE" if is_shared else "SYSTEM"
         if is_shared and disk["CLONE"] == "YES" and disk.get("FORMAT") == image.format == "qcow2":
             disk["VOLUME_TYPE"] = "THIN"  # until the host has told

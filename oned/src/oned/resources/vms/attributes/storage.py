@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from oned.model.tables.orders import DUMMY
+from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.types import Unsupported
 
-_MODE = Unsupported("ssh", "local", "shared", "qcow2", "ceph")
+_MODE = Unsupported(*(driver for driver in BY_TM_MAD if driver != DUMMY))
 
 TOPIC = Topic(
     singles={"TM_MAD_SYSTEM": _MODE}, devices={"DISK": {"TM_MAD_SYSTEM": _MODE.lenient()}}

@@ -9,6 +9,7 @@ from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
+from oned.resources.datastores import backends
 from oned.resources.settings.backup_settings import FIELDS, NO_DISKS
 from oned.resources.vms.attributes.backups import SCHEMA
 from oned.resources.vms.model import Vm
@@ -116,9 +117,11 @@ def obstacle(vm: Vm, call: Call | None = None) -> str:
     """
     for disk in selected(vm):
         image = volumes.image_of(call, disk) if call else None
-        is_raw = (disk.get("FORMAT") or (image.format if image else "")) == "raw"
-        if is_raw and not volumes.is_pooled(disk) and disk.get("TM_MAD") != DUMMY:
-            return f"disk {disk['DISK_ID']} is a raw file, and only qcow2 and Ceph track changes"
+        disk_format = disk.get("FORMAT") or (image.format if image else "")
+        is_tracked = disk_format != "raw" or disk_format in backends.of_disk(disk).tracked_formats
+        if not is_tracked and disk.get("TM_MAD") != DUMMY:
+            able = backends.titles(lambda it: "raw" in it.tracked_formats)
+            return f"disk {disk['DISK_ID']} is a raw file, and only qcow2 and {able} track changes"
     return ""
 
 

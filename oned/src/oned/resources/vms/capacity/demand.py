@@ -58,7 +58,7 @@ def usage(vm: Vm) -> Usage:
         for vector in vm.spec.vectors(device)
         if f"{section}_ID" in vector and interfaces.is_counted(vector)
     )
-    for disk in filter(volumes.is_cloned_in_pool, vm.spec.vectors("DISK")):
+    for disk in filter(volumes.is_cloned_beside_image, vm.spec.vectors("DISK")):
         references["DATASTORE", disk["DATASTORE_ID"], "SIZE"] += total_mb(disk)
     own = {("VM", key, name): amount for key in clusters for name, amount in amounts.items()}
     return {**own, **references}

@@ -74,7 +74,7 @@ def for_host(call: Call, vm: Vm) -> list[ContextPath]:
     found, datastores = [], _datastores(call)
     for entry in entries:
         source, datastore = _source(entry, datastores)
-        if datastore and not (datastore.bridge or datastore.backend.is_shared):
+        if datastore and not (datastore.bridge or datastore.backend.shares_directories):
             source["refusal"] = f"datastore {datastore.oid} has no storage host in BRIDGE_LIST"
         source["is_optional"] = hardware.is_imported(vm)
         found.append(source)
@@ -119,7 +119,9 @@ def _source(entry: str, datastores: list[Datastore]) -> tuple[ContextPath, Datas
             f"its name on the CD must have 1 to {context_cd.NAME_BYTES_MAX} bytes, and no /"
         )
     else:
-        for datastore in sorted(datastores, key=lambda it: not (it.bridge or it.backend.is_shared)):
+        for datastore in sorted(
+            datastores, key=lambda it: not (it.bridge or it.backend.shares_directories)
+        ):
             template = datastore.template
             source["safe_dirs"] = directories(template.get("SAFE_DIRS"))
             source["restricted_dirs"] = directories(template.get("RESTRICTED_DIRS")) or ["/"]

@@ -122,7 +122,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         for device in found:
             vm.spec.add(name, Vector(device))
     set_automatic_requirements(vm, _common_clusters(vm))
-    volumes.check_pooled_mode(vm)
+    volumes.check_local_copies(vm)
     backups.take(draft.call, vm, origin)
 
     variables = Variables(draft, vm, wanted_context or {})

@@ -61,7 +61,7 @@ def obstacle(run: Run) -> str:
         return "It was imported read-only"
     if not volumes.is_on_shared_storage(run.call, run.vm):
         return f"Its disks are on host {home.hostname}"
-    if not run.call.view(Datastore, home.ds_id).backend.is_shared:
+    if not run.call.view(Datastore, home.ds_id).backend.shares_directories:
         if (run.state if run.open is None else run.began_in) is State.SUSPENDED:
             return f"Its saved memory is on host {home.hostname}"
         if firmware.state_files(run.vm):
@@ -82,7 +82,9 @@ def may_recreate(run: Run) -> bool:
         of(run.call, run.vm) == RECREATE
         and not run.vm.read_only
         and (is_idle(run) or run.current.kind in ("deploy", "restart"))
-        and not any(volumes.save_target(run.call, it) or volumes.is_pooled(it) for it in disks)
+        and all(
+            volumes.is_in_directory(it) and not volumes.save_target(run.call, it) for it in disks
+        )
     )
 
 

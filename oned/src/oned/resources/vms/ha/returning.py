@@ -51,12 +51,12 @@ def is_released(draft: Draft, host: Host) -> bool:
 
 
 def _reconnect(draft: Draft, vm: Vm, fence: Fence) -> None:
-    """Restart a guest that stayed on its host: a Ceph client that was blocklisted stays broken."""
+    """Restart a guest that stayed on its host: a client that was blocklisted stays broken."""
     with store.editing(draft, vm) as run:
         is_here = {each.host_id for each in run.active} == {fence.host_id}
         is_active = run.state in UP if is_idle(run) else run.awaited is not None
         if is_here and is_active and blocklist.clusters(draft.call, vm):
-            with engine.transition(run, f"host {fence.hostname} was on Ceph's blocklist"):
+            with engine.transition(run, f"host {fence.hostname} was on {blocklist.TITLE}"):
                 if is_idle(run):
                     engine.impose(run, lifecycle.create("restart"))
                 engine.restart_afterwards(run)

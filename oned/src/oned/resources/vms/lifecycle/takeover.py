@@ -26,7 +26,7 @@ def move(run: Run, host: Host) -> None:
     former, home, record = run.active, run.placement(Role.HOME), run.vm.current_history
     was_running = record.rstime and not record.retime
     works = [run.control("release")]
-    if not run.call.view(Datastore, home.ds_id).backend.is_shared:
+    if not run.call.view(Datastore, home.ds_id).backend.shares_directories:
         works.append(run.control("delete"))  # the host's own directory, which has no disks
     for each in former:
         run.place(Role.TARGET, host, run.call.view(Datastore, each.ds_id))

@@ -30,8 +30,8 @@ def machine(call: Call, vm: Vm) -> Machine:
         storage=datastore.backend.name,
         nics=[nic(each) for each in vm.spec.vectors("NIC")],
     )
-    if pooled := list(filter(volumes.is_pooled, vm.spec.vectors("DISK"))):
-        found["volumes"] = [volumes.reference(call, disk) for disk in pooled]
+    if outside := [it for it in vm.spec.vectors("DISK") if not volumes.is_in_directory(it)]:
+        found["volumes"] = [volumes.reference(call, disk) for disk in outside]
     links = list(filter(volumes.is_in_place, volumes.files(vm.spec.vectors("DISK"))))
     if links and call.has(Level.SAFEGUARDS):
         found["links"] = list(map(disks.file_name, links))
@@ -70,7 +70,7 @@ def prepare(call: Call, vm: Vm) -> Prepare:
 
 def take_over(call: Call, vm: Vm, port: int = 0, former_epoch: int = 0) -> TakeOver:
     """For a VM on shared storage whose former host is fenced."""
-    is_shared = call.view(Datastore, vm.current_history.ds_id).backend.is_shared
+    is_shared = call.view(Datastore, vm.current_history.ds_id).backend.shares_directories
     cdroms = filter(disks.is_cdrom, volumes.files(vm.spec.vectors("DISK")))
     copies = None if is_shared else [volumes.reference(call, disk) for disk in cdroms]
     return TakeOver(

@@ -14,7 +14,6 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
-from oned.resources.datastores.backends.ceph import settings
 from oned.resources.vms.adoption import imported, imported_disks
 from oned.resources.vms.lifecycle import (
     COMMIT,
@@ -92,7 +91,7 @@ class Adopt(Operation):
                 for it in vm.spec.vectors("DISK")
                 if _is_saved(run) or not it.get("DRIVER")
             ]
-            if checkpoint := _pooled_checkpoint(run):
+            if checkpoint := _checkpoint_volume(run):
                 order["checkpoint"] = checkpoint
         return order
 
@@ -139,8 +138,9 @@ def _park(run: Run, reason: str) -> Next:
 
 
 def _obstacle(run: Run) -> str:
-    if _pooled_checkpoint(run) and not run.call.has(Level.SAFEGUARDS):
-        return "Its memory is in Ceph, which needs a higher zone level. See: onezone level"
+    if _checkpoint_volume(run) and not run.call.has(Level.SAFEGUARDS):
+        title = _system(run).backend.title
+        return f"Its memory is in {title}, which needs a higher zone level. See: onezone level"
     return next((problem for problem, _ in imported.obstacles(run.vm, run.call.view)), "")
 
 
@@ -148,13 +148,16 @@ def _is_saved(run: Run) -> bool:
     return run.began_in is State.SUSPENDED or stored_files.has_memory(run.vm)
 
 
-def _pooled_checkpoint(run: Run) -> Location | None:
-    """OpenNebula moves the checkpoints of a Ceph system datastore into its pool."""
+def _checkpoint_volume(run: Run) -> Location | None:
+    """With some backends, OpenNebula moves a guest's memory out of the VM's directory."""
     if not _is_saved(run):
         return None
-    system = run.call.view(Datastore, run.vm.current_history.ds_id)
-    name = f"{settings.pool(system)}/one-sys-{run.vm.oid}-checkpoint"
-    return settings.location(system, name) if system.backend.has_pool else None
+    system = _system(run)
+    return system.backend.locate_checkpoint(system, run.vm.oid)
+
+
+def _system(run: Run) -> Datastore:
+    return run.call.view(Datastore, run.vm.current_history.ds_id)
 
 
 def _disk(run: Run, disk: Mapping[str, str]) -> Disk:

@@ -49,7 +49,7 @@ class SaveDiskAs(DiskChange):
         image = creation.reserve_for_disk(
             run.draft, int(disk["IMAGE_ID"]), self.name, self.image_type, size_mb
         )
-        if not image.is_pooled:
+        if not image.backend.only_format:
             image.format = disk.get("FORMAT") or image.format  # An imported disk may have its own.
         image.template.set("SAVED_VM_ID", str(run.vm.oid))
         image.template.set("SAVED_DISK_ID", str(self.disk_id))

@@ -24,7 +24,7 @@ from oned.resources.vms.steps import power, teardown
 PAUSES_SECONDS = (1, 2, 4, 8, 15, 30, 30, 30)
 """Between attempts to boot. An NFS server keeps a dead host's locks for 90 seconds by default."""
 LOCKED_PAUSES_SECONDS = (*PAUSES_SECONDS, 60, 60, 60, 60)
-"""If a disk is still locked then. CephFS keeps the locks for 300 seconds."""
+"""If a disk is still locked then. Some cluster file systems keep the locks for 300 seconds."""
 
 _LOCKED = re.compile(r'Failed to get (shared )?"[\w ]+" lock|Failed to lock byte')
 """QEMU's words."""

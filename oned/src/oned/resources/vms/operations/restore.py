@@ -69,7 +69,7 @@ class RestoreBackup(Operation):
 
     @step(None, seconds=COPY_SECONDS)
     def settle(self, run: Run) -> Work:
-        """After an error or `recover --failure`: delete the copies, and roll RBD disks back."""
+        """After an error or `recover --failure`: delete the copies, and roll overwritten disks back."""
         return self._order(run, "settle-restore")
 
     @settle.result

@@ -120,4 +120,6 @@ def datastores(vm: Vm, screening: Screening, found: Iterable[Datastore]) -> list
 def own_datastore(call: Call, vm: Vm) -> DatastoreOffer:
     """Describe the system datastore of a VM that moves."""
     store = call.view(Datastore, vm.current_history.ds_id)
-    return DatastoreOffer(store.oid, store.cluster_ids, True, is_shared=store.backend.is_shared)
+    return DatastoreOffer(
+        store.oid, store.cluster_ids, True, is_shared=store.backend.shares_directories
+    )

@@ -16,7 +16,7 @@ from oned.resources.vms.storage import stored_files, volumes
 
 
 def is_shared(run: Run) -> bool:
-    return run.call.view(Datastore, run.placement(Role.HOME).ds_id).backend.is_shared
+    return run.call.view(Datastore, run.placement(Role.HOME).ds_id).backend.shares_directories
 
 
 def plan(run: Run, *, keeps_memory: bool) -> None:
@@ -37,7 +37,7 @@ def needs_keeper(run: Run, *, keeps_memory: bool) -> bool:
 def kept_by(run: Run, stored: Placement, keeper: Datastore) -> Placement:
     # No late order, and no restored zone that repeats epochs, can name this directory.
     directory = f"{keeper.base_path}/stored/{stored.vm}-{stored.epoch}-{run.call.now}"
-    hostname = "" if keeper.backend.is_shared else keeper.bridge
+    hostname = "" if keeper.backend.shares_directories else keeper.bridge
     return stored._replace(hostname=hostname, directory=directory)
 
 

@@ -74,7 +74,7 @@ class Teardown(Operation):
         roles, ds_id = _roles(run), run.placement(self.role).ds_id
         for role in reversed(roles[: roles.index(self.role)]):
             is_same = run.placement(role).ds_id == ds_id
-            if not (is_same and run.call.load(Datastore, ds_id).backend.is_shared):
+            if not (is_same and run.call.load(Datastore, ds_id).backend.shares_directories):
                 self.role = role
                 return self.delete
         return COMMIT

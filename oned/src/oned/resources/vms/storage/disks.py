@@ -9,7 +9,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources import images
-from oned.resources.datastores.backends.ceph import settings
+from oned.resources.datastores import backends
 from oned.resources.images import Image
 from oned.resources.images.attributes import OF_DISKS, stays_writable
 from oned.resources.vms import attributes
@@ -24,7 +24,7 @@ ATTACHED = "ATTACH_SEQ"
 
 DERIVED = (
     *("DISK_ID", "ORDER", "SOURCE", "CLONE", "SAVE", "PERSISTENT", "CLONING", "IMAGE_STATE"),
-    *("RBD_NAME", ATTACHED, *settings.SETTINGS),
+    *(ATTACHED, *backends.DISK_ITEMS),
     *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "DISK_TYPE", "ATTACH", "VOLUME_TYPE"),
     *("CLONE_TARGET", "LN_TARGET", "ORIGINAL_SIZE", "SIZE_PREV", "DISK_SNAPSHOT_TOTAL_SIZE"),
 )
@@ -110,7 +110,7 @@ def has_image(disk: Mapping[str, str]) -> bool:
 
 
 def is_cdrom(disk: Mapping[str, str]) -> bool:
-    return disk.get("TYPE") in ("CDROM", "RBD_CDROM")
+    return disk.get("TYPE") in backends.CDROM_TYPES
 
 
 def is_read_only(disk: Mapping[str, str]) -> bool:

@@ -34,10 +34,13 @@ def keeper(call: Call, vm: Vm) -> Datastore:
     if (system := call.view(Datastore, at.ds_id)).bridge:
         return system
     own = [int(disk["DATASTORE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk]
-    own.sort(key=lambda oid: not call.view(Datastore, oid).backend.has_pool)  # it must reach Ceph
+    # Prefer a host that also reaches the disks outside the directory.
+    own.sort(key=lambda oid: call.view(Datastore, oid).backend.disk_type.is_in_directory)
     for oid in (*own, *sorted(call.view(Cluster, at.cid).datastores)):
         found = call.view(Datastore, oid)
-        if not (found.is_system or found.is_dummy) and (found.bridge or found.backend.is_shared):
+        if not (found.is_system or found.is_dummy) and (
+            found.bridge or found.backend.shares_directories
+        ):
             return found
     raise action_error(
         f"The files of VM {vm.oid} need a storage host, because front-ends keep none. Name one"
@@ -74,7 +77,7 @@ def datastore_refusal(vm: Vm, datastore: Datastore) -> str:
     backend = BY_TM_MAD[at.tm_mad]
     if datastore.oid == at.ds_id:
         return ""
-    if backend.is_shared or not backend.can_migrate:
+    if backend.shares_directories or not backend.can_migrate:
         return f"The VM's disks are in system datastore {at.ds_id}, not in {datastore.oid}"
     if datastore.backend != backend:
         return f"The VM's disks need TM_MAD {at.tm_mad}, unlike system datastore {datastore.oid}"

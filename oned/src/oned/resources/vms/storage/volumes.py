@@ -14,14 +14,14 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources import images
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, backends
 from oned.resources.datastores.attributes import COMPATIBLE, IDS
 from oned.resources.datastores.backends import BY_TM_MAD
+from oned.resources.datastores.backends.interface import Source
 from oned.resources.images import Image
 from oned.resources.vms.model import Vm
-from oned.resources.vms.storage import rbd, stored_files
+from oned.resources.vms.storage import stored_files
 from oned.resources.vms.storage.disks import file_name, is_cdrom, is_read_only, total_mb
-from oned.resources.vms.storage.rbd import is_pooled as is_pooled  # noqa: PLC0414
 from oned.template import Vector
 
 _MODE = "TM_MAD_SYSTEM"
@@ -33,12 +33,12 @@ def check_mode(call: Call, vm: Vm) -> None:
         call.require(backend.level, f"{_MODE} {mode}")
 
 
-def check_pooled_mode(vm: Vm) -> None:
-    """Refuse a new VM that asks for local copies of Ceph images."""
-    for disk in filter(is_pooled, vm.spec.vectors("DISK")):
-        mode = (disk.get(_MODE) or vm.spec.get(_MODE)).lower()
-        if mode in BY_TM_MAD and not BY_TM_MAD[mode].is_central:
-            raise not_supported(f"{_MODE} {mode} for the Ceph image {disk['IMAGE_ID']}")
+def check_local_copies(vm: Vm) -> None:
+    """Refuse a new VM that asks for local copies of images whose disks cannot be files."""
+    for disk in vm.spec.vectors("DISK"):
+        backend, mode = backends.of_disk(disk), (disk.get(_MODE) or vm.spec.get(_MODE)).lower()
+        if backend.shares_volumes and not BY_TM_MAD.get(mode, backend).shares_volumes:
+            raise not_supported(f"{_MODE} {mode} for the {backend.title} image {disk['IMAGE_ID']}")
 
 
 def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
@@ -63,28 +63,22 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
         disk.update(datastore.disk_defaults | checks.given(disk))
         disk.pop("TM_MAD", None)  # that of a recreated VM's former datastore
     size_mb = system_mb([disk])
-    if size_mb if is_pooled(disk) else datastore.backend.is_shared:
+    if datastore.backend.shares_directories if is_in_directory(disk) else size_mb:
         draft.edit(Datastore, datastore.oid).debit(size_mb)
 
 
 def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
     """Set the items that say what a DISK is in a system datastore."""
-    backend, image = datastore.backend, image_of(call, disk)
+    backend, image = backends.of_disk(disk), image_of(call, disk)
     disk.pop("VOLUME_TYPE", None)
     if image and disk.get("FORMAT"):  # The former file of an imported disk may have had another.
         disk.update(FORMAT=image.format, DRIVER=image.format)
-    rbd.bind(disk, vm.oid, datastore)
-    if is_pooled(disk):
-        return
-    if "IMAGE_ID" in disk:
-        disk["LN_TARGET"] = "SYSTEM"
-    if not backend.is_shared:
-        return
-    if image and (home := call.view(Datastore, image.datastore_id)).backend == backend:
-        disk["LN_TARGET"] = "NONE"
-        is_standalone = checks.is_yes(home.template, "QCOW2_STANDALONE")
-        if image.format in backend.thin_formats and not (is_in_place(disk) or is_standalone):
-            disk["VOLUME_TYPE"] = "THIN"
+    if image:
+        source = Source(image.format, lambda: call.view(Datastore, image.datastore_id))
+        backend.bind(disk, vm.oid, datastore, source)
+    else:
+        backend.unbind(disk)
+        datastore.backend.bind(disk, vm.oid, datastore, None)
 
 
 @WRITTEN.of(Vm)
@@ -101,8 +95,8 @@ def _name_datastore(draft: Draft, vm: Vm) -> None:
 
 
 def _located(call: Call, disk: Vector, system_id: int) -> Vector:
-    """An RBD image stays in the datastore that it was created in."""
-    oid = disk["DATASTORE_ID"] if is_pooled(disk) and "DATASTORE_ID" in disk else str(system_id)
+    """A disk outside the VM's directory stays in the datastore that it was created in."""
+    oid = str(system_id) if is_in_directory(disk) else disk.get("DATASTORE_ID", str(system_id))
     is_current = "TM_MAD" in disk and disk.get("DATASTORE_ID") == oid
     if is_current or not (found := Datastore.load(call.reader, int(oid))):
         return disk
@@ -174,33 +168,40 @@ def is_in_place(disk: Mapping[str, str]) -> bool:
 
 
 def is_thick(disk: Mapping[str, str]) -> bool:
-    """Whether a disk's file is allocated in full. Ceph ignores SPARSE, as in OpenNebula."""
+    """Whether a disk is allocated in full. Some backends ignore SPARSE, as in OpenNebula."""
     is_sparse = checks.is_yes(disk, "SPARSE", default=True)
-    return not (is_sparse or is_pooled(disk) or is_cdrom(disk) or is_read_only(disk))
+    is_wanted = not (is_sparse or is_cdrom(disk) or is_read_only(disk))
+    return is_wanted and backends.of_disk(disk).can_preallocate
 
 
-def is_cloned_in_pool(disk: Mapping[str, str]) -> bool:
+def is_cloned_beside_image(disk: Mapping[str, str]) -> bool:
     """Whether it takes space in its image's datastore, rather than in the system datastore."""
-    return is_pooled(disk) and disk.get("CLONE") == "YES"
+    return backends.of_disk(disk).disk_type.clones_beside_image and disk.get("CLONE") == "YES"
+
+
+def is_in_directory(disk: Mapping[str, str]) -> bool:
+    """Whether a DISK is in the VM's directory, and is moved, stored and deleted with it."""
+    return backends.of_disk(disk).disk_type.is_in_directory
 
 
 def files(disks: Iterable[Mapping[str, str]]) -> list[Mapping[str, str]]:
     """The disks that are in the VM's directory."""
-    return [disk for disk in disks if not is_pooled(disk)]
+    return list(filter(is_in_directory, disks))
 
 
 def is_on_shared_storage(call: Call, vm: Vm) -> bool:
     """Whether the disks of a deployed VM outlast its host. A CD-ROM can be copied again."""
-    if call.view(Datastore, vm.current_history.ds_id).backend.is_shared:
+    if call.view(Datastore, vm.current_history.ds_id).backend.shares_directories:
         return True
     disks = vm.spec.vectors("DISK")
-    return any(map(is_pooled, disks)) and all(map(is_cdrom, files(disks)))
+    on_host = [disk for disk in disks if not backends.of_disk(disk).shares_volumes]
+    return len(on_host) < len(disks) and all(map(is_cdrom, on_host))
 
 
 def system_mb(disks: Iterable[Mapping[str, str]]) -> int:
     """The size to which these disks can grow in a system datastore."""
     return sum(
-        total_mb(disk) for disk in disks if not (is_in_place(disk) or is_cloned_in_pool(disk))
+        total_mb(disk) for disk in disks if not (is_in_place(disk) or is_cloned_beside_image(disk))
     )
 
 
@@ -212,8 +213,8 @@ def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
 def _is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
     """Also for a DISK that is not bound yet."""
     if "IMAGE_ID" in disk:
-        return not (datastore.backend.is_shared or is_pooled(disk))
-    return not datastore.backend.is_central
+        return not (datastore.backend.shares_directories or backends.of_disk(disk).shares_volumes)
+    return not datastore.backend.shares_volumes
 
 
 def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
@@ -223,7 +224,7 @@ def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
 
 def reference(call: Call, disk: Mapping[str, str]) -> Disk:
     """Describe a bound DISK for its host."""
-    image = image_of(call, disk)
+    backend, image = backends.of_disk(disk), image_of(call, disk)
     filesystem = "swap" if disk["TYPE"].lower() == "swap" else disk.get("FS", "")
     volume = Disk(
         name=file_name(disk),
@@ -234,16 +235,15 @@ def reference(call: Call, disk: Mapping[str, str]) -> Disk:
     )
     if is_thick(disk) and call.has(Level.SAFEGUARDS):
         volume["is_thick"] = True
-    if is_pooled(disk):
-        volume["volume"], volume["is_cdrom"] = rbd.location(call, disk), is_cdrom(disk)
-        volume["kind"] = "link" if is_in_place(disk) else "thin" if image else "copy"
-    elif is_in_place(disk):
+    if not is_in_directory(disk):
+        # With the datastore's present settings. Those that a DISK shows may be old, or a user's.
+        datastore = call.view(Datastore, int(disk["DATASTORE_ID"]))
+        volume["volume"] = backend.locate(datastore, disk[backend.volume_item])
+        volume["is_cdrom"] = is_cdrom(disk)
+    if is_in_place(disk):
         volume["kind"] = "link"
-    # Release 0.2 stored any VOLUME_TYPE that a user wrote, but never this LN_TARGET.
-    elif disk.get("LN_TARGET") == "NONE" and disk.get("VOLUME_TYPE") == "THIN":
-        volume["kind"] = "thin"
-    elif image and image.snapshots.ids:
-        volume["snapshots"] = image.snapshots.ids
+    else:
+        backend.plan_creation(disk, image.snapshots.ids if image else [], volume)
     return volume
 
 
@@ -264,15 +264,4 @@ def check_saving(call: Call, disks: Iterable[Mapping[str, str]]) -> None:
 
 def add_source(node: etree._Element, machine: Machine, volume: Disk) -> None:
     """Name a volume and its whole backing chain in libvirt's ``<disk>``."""
-    if "volume" in volume:
-        rbd.add_source(node, volume["volume"])
-        return
-    path, image = f"{machine['directory']}/{volume['name']}", volume["source"]
-    kind = volume.get("kind")
-    node.set("type", "file")
-    etree.SubElement(node, "source", file=image["path"] if image and kind == "link" else path)
-    if image and kind == "thin":
-        node = etree.SubElement(node, "backingStore", type="file")
-        etree.SubElement(node, "format", type=volume["format"])
-        etree.SubElement(node, "source", file=image["path"])
-    etree.SubElement(node, "backingStore")  # The chain ends here, whatever a file's header says.
+    backends.of_order(volume).add_source(node, machine, volume)

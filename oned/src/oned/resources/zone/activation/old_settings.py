@@ -16,7 +16,7 @@ import yaml
 from oned.config.restricted import IO_LIMITS
 from oned.errors import TemplateError
 from oned.model.common import checks
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, backends
 from oned.resources.networks import links
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS
 from oned.resources.networks.model import Network
@@ -24,9 +24,10 @@ from oned.resources.settings.vm_settings.defaults import SINGLES, VECTORS
 from oned.template import Template, Vector
 from oned.template.types import bare, is_off
 
-KVM, NETWORK, KVMRC, CEPH = "vmm_exec_kvm.conf", "OpenNebulaNetwork.conf", "kvmrc", "ceph.conf"
+KVM, NETWORK, KVMRC = "vmm_exec_kvm.conf", "OpenNebulaNetwork.conf", "kvmrc"
+_OF_STORAGE = {name: path for it in backends.ALL for name, path in it.imports.files.items()}
 IN_ETC = {KVM: "vmm_exec"}
-IN_REMOTES = {NETWORK: "etc/vnm", KVMRC: "etc/vmm/kvm", CEPH: "etc/datastore/ceph"}
+IN_REMOTES = {NETWORK: "etc/vnm", KVMRC: "etc/vmm/kvm", **_OF_STORAGE}
 """The directory of each file, below /etc/one and /var/lib/one/remotes."""
 HOOKS = tuple(f"vnm/*/{step}.d/*" for step in ("pre", "post", "clean"))
 """Scripts below /var/lib/one/remotes that run for each NIC."""
@@ -58,9 +59,9 @@ _SHIPPED_VARIABLES = frozenset(
         *("LANG=C", "LIBVIRT_URI=qemu:///system", "QEMU_PROTOCOL=qemu+ssh", "LIBVIRT_MD_KEY=one"),
         *("SHUTDOWN_TIMEOUT=180", "SYNC_TIME=yes", "FORCE_DESTROY=yes", "VIRSH_RETRIES=3"),
         *("VIRSH_TIMEOUT=60", "CLEANUP_MEMORY_ON_STOP=no", "DEFAULT_ATTACH_CACHE=none"),
-        *("DEFAULT_ATTACH_DISCARD=unmap", "DEFAULT_ATTACH_NIC_MODEL=virtio", "POOL_NAME=one"),
-        *("OVMF_NVRAM=/usr/share/OVMF/OVMF_VARS.fd", "STAGING_DIR=/var/tmp", "RBD_FORMAT=2"),
-        *("DD_BLOCK_SIZE=64k", "CEPH_TRASH=no"),
+        *("DEFAULT_ATTACH_DISCARD=unmap", "DEFAULT_ATTACH_NIC_MODEL=virtio"),
+        *("OVMF_NVRAM=/usr/share/OVMF/OVMF_VARS.fd", "STAGING_DIR=/var/tmp", "DD_BLOCK_SIZE=64k"),
+        *(line for it in backends.ALL for line in it.imports.defaults),
     }
 )
 _OF_PACKAGES = ("LIBVIRT_MD_URI", "VIRTIOFSD_BINARY_PATH")
@@ -109,7 +110,7 @@ def of_template(template: Template, command: str) -> Iterator[Concern]:
 
 def of_files(files: Mapping[str, str], cloud: Cloud) -> Iterator[tuple[str, Concern]]:
     """Compare the texts of the drivers' files, by name, with those that OpenNebula ships."""
-    readers = {KVM: _kvm, NETWORK: _network, KVMRC: _variables, CEPH: _variables}
+    readers = {KVM: _kvm, NETWORK: _network, **dict.fromkeys((KVMRC, *_OF_STORAGE), _variables)}
     for name, text in sorted(files.items()):
         try:
             yield from ((name, it) for it in readers[name](text, cloud))
@@ -180,12 +181,14 @@ def _variables(text: str, cloud: Cloud) -> Iterator[Concern]:
         for name, it in found.items()
         if it and name not in _OF_PACKAGES and f"{name}={it}" not in _SHIPPED_VARIABLES
     }
-    if pool := changed.pop("POOL_NAME", ""):
-        for each in cloud.datastores:
-            if each.backend.has_pool and not each.template.get("POOL_NAME"):
-                problem = f"Datastore {each.oid} takes its pool from it"
-                action = f"Set POOL_NAME={pool} with 'onedatastore update {each.oid}'."
-                yield Concern(problem, action, is_loss=True)
+    for backend in backends.ALL:
+        for name, noun in backend.imports.inherited.items():
+            value = changed.pop(name, "")
+            for each in cloud.datastores:
+                if value and each.backend is backend and not each.template.get(name):
+                    problem = f"Datastore {each.oid} takes its {noun} from it"
+                    action = f"Set {name}={value} with 'onedatastore update {each.oid}'."
+                    yield Concern(problem, action, is_loss=True)
     paths = {f"DEFAULT_ATTACH_{it}": f"DISK/{it}" for it in IO_LIMITS}
     paths["DEFAULT_ATTACH_NIC_FILTER"] = "NIC/FILTER"
     yield from _defaults({paths.get(name, name): it for name, it in changed.items()}, cloud)

@@ -197,7 +197,7 @@ class _Survey:
     def _on_front_ends(self) -> Iterator[Placement]:
         for each in self._placements.values():
             if each.is_stored and (datastore := self._datastores.get(each.ds_id)):
-                if not datastore.backend.is_central:
+                if not datastore.backend.shares_volumes:
                     yield each
 
     def _check_domains(self) -> None:

@@ -25,13 +25,14 @@ from oned.resources.vms.lifecycle.run import INTERPOSED, RETIRE
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import recurrence
 from oned.resources.vms.schedules.model import SCHEDULES
+from oned.resources.vms.storage import blocklist
 from oned.resources.zone.restores import holds, reservations
 from oned.resources.zone.restores.future import Footprint, Future
 
 SKIPPED_IDS = 1000
 """IDs of VMs and images that are left out, for those that no copy of the zone knows about.
 
-They name domains, directories and RBD volumes on the hosts.
+They name domains, directories and volumes on the hosts.
 """
 
 
@@ -110,7 +111,7 @@ def _compare_vms(draft: Draft, future: Future, found: Findings) -> None:
 def _lock_images(draft: Draft, found: Findings) -> None:
     for oid in sorted({oid for vm in found.unknown for oid in vm.images}):
         if (image := Image.load(draft.call.reader, oid)) is not None:
-            has_clones = draft.call.view(Datastore, image.datastore_id).backend.is_central
+            has_clones = draft.call.view(Datastore, image.datastore_id).backend.shares_volumes
             if image.persistent or has_clones:
                 holds.hold_image(draft, draft.update(image))
                 found.images.append(oid)
@@ -171,7 +172,7 @@ def _doubt_fences(draft: Draft, found: Findings) -> None:
         fence = fences.parse(row.body)
         phases.begin_return(draft, draft.call.view(Host, fence.host_id), fence)
         for oid in fence.disconnected:  # they would be restarted, perhaps a second time
-            _lock(draft, oid, f"its host {fence.hostname} was on Ceph's blocklist")
+            _lock(draft, oid, f"its host {fence.hostname} was on {blocklist.TITLE}")
             found.locked.append(oid)
         fences.save(draft, fence)
 

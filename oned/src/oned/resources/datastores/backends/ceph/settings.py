@@ -5,13 +5,15 @@ from __future__ import annotations
 import re
 import uuid
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, cast
 
-from oned.agent.protocol import Ceph, Location
+from oned.agent.protocol import Location
+from oned.agent.protocol.disk_types.ceph import DISK_TYPE, Ceph
 from oned.config.kinds import is_host
 from oned.model.calls.failures import internal_error
-from oned.resources.datastores.model import Datastore
+from oned.resources.datastores.backends.interface import Settings
 from oned.template import types
+from oned.template.schema import Schema
 
 _PORT, _PORT_MAX = 6789, 65535
 _NAME = r"\w[\w.-]{0,63}"
@@ -43,22 +45,30 @@ SETTINGS: Mapping[str, types.Type[Any]] = {
     "CEPH_CONF": _PATH,
     "CEPH_KEY": _PATH,
 }
-"""They give access to whatever the hosts' keys can read, so only administrators may set them."""
+
+SCHEMA = Schema(
+    {
+        **SETTINGS,
+        "DRIVER": types.Choice("raw"),
+        "RBD_FORMAT": types.Unsupported("2"),
+        "CEPH_TRASH": types.UNSUPPORTED,
+    },
+    guarded=tuple(SETTINGS),
+)
+"""Checked whole, since a datastore may have had these attributes before it moved to Ceph."""
 
 
-def check(datastore: Datastore) -> None:
-    """Refuse settings that contradict each other or the drivers."""
-    has_pool, given = datastore.backend.has_pool, settings(datastore)
-    if not (datastore.is_system or datastore.is_dummy) and has_pool != (datastore.ds_mad == "ceph"):
-        raise internal_error("DS_MAD and TM_MAD must both be ceph, or neither.")
+def check(datastore: Settings) -> None:
+    """Refuse settings that contradict each other."""
+    given = settings(datastore)
     for name in ("CEPH_SECRET", "CEPH_KEY"):
         if name in given and "CEPH_USER" not in given:
             raise internal_error(f"{name} needs CEPH_USER.")
 
 
-def settings(datastore: Datastore) -> dict[str, str]:
+def settings(datastore: Settings) -> dict[str, str]:
     """The settings that a datastore has, in canonical form; none unless it is on Ceph."""
-    if not datastore.backend.has_pool:
+    if datastore.backend.disk_type != DISK_TYPE:
         return {}
     texts = {name: types.bare(datastore.template.get(name)) for name in SETTINGS}
     return {"POOL_NAME": "one"} | {
@@ -66,11 +76,11 @@ def settings(datastore: Datastore) -> dict[str, str]:
     }
 
 
-def pool(datastore: Datastore) -> str:
+def pool(datastore: Settings) -> str:
     return settings(datastore).get("POOL_NAME", "")
 
 
-def connection(datastore: Datastore) -> Ceph:
+def connection(datastore: Settings) -> Ceph:
     given = settings(datastore)
     user, config, key_file = (given.get(it, "") for it in ("CEPH_USER", "CEPH_CONF", "CEPH_KEY"))
     # The same on all hosts, and for as long as the datastore exists: a domain takes it along.
@@ -85,10 +95,10 @@ def connection(datastore: Datastore) -> Ceph:
     )
 
 
-def location(datastore: Datastore, name: str) -> Location:
-    return Location(host="", path=name, ceph=connection(datastore))
+def location(datastore: Settings, name: str) -> Location:
+    return cast("Location", {"host": "", "path": name, "ceph": connection(datastore)})
 
 
-def is_same_cluster(one: Datastore, other: Datastore) -> bool:
+def is_same_cluster(one: Settings, other: Settings) -> bool:
     first, second = connection(one), connection(other)
     return (set(first["monitors"]), first["config"]) == (set(second["monitors"]), second["config"])

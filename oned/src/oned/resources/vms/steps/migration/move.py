@@ -44,7 +44,7 @@ class Move(Operation):
             pci.check_memory_can_be_saved(vm)
         if self.enforce:
             checks.check_capacity(vm, host, datastore)
-        if datastore.backend.is_shared and datastore.oid != vm.current_history.ds_id:
+        if datastore.backend.shares_directories and datastore.oid != vm.current_history.ds_id:
             size_mb = volumes.system_mb(vm.spec.vectors("DISK"))
             run.draft.edit(Datastore, datastore.oid).debit(size_mb)
         new_cluster = -1 if host.cluster_id == vm.current_history.cid else host.cluster_id

@@ -114,4 +114,4 @@ def _directory(run: Run, role: Role, *, is_remote: bool) -> Location:
 
 
 def _is_shared(run: Run) -> bool:
-    return run.call.load(Datastore, run.placement(Role.HOME).ds_id).backend.is_shared
+    return run.call.load(Datastore, run.placement(Role.HOME).ds_id).backend.shares_directories

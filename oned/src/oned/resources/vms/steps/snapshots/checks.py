@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from oned.model.access.permissions import Right
 from oned.model.calls.failures import action_error
 from oned.resources import datastores
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, backends
 from oned.resources.datastores.backends import Backend
 from oned.resources.images import Image
 from oned.resources.vms.lifecycle import Run
@@ -62,10 +62,11 @@ def reserve_space(run: Run, disk: Mapping[str, str], size_mb: int) -> None:
     if datastore.is_system and not run.is_stored:
         growth = {**disk, "SIZE": str(size_mb), "DISK_SNAPSHOT_TOTAL_SIZE": "0"}
         devices.check_space(call, run.vm, growth, datastore)
-        if datastore.backend.is_shared:
+        if datastore.backend.shares_directories:
             run.draft.edit(Datastore, datastore.oid).debit(size_mb)
 
 
 def _datastore_id(vm: Vm, disk: Mapping[str, str]) -> int:
-    is_with_image = "IMAGE_ID" in disk and (volumes.is_in_place(disk) or volumes.is_pooled(disk))
+    is_beside = backends.of_disk(disk).disk_type.clones_beside_image
+    is_with_image = "IMAGE_ID" in disk and (volumes.is_in_place(disk) or is_beside)
     return int(disk["DATASTORE_ID"]) if is_with_image else vm.current_history.ds_id

@@ -1,0 +1,236 @@
+"""What a storage backend declares and decides on the server. All of it is pure.
+
+The defaults suit a backend whose images and disks are named volumes outside the VM's directory.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, MutableMapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Protocol
+
+from lxml import etree
+
+from oned.agent.protocol import Disk, Location, Machine, Measure
+from oned.agent.protocol.disk_types import DiskType
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.tables.levels import Level
+from oned.template import Template, types
+
+FS = "fs"
+"""The DS_MAD of images that are files."""
+
+
+class Settings(Protocol):
+    """What a backend sees of a datastore."""
+
+    oid: int
+    name: str
+    ds_mad: str
+    base_path: str
+    template: Template
+
+    @property
+    def backend(self) -> Backend: ...
+    @property
+    def is_system(self) -> bool: ...
+    @property
+    def is_backup(self) -> bool: ...
+    @property
+    def is_dummy(self) -> bool: ...
+    @property
+    def storage_host(self) -> str: ...
+
+
+class Source(NamedTuple):
+    """The image of a disk. ``datastore`` reads a row that changes often: call it only if needed."""
+
+    format: str
+    datastore: Callable[[], Settings]
+
+
+class Imports(NamedTuple):
+    """What an import must know of OpenNebula's driver for a backend.
+
+    Attributes:
+        files: its files of shell variables, with their directories below /var/lib/one/remotes.
+        defaults: the lines that OpenNebula ships in them, as ``NAME=value``.
+        inherited: the variables that a datastore takes from there unless it has its own, each
+            with a noun for messages.
+        backup_format: the FORMAT of its own incremental backups.
+    """
+
+    files: Mapping[str, str] = {}
+    defaults: tuple[str, ...] = ()
+    inherited: Mapping[str, str] = {}
+    backup_format: str | None = None
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Backend(ABC):
+    """A storage backend. Code asks for a capability or calls a method, and never compares names.
+
+    Attributes:
+        name: its key in ``stores`` of the host's half.
+        title: names it in messages.
+        tm_mads: the values of TM_MAD that select it.
+        level: the zone level from which it can hold the volumes of VMs.
+        shares_volumes: all hosts reach its volumes. They count against the datastore instead of
+            a host, any host can work on them, and images that need no clone are used in place.
+        shares_directories: all hosts see the same directory of a VM, with its memory and firmware.
+        can_migrate: a VM can move to another system datastore of this backend.
+        can_migrate_live: it can do so while it runs.
+        can_snapshot: its disks and images can have snapshots.
+        can_resize_live: it can grow the disk of a running guest.
+        can_preallocate: it honours SPARSE = NO.
+        only_format: that of all its images and disks; empty if they may be raw or qcow2.
+        thin_formats: the formats of the images that it clones without copying them.
+        system_snapshot_formats: the formats of the disks that can hold system snapshots.
+        tracked_formats: the formats of the disks that can have incremental backups.
+        has_image_files: its images are files. Others are staged in a file on their way in or out.
+        has_several_bridges: BRIDGE_LIST may name more than one host.
+        shows_errors: an image datastore shows a failed measurement as ERROR, as the others do.
+        blocklist: names its means to fence a host in messages; empty if it cannot fence.
+        cdrom_type: the TYPE of a DISK that is a CD-ROM.
+        volume_item: the item of a DISK that has the name of its volume.
+        settings: the attributes that it adds to datastores. They give access to whatever the
+            hosts can reach, so only administrators may set them. Each DISK shows a copy.
+        fixed_settings: those that cannot change while the datastore is in use.
+    """
+
+    name: str
+    title: str
+    tm_mads: tuple[str, ...]
+    ds_mad: str
+    disk_type: DiskType
+    level: Level
+    shares_volumes: bool
+    shares_directories: bool = False
+    can_migrate: bool = False
+    can_migrate_live: bool = False
+    can_snapshot: bool = False
+    can_resize_live: bool = False
+    can_preallocate: bool = False
+    only_format: str = ""
+    thin_formats: tuple[str, ...] = ()
+    system_snapshot_formats: tuple[str, ...] = ()
+    tracked_formats: tuple[str, ...] = ()
+    has_image_files: bool = False
+    has_several_bridges: bool = False
+    shows_errors: bool = True
+    blocklist: str = ""
+    cdrom_type: str = "CDROM"
+    volume_item: str = "VOLUME_NAME"
+    settings: Mapping[str, types.Type[Any]] = field(default_factory=dict)
+    fixed_settings: tuple[str, ...] = ()
+    imports: Imports = field(default_factory=Imports)
+
+    # Datastores
+
+    def check(self, datastore: Settings) -> None:
+        """Validate and complete a datastore's template, or raise ``Failure``."""
+        has_images = not (datastore.is_system or datastore.is_backup or datastore.is_dummy)
+        if has_images and datastore.ds_mad != self.ds_mad:
+            driver = self.ds_mad if datastore.ds_mad == FS else datastore.ds_mad
+            raise internal_error(f"DS_MAD and TM_MAD must both be {driver}, or neither.")
+
+    def read_settings(self, datastore: Settings) -> dict[str, str]:
+        """Return the ``settings`` that a datastore has, in canonical form."""
+        texts = {name: types.bare(datastore.template.get(name)) for name in self.settings}
+        return {name: self.settings[name].canonical(text) for name, text in texts.items() if text}
+
+    def system_attributes(self) -> dict[str, str]:
+        """The capabilities as OpenNebula shows them in a system datastore's template."""
+        return {
+            "SHARED": types.BOOLEAN.format(self.shares_volumes),
+            "DS_MIGRATE": types.BOOLEAN.format(self.can_migrate),
+            "DS_LIVE_MIGRATE": types.BOOLEAN.format(self.can_migrate_live),
+            "DS_MIGRATE_SNAP": "NO",
+        }
+
+    def image_attributes(self) -> dict[str, str]:
+        """The same for an image datastore."""
+        clones = "SELF" if self.disk_type.clones_beside_image else "SYSTEM"
+        return {"LN_TARGET": "NONE", "CLONE_TARGET": clones}
+
+    def measure(self, datastore: Settings) -> Measure:
+        """Build the query for a datastore's space."""
+        backend = self.disk_type.backend
+        return Measure(query="measure", directory=datastore.base_path, backend=backend)
+
+    def vm_of(self, orphan: str) -> str:
+        """Return the ID of the VM that a reported orphan is named after; else any other text."""
+        return orphan
+
+    def locate(self, datastore: Settings, name: str) -> Location:  # noqa: ARG002
+        """Tell hosts where a volume is, with the datastore's present settings."""
+        return Location(host="", path=name, backend=self.disk_type.backend)
+
+    def fence_scope(self, datastore: Settings) -> dict[str, Any] | None:  # noqa: ARG002
+        """Tell a host whose ``blocklist`` guards a datastore; None if it cannot fence."""
+        return None
+
+    # Images
+
+    @abstractmethod
+    def name_image(self, call: Call, datastore: Settings, image_id: int) -> str:
+        """Choose the SOURCE of a new image."""
+
+    @abstractmethod
+    def owns_image(self, call: Call, datastore: Settings, image_id: int, source: str) -> bool:
+        """Whether this zone created a SOURCE, so that it is deleted with its image."""
+
+    @abstractmethod
+    def check_source(self, source: str, disk_format: str) -> None:
+        """Refuse a SOURCE and FORMAT that an administrator wants to register."""
+
+    def check_clone(self, source: Settings, target: Settings) -> None:  # noqa: B027
+        """Refuse to clone an image between two datastores of this disk type."""
+
+    def locate_image(self, datastore: Settings, source: str, owner: str) -> Location:
+        """As ``locate``. A name may be given out again, so the host checks the ``owner``."""
+        return {**self.locate(datastore, source), "owner": owner}
+
+    # Disks. Backends with the same disk type must decide these alike.
+
+    @abstractmethod
+    def bind(
+        self, disk: MutableMapping[str, str], vm_id: int, system: Settings, image: Source | None
+    ) -> None:
+        """Record in a DISK what it is in a system datastore, with its name in ``volume_item``."""
+
+    def bind_volatile(self, disk: MutableMapping[str, str], system: Settings) -> None:
+        """For ``bind``: record that a volatile DISK is a volume of this system datastore."""
+        disk.update(self.read_settings(system), DATASTORE=system.name, DATASTORE_ID=str(system.oid))
+        disk["DISK_TYPE"] = self.disk_type.name
+        if self.only_format:
+            disk.update(FORMAT=self.only_format, DRIVER=self.only_format)
+
+    def unbind(self, disk: MutableMapping[str, str]) -> None:
+        """Undo ``bind`` for a volatile DISK whose VM is recreated, perhaps in another datastore."""
+        for name in (self.volume_item, "DATASTORE", "DATASTORE_ID", *self.settings):
+            disk.pop(name, None)
+        disk["DISK_TYPE"] = "FILE"
+
+    def plan_creation(self, disk: Mapping[str, str], snapshots: list[int], order: Disk) -> None:  # noqa: ARG002
+        """Add to an order how a bound DISK is created. ``snapshots`` are those of its image."""
+        order["kind"] = "thin" if order["source"] and self.thin_formats else "copy"
+
+    @abstractmethod
+    def add_source(self, node: etree._Element, machine: Machine, disk: Disk) -> None:
+        """Name a volume and its whole backing chain in libvirt's ``<disk>``."""
+
+    # VMs of OpenNebula
+
+    def recognize(self, disk: MutableMapping[str, str]) -> None:  # noqa: B027
+        """Set DISK_TYPE if an imported DISK is this backend's, but is too old to say so."""
+
+    def bind_imported(self, disk: MutableMapping[str, str], vm_id: int, system: Settings) -> None:
+        """As ``bind``, for a volume that OpenNebula has created."""
+        self.bind(disk, vm_id, system, None)
+
+    def locate_checkpoint(self, system: Settings, vm_id: int) -> Location | None:  # noqa: ARG002
+        """Return the volume in which OpenNebula keeps a guest's memory; None for a file."""
+        return None
