@@ -11,8 +11,8 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from oned.agent.protocol import Disk, disk_types
-from oned.resources.datastores.backends.files import LOCAL as LOCAL  # noqa: PLC0414
-from oned.resources.datastores.backends.interface import Backend as Backend  # noqa: PLC0414
+from oned.resources.datastores.backends.files import LOCAL as LOCAL
+from oned.resources.datastores.backends.interface import Backend as Backend
 
 
 def _discover() -> tuple[Backend, ...]:

@@ -69,7 +69,7 @@ class RestoreBackup(Operation):
 
     @step(None, seconds=COPY_SECONDS)
     def settle(self, run: Run) -> Work:
-        """After an error or `recover --failure`: delete the copies, and roll overwritten disks back."""
+        """After an error or `recover --failure`: delete the copies, and undo overwrites."""
         return self._order(run, "settle-restore")
 
     @settle.result
