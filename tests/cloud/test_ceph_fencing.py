@@ -21,7 +21,8 @@ from oned.model.vm_states import State
 from proof.orders import Subject
 from tests.cloud.ceph_cloud import Pool
 from tests.cloud.contract_hosts import JOURNAL, do
-from tests.cloud.storage_hosts import CLUSTER, RealPair
+from tests.cloud.storage_hosts import RealPair
+from tests.cloud.storage_hosts.ceph import CLUSTER
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 

@@ -5,11 +5,11 @@ from contextlib import closing
 
 import pytest
 
-from oned.resources.datastores.backends import CEPH
+from oned.resources.datastores.backends.ceph import CEPH
 from proof.orders import Subject
 from proof.sim.cloud.hypervisor import Observer
 from tests.cloud.contract_hosts import do, send
-from tests.cloud.storage_hosts import CLUSTER, SimulatedCephPair
+from tests.cloud.storage_hosts.ceph import CLUSTER, SimulatedCephPair
 from tests.cloud.test_storage_contract import Guest
 
 

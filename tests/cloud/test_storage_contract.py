@@ -1,72 +1,105 @@
-"""The contract of every storage backend, on simulated hosts and on real ones."""
+"""The contract of every storage backend, on simulated hosts and on real ones.
+
+The backends are discovered, and their declared capabilities select the tests. ``storage_hosts``
+must have hosts for each.
+"""
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing, closing
+from posixpath import dirname
 from typing import Any
 
 import pytest
 from lxml import etree
 
 from lab.hostlab.lab import Lab
+from oned import fsck
 from oned.agent import storage
-from oned.agent.protocol import Order
-from oned.resources.datastores.backends import BY_TM_MAD, Backend
+from oned.agent.protocol import Location, Order, disk_types
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables import orders
+from oned.resources.datastores import Datastore, backends, measurements
+from oned.resources.datastores.backends import Backend
+from oned.resources.datastores.backends.interface import Source
+from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.images import Image
+from oned.resources.reactions import results
+from oned.resources.vms.model import Vm as StoredVm
 from oned.resources.vms.storage import volumes
+from oned.template import Template
+from proof.discovery import modules_of
 from proof.orders import DATASTORES, Subject, Vm, disk
+from tests.cloud import storage_hosts
 from tests.cloud.contract_hosts import do, send
-from tests.cloud.storage_hosts import (
-    SHARED,
-    Pair,
-    RealCephPair,
-    RealPair,
-    SimulatedCephPair,
-    SimulatedPair,
-    locate,
-)
+from tests.cloud.storage_hosts import SHARED, SHARED_ID, Pair, SimulatedPair
+from tests.oned.resources.support import storage_zone
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 
-BACKENDS = {it.name: it for it in BY_TM_MAD.values()}
 KINDS = [
     pytest.param(it, kind, id=f"{it.name}-{kind}")
-    for it in BACKENDS.values()
-    for kind, has in (("copy", True), ("thin", it.thin_formats), ("link", it.is_central))
+    for it in backends.ALL
+    for kind, has in (("copy", True), ("thin", it.thin_formats), ("link", it.shares_volumes))
     if has
 ]
-shared, central, pooled = (
-    pytest.mark.parametrize(
-        "backend", [it for it in BACKENDS.values() if getattr(it, has)], ids=lambda it: it.name
+
+
+def where(is_able: Callable[[Backend], object]) -> pytest.MarkDecorator:
+    able = list(filter(is_able, backends.ALL))
+    return pytest.mark.parametrize("backend", able, ids=lambda it: it.name)
+
+
+def is_outside(backend: Backend) -> bool:
+    return not backend.disk_type.is_in_directory
+
+
+def datastore_of(backend: Backend) -> Datastore:
+    template = Template.parse(storage_hosts.of(backend).SETTINGS)
+    return Datastore(
+        oid=SHARED_ID, name="test", tm_mad=backend.tm_mads[0], base_path=SHARED, template=template
     )
-    for has in ("is_shared", "is_central", "has_pool")
-)
 
 
 class Guest(Vm):
-    """A VM with one volume, which libvirt gets as the server names it."""
+    """A VM with one volume, which the server's half names for the host and for libvirt.
+
+    A ``thin`` one is a copy on a backend without thin clones.
+    """
 
     def __init__(self, backend: Backend, image: str, kind: str = "copy") -> None:
         super().__init__()
-        self.backend, self.epoch = backend, 1
-        if backend.is_shared:
+        self.backend, self.datastore, self.epoch = backend, datastore_of(backend), 1
+        if backend.shares_directories:
             self.directory = f"{SHARED}/{self.oid}"
         self.disk = image if kind == "link" else f"{self.directory}/disk.0"
-        self.volume = disk(image, disk_format="qcow2") | {"kind": kind}
-        if backend.has_pool:
-            self.disk = image if kind == "link" else f"{image}-{self.oid}-0"
-            self.volume |= {"format": "raw", "source": locate(image), "volume": locate(self.disk)}
+        self.volume = disk(image, disk_format=backend.only_format or "qcow2")
+        self.volume["kind"] = "copy" if kind == "thin" and not backend.thin_formats else kind
+        if is_outside(backend):
+            item = {"DISK_ID": "0", "IMAGE_ID": "0", "SOURCE": image}
+            item["CLONE"] = "NO" if kind == "link" else "YES"
+            source = Source(self.volume["format"], lambda: self.datastore)
+            backend.bind(item, self.oid, self.datastore, source)
+            self.disk = item[backend.volume_item]
+            self.volume |= {"source": self.locate(image), "volume": self.locate(self.disk)}
+
+    def locate(self, name: str) -> Location:
+        return self.backend.locate(self.datastore, name)
 
     def order(self, action: str, seconds: int = 600, **arguments: Any) -> Order:
         order = super().order(action, seconds, **arguments)
         order["work"]["machine"].update(storage=self.backend.name, epoch=self.epoch)
-        if self.backend.has_pool:
+        if is_outside(self.backend):
             order["work"]["machine"]["volumes"] = [self.volume]
             order["work"].setdefault("with_volumes", True)
         return order
 
     def take_over(self) -> Order:
-        return self.order("take-over", disks=None if self.backend.is_shared else [], port=0)
+        return self.order(
+            "take-over", disks=None if self.backend.shares_directories else [], port=0
+        )
 
     def create(self) -> Order:
         return self.order("prepare", disks=[self.volume])
@@ -86,12 +119,8 @@ class Guest(Vm):
 
 @pytest.fixture(params=["simulated", "real"])
 async def pair(request: pytest.FixtureRequest, backend: Backend) -> AsyncIterator[Pair]:
-    if request.param == "simulated":
-        made = SimulatedCephPair() if backend.has_pool else SimulatedPair()
-    elif backend.has_pool:
-        made = RealCephPair(*map(request.getfixturevalue, ("lab", "ceph")))
-    else:
-        made = RealPair(request.getfixturevalue("lab"))
+    hosts = storage_hosts.of(backend)
+    made = hosts.Simulated() if request.param == "simulated" else hosts.real(request)
     with closing(made):
         await made.connect()
         yield made
@@ -103,8 +132,69 @@ async def refused(host: Any, order: Order, reason: str) -> None:
     assert reason in result["message"]
 
 
-def test_each_backend_has_both_halves() -> None:
-    assert BACKENDS.keys() == storage.BACKENDS.keys()
+def test_each_backend_has_both_halves_and_test_hosts() -> None:
+    folders = {it.backend for it in disk_types.declared()}
+    assert {it.disk_type for it in backends.ALL} == set(disk_types.declared())
+    assert storage.backends().keys() == folders
+    assert {it.__name__.rpartition(".")[2] for it in modules_of(storage_hosts.__name__)} == folders
+    stores = [name for it in storage.backends().values() for name in it.stores]
+    assert sorted(stores) == sorted(it.name for it in backends.ALL)
+    drivers = [driver for it in backends.ALL for driver in it.tm_mads]
+    assert len(drivers) == len(set(drivers))
+
+
+@where(lambda _backend: True)
+@pytest.mark.parametrize("pair", ["simulated"], indirect=True)
+async def test_a_host_carries_out_the_servers_orders(pair: SimulatedPair, backend: Backend) -> None:
+    """From new datastores to a guest that writes, and back, with fsck's own count at each step."""
+    host = pair.hosts[0]
+
+    async def settle(result: int) -> int:
+        while rows := orders.ROWS.find(zone):
+            row = orders.OpenOrder.parse(rows[0].body)
+            outcome = await send(host, row.order)
+            assert outcome["outcome"] == "done", outcome
+            zone.decide(results.finish, row, outcome)
+        assert not fsck.check(zone)
+        return result
+
+    async def add_datastore(text: str) -> int:
+        text += f" TM_MAD={backend.tm_mads[0]} {storage_hosts.of(backend).SETTINGS}"
+        oid = zone(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(text), -1)
+        if backend.shares_directories:
+            pair.share_datastore(oid)
+        if (made := Datastore.load(zone, oid)).has_own_space:
+            found = await host.ask(measurements.query(new_call(zone, ONEADMIN), made))
+            assert found["space"]["free_mb"]
+            zone.decide(measurements.record, oid, found)
+        return oid
+
+    with closing(storage_zone.prepared(Known())) as zone:
+        host_id = zone(ONEADMIN, "one.host.allocate", "node", "kvm", "kvm", -1)
+        with zone.draft() as draft:
+            draft.edit(Host, host_id).state = MONITORED
+        images = await add_datastore(f"NAME=images DS_MAD={backend.ds_mad} BRIDGE_LIST=a")
+        system = await add_datastore("NAME=vms TYPE=SYSTEM_DS")
+        os = await settle(storage_zone.allocate(zone, name="os", datastore=images))
+        copy = await settle(zone(ALICE, "one.image.clone", os, "kept", -1))
+        zone(ALICE, "one.image.persistent", copy, True)
+        sources = [Image.load(zone, oid).source for oid in (os, copy)]
+        text = "CPU=1 MEMORY=64 DISK=[IMAGE=os, SIZE=30] DISK=[IMAGE=kept] DISK=[TYPE=fs, SIZE=5]"
+        vm = zone(ALICE, "one.vm.allocate", TemplateArgument.parse(text), True)
+        await settle(zone(ONEADMIN, "one.vm.deploy", vm, host_id, False, system, ""))
+        stored = StoredVm.load(zone, vm)
+        assert stored.lifecycle_state.name == "RUNNING"
+        disks = stored.spec.vectors("DISK")
+        assert {backends.of_disk(it).disk_type for it in disks} == {backend.disk_type}
+        names = [it[backend.volume_item] for it in disks] if is_outside(backend) else []
+        assert all(map(pair.exists, names))
+        pair.domain(stored.spec.vector("OS")["UUID"]).write(1)
+        await settle(zone(ALICE, "one.vm.action", "terminate-hard", vm))
+        assert list(map(pair.writes, sources)) == [0, 1]
+        for oid in (os, copy):
+            await settle(zone(ALICE, "one.image.delete", oid, False))
+        assert not any(map(pair.exists, (*sources, *names)))
+        assert not any(storage_zone.used(zone).values())
 
 
 @pytest.mark.parametrize(("backend", "kind"), KINDS)
@@ -122,14 +212,14 @@ async def test_a_volume_lasts_until_it_is_deleted(pair: Pair, backend: Backend, 
     assert pair.writes(image) == (kind == "link")
 
 
-@central
+@where(lambda it: it.shares_volumes)
 async def test_a_former_host_can_change_nothing(pair: Pair, backend: Backend) -> None:
     (old, new), vm = pair.hosts, Guest(backend, pair.new_image(), "thin")
     await do(old, vm.create())
     late = [vm.start(), vm.create(), *map(vm.order, ("activate", "delete"))]
     late += [vm.change("resize-disk"), vm.change("revert-disk-snapshot", snapshot=0)]
     late += [vm.order("delete-disk", disk=vm.volume), vm.take_over()]
-    late += [vm.order("cleanup")] if backend.is_shared else []
+    late += [vm.order("cleanup")] if backend.shares_directories else []
     release = vm.order("release")
     vm.epoch = 2
     await do(new, vm.take_over())
@@ -140,7 +230,7 @@ async def test_a_former_host_can_change_nothing(pair: Pair, backend: Backend) ->
     await pair.let_guest_write(vm, vm.disk, 1)
 
 
-@shared
+@where(lambda it: it.shares_directories)
 async def test_a_running_guest_locks_its_files(pair: Pair, backend: Backend) -> None:
     (old, new), image = pair.hosts, pair.new_image()
     vm = Guest(backend, image, "thin")
@@ -161,7 +251,7 @@ async def test_a_running_guest_locks_its_files(pair: Pair, backend: Backend) -> 
     await pair.let_guest_write(vm, vm.disk, 1)
 
 
-@pooled
+@where(lambda it: is_outside(it) and it.shares_volumes)
 async def test_an_open_volume_gets_no_second_writer(pair: Pair, backend: Backend) -> None:
     (old, new), vm = pair.hosts, Guest(backend, pair.new_image(), "thin")
     await do(old, vm.create(), vm.start())
@@ -175,7 +265,7 @@ async def test_an_open_volume_gets_no_second_writer(pair: Pair, backend: Backend
     await do(new, vm.take_over() | {"timeout_seconds": 20})
 
 
-@pooled
+@where(is_outside)
 async def test_the_volume_of_another_vm_stays(pair: Pair, backend: Backend) -> None:
     host, image = pair.hosts[0], pair.new_image()
     former, vm, third = (Guest(backend, image, "thin") for _ in range(3))
@@ -186,21 +276,21 @@ async def test_the_volume_of_another_vm_stays(pair: Pair, backend: Backend) -> N
     assert pair.writes(former.disk) == 1
     await do(host, vm.create())
     await refused(host, former.start(), "belongs to another VM")
-    pool = {"directory": "one", "ceph": locate(image)["ceph"], "vms": []}
-    (aside,) = (await host.ask({"query": "measure", **pool}))["orphans"]
-    assert (pair.writes(former.disk), pair.writes(f"one/{aside}")) == (0, 1)
-    third.volume["volume"] = locate(pair.new_image())
+    query = {**backend.measure(vm.datastore), "vms": [former.oid]}
+    (aside,) = (await host.ask(query))["orphans"]
+    assert (pair.writes(former.disk), pair.writes(f"{dirname(former.disk)}/{aside}")) == (0, 1)
+    third.volume["volume"] = third.locate(pair.new_image())
     await refused(host, third.create(), "this zone did not create it")
 
 
-@pooled
+@where(lambda it: is_outside(it) and it.can_snapshot)
 async def test_a_volume_of_another_owner_is_not_reverted(pair: Pair, backend: Backend) -> None:
     host, owner = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
     await do(host, owner.create(), owner.change("create-disk-snapshot", snapshot=0), owner.start())
     await pair.let_guest_write(owner, owner.disk, 1)
     await do(host, owner.order("release"))
     alias = Guest(backend, owner.disk, "link")  # A persistent image has that volume as its SOURCE.
-    image = {"image": locate(owner.disk), "format": "raw", "snapshots": [0]}
+    image = {"image": owner.locate(owner.disk), "format": owner.volume["format"], "snapshots": [0]}
     for order in (
         *(alias.change(f"{verb}-disk-snapshot", snapshot=0) for verb in ("revert", "delete")),
         *(Subject().order(it, **image) for it in ("revert-image", "delete-image-snapshots")),
@@ -210,7 +300,7 @@ async def test_a_volume_of_another_owner_is_not_reverted(pair: Pair, backend: Ba
     assert pair.writes(owner.disk) == 1
 
 
-@pooled
+@where(lambda it: is_outside(it) and it.thin_formats)
 async def test_a_clone_has_the_changes_of_a_persistent_use(pair: Pair, backend: Backend) -> None:
     host, image = pair.hosts[0], pair.new_image()
     before, user, after = (Guest(backend, image, kind) for kind in ("thin", "link", "thin"))
@@ -220,7 +310,7 @@ async def test_a_clone_has_the_changes_of_a_persistent_use(pair: Pair, backend: 
     assert (pair.writes(before.disk), pair.writes(after.disk)) == (0, 1)
 
 
-@shared
+@where(lambda it: it.shares_directories)
 async def test_a_missing_mount_is_an_error(pair: Pair, backend: Backend) -> None:
     host, bare = pair.hosts[0], f"{DATASTORES}/51"
     vm = Guest(backend, f"{bare}/image", "link")
@@ -236,7 +326,7 @@ async def test_a_missing_mount_is_an_error(pair: Pair, backend: Backend) -> None
     assert not pair.exists(bare)
 
 
-@pytest.mark.parametrize("backend", BACKENDS.values(), ids=list(BACKENDS))
+@where(lambda _backend: True)
 async def test_a_checkpoint_is_restored_once(pair: Pair, backend: Backend) -> None:
     host, vm = pair.hosts[0], Guest(backend, pair.new_image())
     await do(host, vm.create(), vm.start())
@@ -251,7 +341,7 @@ async def test_a_checkpoint_is_restored_once(pair: Pair, backend: Backend) -> No
     await refused(host, vm.order("checkpoint", verb="save"), "stopped before")
 
 
-@pytest.mark.parametrize(("backend", "kind"), KINDS)
+@pytest.mark.parametrize(("backend", "kind"), [it for it in KINDS if it.values[0].can_snapshot])
 async def test_snapshots_keep_content_and_size(pair: Pair, backend: Backend, kind: str) -> None:
     host, image = pair.hosts[0], pair.new_image()
     vm = Guest(backend, image, kind)
@@ -268,7 +358,7 @@ async def test_snapshots_keep_content_and_size(pair: Pair, backend: Backend, kin
         return pair.writes(vm.disk), found["size_mb"], found["details"]["snapshots"]
 
     async def export(**arguments: int) -> int:
-        copy = locate(f"{image}-{Subject().name}") | {"owner": "image"}
+        copy = vm.locate(f"{image}-{Subject().name}") | {"owner": "image"}
         await do(host, vm.change("export-disk", image=copy, **arguments))
         assert not pair.is_thin(copy["path"])
         return pair.writes(copy["path"])
@@ -279,8 +369,9 @@ async def test_snapshots_keep_content_and_size(pair: Pair, backend: Backend, kin
     await change("create", 1)  # A restored zone does not know this one, and uses its ID again.
     await do(host, vm.start())
     await pair.let_guest_write(vm, vm.disk, 1)
-    await grow(12)
-    await grow(10)
+    size_mb = 12 if backend.can_resize_live else 8
+    await grow(size_mb)
+    await grow(size_mb - 2)
     await change("create", 1)
     assert (await export(), await export(snapshot=0)) == (1, 0)
     await refused(host, vm.change("revert-disk-snapshot", snapshot=0), "is running")
@@ -290,11 +381,11 @@ async def test_snapshots_keep_content_and_size(pair: Pair, backend: Backend, kin
     for _ in range(2):
         await change("delete", 0)
     await change("revert", 1)
-    assert await inspect() == (1, 12, [1])
+    assert await inspect() == (1, size_mb, [1])
     assert pair.is_thin(vm.disk) == (kind == "thin")
 
 
-@shared
+@where(lambda it: "qcow2" in it.thin_formats and it.system_snapshot_formats)
 async def test_a_system_snapshot_outlasts_its_domain(pair: Pair, backend: Backend) -> None:
     host, vm = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
 
@@ -315,7 +406,7 @@ async def test_a_system_snapshot_outlasts_its_domain(pair: Pair, backend: Backen
     assert (pair.writes(vm.disk), pair.is_thin(vm.disk)) == (1, True)
 
 
-@shared
+@where(lambda it: it.shares_directories)
 @pytest.mark.parametrize("pair", ["real"], indirect=True)
 async def test_the_former_name_of_a_disk_is_no_snapshot(
     pair: Pair, backend: Backend, lab: Lab

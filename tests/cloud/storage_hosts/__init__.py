@@ -1,19 +1,28 @@
-"""Two simulated hosts and two real ones that share a datastore, with the same means to observe."""
+"""Two simulated hosts and two real ones that share a datastore, with the same means to observe.
+
+Each storage backend has a module here, named like its folders, with:
+
+SETTINGS    the attributes that its datastores need on these hosts
+Simulated   a ``SimulatedPair`` that has its storage
+real        returns such a ``RealPair``, given pytest's ``request``
+"""
 
 from __future__ import annotations
 
 import asyncio
-from posixpath import basename
+from importlib import import_module
+from types import ModuleType
 from typing import Any
 
 from lab.hostlab import guests
-from lab.hostlab.ceph import POOL, USER, Ceph
 from lab.hostlab.lab import Lab
 from oned.agent.agent import Agent
-from oned.agent.protocol import Location, Token
+from oned.agent.protocol import Token
 from oned.controller.drivers.ssh.driver import SshDriver
+from oned.resources.datastores.backends import Backend
 from proof.orders import DATASTORES, Subject, Vm
 from proof.sim.cloud import ceph as simulated
+from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.files import Directory, DiskImage
 from proof.sim.cloud.hypervisor import Health, Hypervisor
 from proof.sim.cloud.system import SimSystem
@@ -22,17 +31,10 @@ from tests.cloud.contract_hosts import until
 SHARED_ID = 50
 SHARED = f"{DATASTORES}/{SHARED_ID}"
 TOKEN = Token(history="zone", term=1)
-CLUSTER: Any = {
-    **dict.fromkeys(("config", "key_file", "data_pool"), ""),
-    "monitors": [],
-    "user": USER,
-    "secret": "0e0e0e0e-0000-4000-8000-000000000001",
-}
 
 
-def locate(path: str) -> Location:
-    """A file, or an RBD image that is named ``pool/image``."""
-    return Location(host="", path=path) | ({} if path.startswith("/") else {"ceph": CLUSTER})
+def of(backend: Backend) -> ModuleType:
+    return import_module(f"{__name__}.{backend.disk_type.backend}")
 
 
 class RealPair:
@@ -74,35 +76,21 @@ class RealPair:
         await until(lambda: self.writes(path) == count)
 
 
-class RealCephPair(RealPair):
-    def __init__(self, lab: Lab, ceph: Ceph) -> None:
-        super().__init__(lab)
-        self._ceph = ceph
-
-    def new_image(self) -> str:
-        self._ceph.run("rbd", "import", guests.tiny(), name := f"{POOL}/{Subject().name}")
-        return name
-
-    def exists(self, path: str) -> bool:
-        return super().exists(path) if path[0] == "/" else basename(path) in self._ceph.images()
-
-    def writes(self, path: str) -> int:
-        return self._ceph.read_byte(path, 512)
-
-    def is_thin(self, path: str) -> bool:
-        return "parent:" in self._ceph.run("rbd", "info", path)
-
-
 class SimulatedPair:
     def __init__(self) -> None:
-        loop, mount = asyncio.get_running_loop(), Directory()
+        loop = asyncio.get_running_loop()
         self._nodes = {name: Hypervisor(name, loop) for name in ("a", "b")}
         for node in self._nodes.values():
             node.health = Health(copy_seconds=0.01, start_seconds=0.01)
             node.peers = self._nodes
-            node.files.find(DATASTORES).change({str(SHARED_ID): mount})
+        self.share_datastore(SHARED_ID)
         self._files = self._nodes["a"].files
         self.hosts: list[Any] = [Agent(SimSystem(it), TOKEN) for it in self._nodes.values()]
+
+    def share_datastore(self, oid: int) -> None:
+        mount = Directory()
+        for node in self._nodes.values():
+            node.files.find(DATASTORES).change({str(oid): mount})
 
     async def connect(self) -> None:
         for agent in self.hosts:
@@ -126,22 +114,11 @@ class SimulatedPair:
         return self._files.read(path).external
 
     async def let_guest_write(self, vm: Vm, _path: str, count: int) -> None:
-        (domain,) = (it.domains[vm.name] for it in self._nodes.values() if vm.name in it.domains)
-        domain.write(count)
+        self.domain(vm.name).write(count)
 
-
-class SimulatedCephPair(SimulatedPair):
-    def __init__(self) -> None:
-        super().__init__()
-        self.cluster = simulated.connect(it.files for it in self._nodes.values())
-        self.first, self._pool = self._nodes["a"], self.cluster.entries[POOL]
-
-    def new_image(self) -> str:
-        self._pool.change({(name := Subject().name): simulated.RbdImage(DiskImage())})
-        return f"{POOL}/{name}"
-
-    def is_thin(self, path: str) -> bool:
-        return self._pool.entries[basename(path)].parent is not None
+    def domain(self, uuid: str) -> Domain:
+        (found,) = (it.domains[uuid] for it in self._nodes.values() if uuid in it.domains)
+        return found
 
 
 Pair = RealPair | SimulatedPair

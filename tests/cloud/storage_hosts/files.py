@@ -1,0 +1,14 @@
+"""Hosts with nothing but their directories."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cloud.storage_hosts import RealPair, SimulatedPair
+
+SETTINGS = ""
+Simulated = SimulatedPair
+
+
+def real(request: pytest.FixtureRequest) -> RealPair:
+    return RealPair(request.getfixturevalue("lab"))
