@@ -57,7 +57,7 @@ def register(registry: Registry) -> None:
     )
     registry.read(
         "one.zone.migrations",
-        _migrations,
+        _data_migrations,
         integer("id"),
         where=Where.LEADER,
         rights=_NEEDED,
@@ -73,7 +73,7 @@ def register(registry: Registry) -> None:
     )
 
 
-def _migrations(call: Call, oid: int) -> str:
+def _data_migrations(call: Call, oid: int) -> str:
     if oid != call.zone_id:
         raise action_error("Data migrations are listed through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
