@@ -115,7 +115,7 @@ def _of_vm(vm: Object) -> Amounts:
     for cluster in ("", str(vm.first(RECORD).number("CID"))) if vm.state.is_on_host else ("",):
         yield from ((("VM", cluster, name), it) for name, it in amounts.items() if it)
     for nic in vm.each(*NICS):
-        # Release 0.3 also counted a router's NICs without a lease, until a migration marks them.
+        # A router's NICs without a lease count too, until a data migration marks them.
         if "NETWORK_ID" in nic and not ("VROUTER_UNCOUNTED" in nic and nic.is_yes("FLOATING_ONLY")):
             yield ("NETWORK", nic.text("NETWORK_ID"), "LEASES"), 1
 

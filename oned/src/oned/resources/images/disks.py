@@ -1,4 +1,4 @@
-"""How the disks of VMs take images and give them back."""
+"""Acquires and releases images for the disks of VMs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""From the template that a user wrote to what a VM is, and the images and leases that it holds."""
+"""Resolves a user's template into a VM's TEMPLATE, and takes its images and leases."""
 
 from __future__ import annotations
 

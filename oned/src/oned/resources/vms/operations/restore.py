@@ -39,7 +39,7 @@ class RestoreBackup(Operation):
         if backups.is_dummy(image) and vm.current_history.vm_mad != DUMMY:
             raise action_error(f"Backup {image.oid} is from a dummy host, and has no data")
         self.increment_id = backups.chain(image, self.increment_id)[-1]["id"]
-        # Older releases of OpenNebula did not record the disks.
+        # Older versions of OpenNebula did not record the disks.
         saved = image.backup_disk_ids or {int(it["DISK_ID"]) for it in settings.selected(vm)}
         is_chosen, self.disk_ids = bool(self.disk_ids), self.disk_ids or sorted(saved)
         writable = {int(disk["DISK_ID"]) for disk in settings.eligible(vm)}

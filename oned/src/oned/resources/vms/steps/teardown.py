@@ -62,7 +62,7 @@ class Teardown(Operation):
     @step(None, on=lambda self: self.role)
     def delete(self, run: Run) -> Work:
         """Delete the volumes of each placement, the newest first."""
-        # Release 0.2 knows only one order for both steps.
+        # Level 3 has only one order for both steps.
         work = run.control("delete" if run.call.has(Level.OPERATIONS) else "cleanup", self.role)
         work = records.purging(run.call, run.vm, work)
         return {**work, "with_volumes": True} if "volumes" in work["machine"] else work

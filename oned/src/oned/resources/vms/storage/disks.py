@@ -114,7 +114,7 @@ def is_cdrom(disk: Mapping[str, str]) -> bool:
 
 
 def is_read_only(disk: Mapping[str, str]) -> bool:
-    """Release 0.2 stored other spellings of YES, and left those disks writable."""
+    """A disk stored at level 3 may have another spelling of YES, and is writable then."""
     return disk.get("READONLY", "").upper() == "YES"
 
 

@@ -28,7 +28,7 @@ _MODE = "TM_MAD_SYSTEM"
 
 
 def check_mode(call: Call, vm: Vm) -> None:
-    """Refuse a new VM whose TM_MAD_SYSTEM a leader of an earlier release would ignore."""
+    """Refuse a new VM whose TM_MAD_SYSTEM a server of a lower level would ignore."""
     if backend := BY_TM_MAD.get(mode := vm.spec.get(_MODE).lower()):
         call.require(backend.level, f"{_MODE} {mode}")
 
