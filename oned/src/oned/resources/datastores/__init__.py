@@ -2,12 +2,7 @@
 
 from oned.resources.datastores.methods import RESOURCE, register
 from oned.resources.datastores.model import Datastore, Type
-from oned.resources.datastores.space import (
-    check_space,
-    is_checked,
-    required_target,
-    target,
-)
+from oned.resources.datastores.space import check_space, is_checked, required_target, target
 
 __all__ = [
     "RESOURCE",

@@ -4,14 +4,7 @@ from __future__ import annotations
 
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms.lifecycle import (
-    COMMIT,
-    Kind,
-    Next,
-    Operation,
-    Role,
-    Run,
-)
+from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Role, Run
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown

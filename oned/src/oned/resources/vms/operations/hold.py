@@ -4,13 +4,7 @@ from __future__ import annotations
 
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms.lifecycle import (
-    COMMIT,
-    Kind,
-    Next,
-    Operation,
-    Run,
-)
+from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run
 
 
 class Hold(Operation):

@@ -5,14 +5,7 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms.lifecycle import (
-    COMMIT,
-    Kind,
-    Next,
-    Operation,
-    Run,
-    step,
-)
+from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.operations import suspend
 from oned.resources.vms.steps import power
 

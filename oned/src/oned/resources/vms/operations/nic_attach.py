@@ -6,16 +6,7 @@ from oned.agent.protocol import Result, Work
 from oned.model.calls.failures import referenced
 from oned.model.vm_states import State
 from oned.resources.vms.contextualization import context
-from oned.resources.vms.lifecycle import (
-    ABORT,
-    COMMIT,
-    FAIL,
-    Kind,
-    Next,
-    Operation,
-    Run,
-    step,
-)
+from oned.resources.vms.lifecycle import ABORT, COMMIT, FAIL, Kind, Next, Operation, Run, step
 from oned.resources.vms.steps.hotplug import devices, orders
 from oned.template import Vector
 

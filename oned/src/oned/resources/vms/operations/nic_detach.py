@@ -9,15 +9,7 @@ from oned.model.calls.registry import Registry, integer
 from oned.model.vm_states import State
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.contextualization import context
-from oned.resources.vms.lifecycle import (
-    ABORT,
-    COMMIT,
-    Kind,
-    Next,
-    Operation,
-    Run,
-    step,
-)
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.network import routers
 from oned.resources.vms.operations import pci_devices
 from oned.resources.vms.steps.hotplug import devices, methods, orders

@@ -5,15 +5,7 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms.lifecycle import (
-    ABORT,
-    COMMIT,
-    Kind,
-    Next,
-    Operation,
-    Run,
-    step,
-)
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.steps import power
 
 _HISTORY_ACTIONS = {False: 19, True: 20}

@@ -5,13 +5,7 @@ from __future__ import annotations
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.lifecycle import (
-    COMMIT,
-    Kind,
-    Next,
-    Role,
-    Run,
-)
+from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Role, Run
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, Teardown
 from oned.resources.vms.storage.stored_files import STORED

@@ -26,11 +26,7 @@ from oned.resources.vms.lifecycle import deployment, group_membership
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nics
 from oned.resources.vms.scheduler import demands, networks
-from oned.resources.vms.scheduler.choice import (
-    NoPlacement,
-    Placement,
-    choose,
-)
+from oned.resources.vms.scheduler.choice import NoPlacement, Placement, choose
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening, requirements
 from oned.resources.vms.storage import volumes

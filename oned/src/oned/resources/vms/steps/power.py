@@ -6,9 +6,7 @@ import re
 
 from oned.agent.protocol import Result
 from oned.model.vm_states import State
-from oned.resources.vms.lifecycle import (
-    Run,
-)
+from oned.resources.vms.lifecycle import Run
 
 UP = (State.RUNNING, State.UNKNOWN)
 HIDDEN = ("reboot", "wake", "inspect")

@@ -8,16 +8,7 @@ from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.vms.backups import rows as backups
 from oned.resources.vms.definition import spec
-from oned.resources.vms.lifecycle import (
-    COMMIT,
-    FAIL,
-    Next,
-    Operation,
-    Role,
-    Run,
-    engine,
-    step,
-)
+from oned.resources.vms.lifecycle import COMMIT, FAIL, Next, Operation, Role, Run, engine, step
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import orders
 from oned.resources.vms.steps.snapshots import records
