@@ -262,7 +262,8 @@ async def test_an_open_volume_gets_no_second_writer(pair: Pair, backend: Backend
         await refused(new, order | {"timeout_seconds": 0}, "in use by a guest")
     await do(new, vm.order("delete", with_volumes=False))
     assert pair.writes(vm.disk) == 1
-    await do(new, vm.take_over() | {"timeout_seconds": 20})
+    if backend.blocklist:  # It can evict the guest of a fenced host.
+        await do(new, vm.take_over() | {"timeout_seconds": 20})
 
 
 @where(is_outside)

@@ -122,7 +122,7 @@ async def _outcome(attempt: Attempt) -> Result:
     work = attempt.order["work"]
     action = _ACTIONS.get(work["action"])
     if action is None:
-        # No result: the order stays open for a leader of the release that wrote it.
+        # No result: the order stays open for a leader that knows the action.
         raise AgentError(f"This release cannot {work['action']}. Finish the zone's upgrade")
 
     async def act() -> Result:

@@ -1,1 +1,1 @@
-"""Carries out an order once, whatever dies: the journal, its locks, and the leader's token."""
+"""Carries out an order once, despite crashes: the journal, its locks, and the leader's token."""

@@ -1,6 +1,6 @@
 """The journal: a file for each VM and image, with its latest orders and their results.
 
-All agents on a host share it, those of other releases too: add optional keys, and keep the keys
+All agents on a host share it, those of other versions too: add optional keys, and keep the keys
 that you do not know. The arguments of orders are left out, because they may be secret.
 """
 

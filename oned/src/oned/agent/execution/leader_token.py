@@ -1,4 +1,4 @@
-"""The fencing token: which leader this host obeys."""
+"""The leader token: which leader this host obeys."""
 
 from __future__ import annotations
 

@@ -61,7 +61,7 @@ async def write_cd(
 
 
 def build_cd(variables: dict[str, str]) -> bytes:
-    """Return a CD that has only the variables. Kept for callers of release 0.2."""
+    """Return a CD that has only the variables."""
     return iso.build(_LABEL, CONTEXT_SCRIPT, _script(variables))
 
 

@@ -99,7 +99,7 @@ async def _check_pci_devices(attempt: Attempt, work: Boot) -> None:
 
 
 def _nics(work: Boot) -> list[Nic]:
-    """Orders of release 0.2 name only the bridges."""
+    """An order without NICs names only the bridges."""
     return work["machine"].get("nics") or [
         Nic(backend="bridge", bridge=it["name"], phydev=it["phydev"], tap="", mac="")
         for it in work["bridges"]

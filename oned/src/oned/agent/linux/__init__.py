@@ -1,4 +1,7 @@
-"""The primitives of ``oned.agent.system`` on a real host."""
+"""The primitives of ``system`` and ``facets`` on a real host: programs, libvirt and system calls.
+
+Nothing here knows about orders, because the simulator replaces this folder and would not test it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Network backends. Whatever gives a guest a NIC or takes one away runs these three steps."""
+"""Network backends and the firewall. Each action that adds or removes a NIC runs these steps."""
 
 from __future__ import annotations
 

@@ -50,7 +50,7 @@ class Segment:
     async def connect(self, link: Link, tap: str, former: Uplink | None) -> None:
         """Create the bridge and its uplink. A failed check leaves the old uplink in place."""
         bridge, network = self._bridge, link["network"]
-        if former and network not in self._links:  # booted by release 0.2, or the record is lost
+        if former and network not in self._links:  # no order named it, or the record is lost
             self._links[network] = {**link, "uplink": former, "version": -1}
             await self._save()
         known = self._links.get(network, link)

@@ -11,7 +11,7 @@ _VXLAN_HEADERS = 50
 
 
 def plain(nic: Nic) -> Link:
-    """The link of a NIC in an order of release 0.2, which does not name its network."""
+    """The link of a NIC in an order that does not name its network."""
     name = nic["phydev"]
     return Link(
         network="",

@@ -1,7 +1,7 @@
-"""What a leader and a host say to each other.
+"""What a leader and a host say to each other: the only part of the agent that decisions import.
 
-All of it is JSON, and is stored in the zone's tables and in the hosts' journals. Two releases read
-it during an upgrade: add optional keys, and never change what a key means.
+All of it is JSON, and is stored in the zone's tables and in the hosts' journals. During an upgrade,
+two versions read it: add optional keys, and never change what a key means.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ STAT_SECONDS = 50
 
 
 class Token(TypedDict):
-    """The fencing token of a leader; ``history`` is that of ``oned.model.tables.zone_history``."""
+    """The leader token; ``history`` is that of ``oned.model.tables.zone_history``."""
 
     history: str
     term: int
@@ -264,8 +264,8 @@ class Origin(_OriginOptions):
 
     With ``is_upload``, the path is a staging file that the server chose, and is not checked.
 
-    ``safe_addresses`` are the loopback and link-local networks that a URL may lead to. Orders of
-    release 0.2 lack the key, and keep that release's rule: ``LOOPBACK``.
+    ``safe_addresses`` are the loopback and link-local networks that a URL may lead to. An order
+    without the key allows ``LOOPBACK``.
     """
 
     path: str

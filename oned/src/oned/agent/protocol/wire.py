@@ -10,7 +10,7 @@ A request has an ``id``, the name of its ``call`` and that call's arguments. Eac
     cancel                                              none: ends call ``id``, unless it is a run
     ping                                                an empty reply
 
-Both ends are always of the same release, so unlike ``protocol`` this may change freely.
+Both ends are always of the same version, so unlike ``protocol`` this may change freely.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def pieces(text: str) -> list[str]:
 
 
 class Reply(TypedDict, total=False):
-    """``error`` ends a call without a result; ``fenced`` ends the connection."""
+    """``error`` ends a call without a result; ``fenced`` (a stale leader) ends the connection."""
 
     id: int
     progress: str

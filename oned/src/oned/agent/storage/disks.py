@@ -37,7 +37,7 @@ async def publish(
     """Have ``write`` fill a temporary file, and make that the target."""
     system, host, path = attempt.system, target["host"], target["path"]
     try:
-        # An agent that a new leader fenced off leaves its finished copy to the next one.
+        # An agent whose leader was replaced leaves its finished copy to the next one.
         temporary = attempt.noted(f"complete {path}")
         if not temporary or not await system.exists(temporary, host):
             await attempt.check()

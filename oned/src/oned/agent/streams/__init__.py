@@ -1,7 +1,7 @@
 """Programs that exchange raw bytes with a server, one process for each stream.
 
 Each module has ``serve(request, ready)``. It checks the request, calls ``ready``, and then uses
-standard input and output. Any server may start one, so there is no fencing token and no journal.
+standard input and output. Any server may start one, so there is no leader token and no journal.
 """
 
 READY = b"oned stream\n"

@@ -91,7 +91,7 @@ class RbdImage:
         if found is not None:
             await self.set_aside(found)
         try:
-            # An agent that a new leader fenced off leaves its finished copy to the next one.
+            # An agent whose leader was replaced leaves its finished copy to the next one.
             if not attempt.noted(f"complete {self.name}"):
                 await attempt.check()
                 await attempt.interruptible(cluster.remove(self._partial))
