@@ -92,7 +92,7 @@ class SimPeers(Peers):
     async def _connect(self, name: str, address: str) -> bool:
         remembered = self._events.remembers(name)
         socket = await self._machine.open(address, self._accepted_by(), CONNECT_SECONDS)
-        return await self._converse(Link(name, socket, remembered))  # type: ignore[arg-type]
+        return await self._serve_link(Link(name, socket, remembered))  # type: ignore[arg-type]
 
     def _accepted_by(self) -> Callable[[Server, Socket], Awaitable[Any]]:
         name = self._name
@@ -100,7 +100,7 @@ class SimPeers(Peers):
         async def accept(far: Server, socket: Socket) -> None:
             assert far.peers is not None
             link = Link(name, socket, far.peers._events.remembers(name))  # type: ignore[arg-type]
-            await far.peers._converse(link)
+            await far.peers._serve_link(link)
 
         return accept
 

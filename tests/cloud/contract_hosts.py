@@ -15,7 +15,7 @@ from oned.agent.agent import Agent
 from oned.agent.errors import Stale
 from oned.agent.protocol import Location, Order, Result
 from oned.agent.system import Lock
-from oned.controller.drivers.interface import Connection, Fenced
+from oned.controller.drivers.interface import Connection, TokenRejected
 from oned.controller.drivers.ssh.driver import SshDriver
 from proof.orders import Vm
 from proof.sim.cloud.files import DiskImage
@@ -230,7 +230,7 @@ def _as_driver_error() -> Iterator[None]:
     try:
         yield
     except Stale as error:
-        raise Fenced(str(error)) from error
+        raise TokenRejected(str(error)) from error
 
 
 Host = RealHost | SimulatedHost

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from oned.controller.drivers.interface import Connection, Fenced
+from oned.controller.drivers.interface import Connection, TokenRejected
 from proof.orders import DATASTORES, Subject, Vm, disk, origin
 from tests.cloud.contract_hosts import (
     JOURNAL,
@@ -88,7 +88,7 @@ async def test_a_new_leader_takes_over_a_copy(host: Host, leader: Connection) ->
     assert host.calls() == 1
     assert events(host, order) == [("received", 1), ("working", 1), ("working", 2), ("finished", 2)]
     for refused in (old, send(leader, vm.boot()), host.connect(term=1)):
-        with pytest.raises(Fenced, match="term 2"):
+        with pytest.raises(TokenRejected, match="term 2"):
             await refused
 
 
@@ -133,7 +133,7 @@ async def test_a_restored_zone_replaces_its_past(host: Host) -> None:
         vm.sequence = term
         await do(await host.connect(term, history), vm.order("inspect"))
     for history, reason in (("zone", "restored"), ("zone.first", "restored"), ("other", "rm /")):
-        with pytest.raises(Fenced, match=reason):
+        with pytest.raises(TokenRejected, match=reason):
             await host.connect(99, history)
 
 

@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from lab.hostlab.lab import Lab
-from oned.controller.drivers.interface import Fenced, Unreachable
+from oned.controller.drivers.interface import TokenRejected, Unreachable
 from proof.orders import Vm, disk
 from tests.cloud.contract_hosts import RealHost, do, send, until
 
@@ -113,7 +113,7 @@ async def test_the_power_button_is_repeated_also_by_the_next_leader(host: RealHo
         old = send(leader, order)
         await until(lambda: host.calls("virsh"))
         new = send(await host.connect(term=2), order)
-    with pytest.raises(Fenced):
+    with pytest.raises(TokenRejected):
         await old
     await until(lambda: host.calls("virsh") >= 3)
     host.crash_guest(vm)

@@ -18,7 +18,7 @@ import pytest
 from lab.hostlab.lab import Host, Lab, temporary
 from lab.processes import wait_until
 from oned.agent.protocol import Disk, Measure, Order, Origin, Token, Work
-from oned.controller.drivers.interface import Connection, Fenced, Unreachable
+from oned.controller.drivers.interface import Connection, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import connection, launch
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.net.pki import ssh
@@ -129,7 +129,7 @@ async def test_a_host_reports_to_its_leader_and_fences_a_former_one(
 ) -> None:
     reports = leader.reports(hypervisor="qemu", datastores="/var/tmp", interval_seconds=60)
     assert (await anext(reports))["domains"] == {}
-    with pytest.raises(Fenced):
+    with pytest.raises(TokenRejected):
         await driver.connect(host.name, Token(history="zone", term=4))
     leader.close()
     with pytest.raises(Unreachable):

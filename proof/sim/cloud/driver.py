@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
 from oned.agent.protocol import Order, Query, Report, Result, Token
-from oned.controller.drivers.interface import Fenced, NoAnswer, Silent, Unreachable
+from oned.controller.drivers.interface import NoAnswer, Silent, TokenRejected, Unreachable
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.judge import JOB, Job, Judge
 from proof.sim.cloud.system import SimSystem
@@ -186,7 +186,7 @@ class SimConnection:
             try:
                 await serve(reply)
             except AgentError as error:
-                reply((Fenced if isinstance(error, Stale) else NoAnswer)(str(error)))
+                reply((TokenRejected if isinstance(error, Stale) else NoAnswer)(str(error)))
 
         def begin() -> None:
             # Any other exception reaches the loop, where it breaks a rule.

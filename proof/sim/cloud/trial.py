@@ -12,7 +12,7 @@ from typing import Any, TypeVar, cast
 from typing_extensions import override
 
 from oned.agent.protocol import Token
-from oned.controller.drivers.interface import Fenced
+from oned.controller.drivers.interface import TokenRejected
 from proof.sim.cloud import faults
 from proof.sim.cloud.driver import Route
 from proof.sim.cloud.hypervisor import Health, Hypervisor
@@ -110,7 +110,7 @@ class CloudTrial(Trial):
         world, judge = self.world, self.world.judge
         token = judge.tokens[host.name]
         for former in (world.former_token, Token(history=token["history"], term=token["term"] - 1)):
-            with suppress(Fenced):
+            with suppress(TokenRejected):
                 await world.driver.connect(host.name, former)
         connection = await world.driver.connect(host.name, token)
         for _, name, order in list(judge.orders.values()):

@@ -43,7 +43,7 @@ def removed_server_speaks(trial: Trial) -> None:
 
         async def accept(far: Machine, socket: Socket) -> None:
             assert far.peers is not None
-            await far.peers._converse(Link(removed.name, socket))  # type: ignore[arg-type]
+            await far.peers._serve_link(Link(removed.name, socket))  # type: ignore[arg-type]
 
         socket = await trial.world.clients.open(victim.peer_endpoint, accept, 1.0)
         for frame in (greeting, request):

@@ -304,7 +304,7 @@ def test_tables_that_somebody_wrote_are_copied_again(schema):
     with store.read_back() as back:
         before = back.digest(which)
     schema.run("UPDATE system_attributes SET body = 'y' WHERE name = 'a'")
-    store._mirror._next_look = 0.0  # what the last one cost is forgotten
+    store._mirror._next_comparison = 0.0  # what the last one cost is forgotten
     with store.read_back() as back:
         add(store, "c")  # meanwhile
         assert back.digest(which) == before

@@ -50,7 +50,7 @@ _REACH_PAUSE_SECONDS = 0.5
 """The polling interval while the network learns of a new pod."""
 
 _BLOCK = 2**20
-_SAID_BYTES = 1000
+_ERROR_BYTES = 1000
 _NO_SUCH_METHOD = -506
 _TOO_OLD = (
     ". This server or its leader may run an earlier release: finish the upgrade, or use that"
@@ -179,7 +179,7 @@ class Client:
             "GET", "/backup", None, {"Authorization": f"Basic {token}"}
         ) as response:
             if response.status != http.client.OK:
-                said = response.read(_SAID_BYTES).decode(errors="replace").strip()
+                said = response.read(_ERROR_BYTES).decode(errors="replace").strip()
                 raise ClientError(f"{self.endpoint} gives no backup: {said or response.reason}")
             with path.open("wb") as file:
                 while block := response.read(_BLOCK):

@@ -9,11 +9,11 @@ from functools import partial
 from oned.agent.protocol import Query, Result, Token
 from oned.controller import activator, firewalls, markets, network_updater, planner, retention
 from oned.controller.backups import BackupQueue
-from oned.controller.data_migrations import Migrator
+from oned.controller.data_migrations import DataMigrator
 from oned.controller.drivers.interface import Driver
 from oned.controller.guest_commands import GuestCommands
 from oned.controller.hook_runner import Execute, HookRunner, no_commands
-from oned.controller.host_fencing import Fencer, Summary
+from oned.controller.host_fencing import HostFencer, Summary
 from oned.controller.links import Links
 from oned.controller.monitor import Monitor
 from oned.controller.rescheduler import Rescheduler
@@ -85,9 +85,9 @@ class _Leadership:
         self._scheduler = Scheduler(changes, self._offers)
         self._rescheduler = Rescheduler(changes, self._offers)
         self._planner = planner.Planner(changes, self._offers, tasks)
-        self.fencer = Fencer(changes, self._offers, tasks)
-        self._monitor = Monitor(changes, links, tasks, self.fencer)
-        self._migrator = Migrator(changes, tasks)
+        self.host_fencer = HostFencer(changes, self._offers, tasks)
+        self._monitor = Monitor(changes, links, tasks, self.host_fencer)
+        self._data_migrator = DataMigrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._retain = partial(retention.run, changes)
         self._job_timetable = Timetable(changes, JOB_SCHEDULES, job_schedules.run_due)
@@ -112,7 +112,7 @@ class _Leadership:
                 await asyncio.sleep(0)
         for row in scheduling.waiting(self._database.reader):
             self._scheduler.follow(*row)
-        self.fencer.is_loaded = True
+        self.host_fencer.is_loaded = True
         self._tasks.start("new VMs", self._scheduler.place_new)
         self._tasks.start("scheduling windows", self._scheduler.close_windows)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
@@ -127,7 +127,7 @@ class _Leadership:
         self._hooks.load()
         self._markets.load()
         self._planner.load()
-        self._migrator.resume()
+        self._data_migrator.resume()
 
     def changed(self, change: RowChange) -> None:  # noqa: C901, PLR0912  # one for each table
         after = change.after or {}
@@ -168,7 +168,7 @@ class _Leadership:
             self._rescheduler.marks_changed()
         elif change.table == PROGRESS.name:
             if change.before is None:  # the level was raised
-                self._migrator.resume()
+                self._data_migrator.resume()
         elif change.table == _IMAGES:
             if (row := change.before or after) and not (change.before and after):
                 self._monitor.measure_again(Image.parse(str(row["body"])).datastore_id)
@@ -179,7 +179,7 @@ class _Leadership:
         fence = fences.parse(body)
         self._backups.zone_changed()
         self.sender.follow_fence(fence.hostname, fence.phase if exists else None)
-        self.fencer.follow_fence(fence.host_id, fence if exists else None)
+        self.host_fencer.follow_fence(fence.host_id, fence if exists else None)
 
     def _follow(self, table: str, key: Value, body: str) -> None:
         if table == orders.TABLE:
@@ -187,7 +187,7 @@ class _Leadership:
         elif table == _HOSTS:
             oid, host = int(key or 0), Host.parse(body) if body else None
             self._monitor.follow_host(oid, host)
-            self.fencer.follow_host(oid, host)
+            self.host_fencer.follow_host(oid, host)
             self._offers.put_host(oid, host)
         else:
             oid, datastore = int(key or 0), Datastore.parse(body) if body else None
@@ -258,7 +258,7 @@ class Controller:
         return [max(self._services.now() - row.since, 0) for row in found]
 
     def fencing(self) -> Summary:
-        return self._leadership.fencer.summary() if self._leadership else Summary()
+        return self._leadership.host_fencer.summary() if self._leadership else Summary()
 
     async def close(self) -> None:
         """Stop the loops. Hosts continue the orders that they have."""
@@ -270,7 +270,7 @@ class Controller:
         if self._term is None or levels.of(reader) < Level.VMS:
             return
         if self._services.phase is not Phase.ACTIVE:
-            Migrator(self._changes, self._tasks).resume()
+            DataMigrator(self._changes, self._tasks).resume()
             if self._services.phase is Phase.ACTIVATING and "activation" not in self._tasks:
                 self._tasks.start("activation", partial(activator.run, self._changes))
             return

@@ -19,7 +19,7 @@ PAUSE_SECONDS = 0.01
 _log = structlog.get_logger()
 
 
-class Migrator:
+class DataMigrator:
     """Commits one batch at a time.
 
     A data migration that fails is retried, and the others continue.

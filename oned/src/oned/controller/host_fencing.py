@@ -39,7 +39,7 @@ class _Member(NamedTuple):
     driver: str
 
 
-class Fencer:
+class HostFencer:
     """Fences hosts during one term.
 
     It waits for ``is_loaded``, which means that it knows all hosts.
@@ -74,18 +74,18 @@ class Fencer:
         elif self._phases.get(oid) is not fence.phase:
             self._phases[oid] = fence.phase
             _log.warning("a host is out of service", host=oid, fence_state=fence.phase.value)
-            self._look_now(oid)
+            self._check_now(oid)
 
     def note_answer(self, oid: int) -> None:
         if oid in self._silence.since:
             self._silence.end(oid)
-            self._look_now(oid)
+            self._check_now(oid)
 
     def note_silence(self, oid: int, *, is_confirmed: bool) -> None:
         """Record a broken connection. A failed attempt to reconnect confirms the silence."""
         if oid not in self._silence.confirmed:
             self._silence.note(oid, self._now(), is_confirmed=is_confirmed)
-            self._look_now(oid)
+            self._check_now(oid)
 
     def summary(self) -> Summary:
         return Summary(
@@ -95,10 +95,10 @@ class Fencer:
             sum(self._stranded.values()),
         )
 
-    def _look_now(self, oid: int) -> None:
-        self._tasks.start(("fence", oid), partial(self._attend, oid))
+    def _check_now(self, oid: int) -> None:
+        self._tasks.start(("fence", oid), partial(self._watch, oid))
 
-    async def _attend(self, oid: int) -> None:
+    async def _watch(self, oid: int) -> None:
         pause, longest = PAUSE_SECONDS
         while oid in self._silence.since or oid in self._phases:
             is_active = self.is_loaded and not self._changes.services.zone_disabled

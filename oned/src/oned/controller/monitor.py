@@ -8,7 +8,7 @@ from functools import partial
 
 from oned.agent.protocol import Report
 from oned.controller.drivers.interface import Silent, Unreachable
-from oned.controller.host_fencing import Fencer
+from oned.controller.host_fencing import HostFencer
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.controller.zombies import Zombies
@@ -45,8 +45,10 @@ SYSTEM_SECONDS = 30.0
 class Monitor:
     """Monitors hosts and datastores during one term."""
 
-    def __init__(self, changes: Changes, links: Links, tasks: Tasks, fencer: Fencer) -> None:
-        self._fencer = fencer
+    def __init__(
+        self, changes: Changes, links: Links, tasks: Tasks, host_fencer: HostFencer
+    ) -> None:
+        self._host_fencer = host_fencer
         self._changes = changes
         self._links = links
         self._tasks = tasks
@@ -118,9 +120,9 @@ class Monitor:
                 await self._listen(host, target)
             except Unreachable as error:
                 if (failure := self._links.last_failure(target)) in (None, Silent):
-                    self._fencer.note_silence(oid, is_confirmed=failure is Silent)
+                    self._host_fencer.note_silence(oid, is_confirmed=failure is Silent)
                 else:
-                    self._fencer.note_answer(oid)
+                    self._host_fencer.note_answer(oid)
                 wait = SECOND_CHANCE_SECONDS if self._reports.pop(oid, None) else 0
                 if ("lost", oid) not in self._tasks:
                     self._tasks.start(("lost", oid), partial(self._lose, oid, str(error), wait))
@@ -128,7 +130,7 @@ class Monitor:
     async def _listen(self, host: Host, target: Target) -> None:
         interval = self._config.monitoring_interval_host_seconds
         async with self._links.to(target) as connection:
-            self._fencer.note_answer(host.oid)
+            self._host_fencer.note_answer(host.oid)
             stream = connection.reports(
                 hypervisor=host.vm_mad,
                 datastores=str(self._config.datastore_location),

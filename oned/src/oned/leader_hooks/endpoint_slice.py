@@ -127,10 +127,10 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
             f"the EndpointSlice is of addressType {observed['addressType']}, "
             f"and this pod's address is {me.address}"
         )
-    fence = {TERM_ANNOTATION: str(term), LEADER_ANNOTATION: me.name}
+    claim = {TERM_ANNOTATION: str(term), LEADER_ANNOTATION: me.name}
     others = [it for it in observed.get("ports") or () if it.get("name") not in (None, "", "api")]
     wanted = {
-        "metadata": {"annotations": fence},
+        "metadata": {"annotations": claim},
         "endpoints": [me.endpoint()],
         "ports": [*me.ports(), *others],
     }
@@ -142,7 +142,7 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
             **observed,
             "metadata": {
                 **kept,
-                "annotations": {**annotations, **fence},
+                "annotations": {**annotations, **claim},
             },
             "endpoints": wanted["endpoints"],
             "ports": wanted["ports"],

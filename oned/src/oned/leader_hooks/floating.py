@@ -16,7 +16,7 @@ import structlog
 
 from oned.errors import HookError
 from oned.leader_hooks.addresses import plan_puts, plan_removals
-from oned.leader_hooks.interfaces import Cards
+from oned.leader_hooks.interfaces import Interfaces
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -49,7 +49,7 @@ ASK_SECONDS = 2.0
 REPEAT_SECONDS = 60.0
 """The minimum interval between log lines about the same problem."""
 
-_TAKEN = (
+_IN_USE = (
     "{} is in use by {}: a server with SERVER_ID = -1 does not take an address that another"
     " machine has"
 )
@@ -91,7 +91,7 @@ class FloatingAddresses:
     def __init__(self, leads: Callable[[], bool] = lambda: True, *, solo: bool = False) -> None:
         self._leads = leads
         self._solo = solo
-        self._cards = Cards()
+        self._interfaces = Interfaces()
         self._announce_until: dict[Floating, float] = {}
         self._logged: dict[tuple[Floating, str], float] = {}
         self.known: dict[Floating, Doubt | None] = {}
@@ -116,9 +116,9 @@ class FloatingAddresses:
         """
         for floating in addresses if self._solo else ():
             for _ in range(PROBES):
-                others = await self._cards.others(floating, sudo=True)
+                others = await self._interfaces.others(floating, sudo=True)
                 if others:
-                    raise HookError(_TAKEN.format(floating.address.ip, ", ".join(others)))
+                    raise HookError(_IN_USE.format(floating.address.ip, ", ".join(others)))
 
     async def hold(self, addresses: Sequence[Floating], *, added: bool = True) -> None:
         """Add, renew and announce addresses until cancelled.
@@ -133,7 +133,7 @@ class FloatingAddresses:
         for floating in addresses:
             held = asyncio.Event()
             tasks.append(asyncio.create_task(self._renew(floating, held, wanted=added)))
-            tasks.append(asyncio.create_task(self._tell(floating, held)))
+            tasks.append(asyncio.create_task(self._announce_and_probe(floating, held)))
         try:
             await (asyncio.gather(*tasks) if tasks else asyncio.Event().wait())
         finally:
@@ -154,7 +154,7 @@ class FloatingAddresses:
             try:
                 await self._remove(floating)
             except HookError as error:
-                self._doubt(floating, Doubt.NOT_REMOVED, str(error))
+                self._set_doubt(floating, Doubt.NOT_REMOVED, str(error))
                 failures.append(str(error))
         if failures:
             raise HookError("; ".join(failures))
@@ -174,16 +174,16 @@ class FloatingAddresses:
 
     async def _renew(self, floating: Floating, held: asyncio.Event, *, wanted: bool) -> None:
         while True:
-            pace = self._cards.pace
+            pace = self._interfaces.pace
             try:
                 had, has = await self._put(floating, wanted=wanted)
             except HookError as error:
                 if wanted and not held.is_set():
                     raise
-                self._doubt(floating, Doubt.NOT_RENEWED, str(error))
+                self._set_doubt(floating, Doubt.NOT_RENEWED, str(error))
                 await asyncio.sleep(pace.renewal)
                 continue
-            self._settle(floating, Doubt.NOT_RENEWED)
+            self._clear_doubt(floating, Doubt.NOT_RENEWED)
             if has and not (had and held.is_set()):
                 held.set()
                 self.known.setdefault(floating, None)
@@ -192,7 +192,7 @@ class FloatingAddresses:
             wanted = wanted or has
             await asyncio.sleep(pace.renewal if has or not wanted else SOONER_SECONDS)
 
-    async def _tell(self, floating: Floating, held: asyncio.Event) -> None:
+    async def _announce_and_probe(self, floating: Floating, held: asyncio.Event) -> None:
         """Announce an address while another machine may still have it, and probe for conflicts."""
         await held.wait()
         while True:
@@ -201,26 +201,26 @@ class FloatingAddresses:
                 continue
             if time.monotonic() < self._announce_until[floating]:
                 try:
-                    await self._cards.announce(floating)
+                    await self._interfaces.announce(floating)
                 except HookError as error:
                     self._warn(floating, "not announced", str(error))
-            others = await self._cards.others(floating)
+            others = await self._interfaces.others(floating)
             if not others:
-                self._settle(floating, Doubt.ELSEWHERE)
+                self._clear_doubt(floating, Doubt.ELSEWHERE)
             elif self._leads():
                 self._announce_until[floating] = time.monotonic() + ANNOUNCE_SECONDS
-                self._doubt(floating, Doubt.ELSEWHERE, f"{', '.join(others)} has it, too")
+                self._set_doubt(floating, Doubt.ELSEWHERE, f"{', '.join(others)} has it, too")
                 if self._solo:
                     await self._remove(floating)
-                    raise HookError(_TAKEN.format(floating.address.ip, ", ".join(others)))
+                    raise HookError(_IN_USE.format(floating.address.ip, ", ".join(others)))
             announces = time.monotonic() < self._announce_until[floating]
             await asyncio.sleep(ANNOUNCE_PAUSE_SECONDS if announces else ASK_SECONDS)
 
-    def _doubt(self, floating: Floating, doubt: Doubt, error: str) -> None:
+    def _set_doubt(self, floating: Floating, doubt: Doubt, error: str) -> None:
         self.known[floating] = doubt
         self._warn(floating, doubt, error)
 
-    def _settle(self, floating: Floating, doubt: Doubt) -> None:
+    def _clear_doubt(self, floating: Floating, doubt: Doubt) -> None:
         if self.known.get(floating) is doubt:
             self.known[floating] = None
 
@@ -236,7 +236,7 @@ class FloatingAddresses:
         until = time.monotonic() + CONFIRMED_SECONDS
         leads = wanted and self._leads()
         interface = floating.interface
-        present = await self._cards.addresses(interface)
+        present = await self._interfaces.addresses(interface)
         if present is None:
             if wanted:
                 raise HookError(f"interface {interface} does not exist")
@@ -245,20 +245,20 @@ class FloatingAddresses:
         for put in plan_puts(floating, present, leads=leads):
             permanent = False
             try:
-                await self._cards.spare(interface, put.address, present)
+                await self._interfaces.spare(interface, put.address, present)
             except HookError as error:
                 permanent = True
-                self._doubt(floating, Doubt.PERMANENT, str(error))
+                self._set_doubt(floating, Doubt.PERMANENT, str(error))
             else:
-                self._settle(floating, Doubt.PERMANENT)
-            if await self._cards.put(interface, put, permanent=permanent, until=until):
+                self._clear_doubt(floating, Doubt.PERMANENT)
+            if await self._interfaces.put(interface, put, permanent=permanent, until=until):
                 has = has or put.address == floating.address
         return had, has
 
     async def _remove(self, floating: Floating) -> None:
-        present = await self._cards.addresses(floating.interface) or []
+        present = await self._interfaces.addresses(floating.interface) or []
         for address in plan_removals(floating, present):
-            await self._cards.spare(floating.interface, address, present)
-            await self._cards.remove(floating.interface, address)
+            await self._interfaces.spare(floating.interface, address, present)
+            await self._interfaces.remove(floating.interface, address)
             _log.info("floating address removed", address=str(address))
         self.known.pop(floating, None)

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from oned.leader_hooks.addresses import Floating, Interface, Present, Put
 
-__all__ = ["Cards", "Pace"]
+__all__ = ["Interfaces", "Pace"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ _log = structlog.get_logger()
 _T = TypeVar("_T")
 
 
-class Cards:
+class Interfaces:
     """This machine's network interfaces: changes their addresses, and announces and probes them.
 
     Attributes:

@@ -104,7 +104,7 @@ class KubernetesHook:
         self._url = url if url is not None else _api_server(environ)
         self._session: aiohttp.ClientSession | None = None
         self._trouble: tuple[str, float] = ("", 0.0)
-        self._led: tuple[_Request, int, Me] | None = None
+        self._last_claim: tuple[_Request, int, Me] | None = None
         self._confirmed: float | None = None
 
     def unconfirmed_seconds(self) -> float | None:
@@ -141,7 +141,7 @@ class KubernetesHook:
             node=self._environment.node_name,
         )
         log = _log.bind(hook="kubernetes", slice=request.endpoint_slice, term=occasion.term)
-        self._led = (request, occasion.term, me)
+        self._last_claim = (request, occasion.term, me)
         self._confirmed = asyncio.get_running_loop().time()
         try:
             await self._hold(request, occasion.term, me, log)
@@ -150,12 +150,12 @@ class KubernetesHook:
 
     async def close(self) -> None:
         """Remove this server from the slice if it is still there, and close the connection."""
-        led, self._led = self._led, None
+        led, self._last_claim = self._last_claim, None
         if led is not None:
             await self._release(*led)
-        await self._hang_up()
+        await self._close_session()
 
-    async def _hang_up(self) -> None:
+    async def _close_session(self) -> None:
         session, self._session = self._session, None
         if session is not None:
             await session.close()
@@ -164,7 +164,7 @@ class KubernetesHook:
         pauses = iter(RETRY)
         while True:
             try:
-                decision = await self._assert(request, term, me)
+                decision = await self._reconcile(request, term, me)
             except HookError as error:
                 self._report(str(error), log)
                 await asyncio.sleep(next(pauses))
@@ -182,7 +182,7 @@ class KubernetesHook:
             self._confirmed = asyncio.get_running_loop().time()
             await asyncio.sleep(ASSERT_SECONDS)
 
-    async def _assert(self, request: _Request, term: int, me: Me) -> Write | Keep | Yield:
+    async def _reconcile(self, request: _Request, term: int, me: Me) -> Write | Keep | Yield:
         for _ in range(CONFLICTS_MAX):
             endpoint_slice = await self._call("GET", request)
             decision = decide(endpoint_slice, term=term, me=me)
@@ -233,7 +233,7 @@ class KubernetesHook:
                     if len(content) > ANSWER_BYTES:
                         raise HookError(f"{method} {path}: answer too long")
         except aiohttp.ClientSSLError as error:
-            await self._hang_up()  # the CA may have been renewed: read it again
+            await self._close_session()  # the CA may have been renewed: read it again
             raise HookError(f"{method} {path}: {error}") from error
         except (aiohttp.ClientError, TimeoutError) as error:
             raise HookError(f"{method} {path}: {str(error) or 'no answer in time'}") from error

@@ -30,7 +30,7 @@ KILL_SECONDS = 5.0
 
 _CHUNK = 16 * 1024
 _log = structlog.get_logger()
-_endings: set[asyncio.Task[None]] = set()
+_terminations: set[asyncio.Task[None]] = set()
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,13 +110,13 @@ async def execute(
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=output.write,
                 stderr=output.write,
-                env={**_ours(), **(environment or {})},
+                env={**_inherited_environment(), **(environment or {})},
                 start_new_session=True,
                 preexec_fn=private.release,
             )
         finally:
             os.close(output.write)
-        code = await _ended(process, program, seconds)
+        code = await _wait(process, program, seconds)
     except (OSError, ValueError) as error:
         output.close()
         reason = error.strerror if isinstance(error, OSError) else str(error)
@@ -127,26 +127,26 @@ async def execute(
     return Result(code, output.close())
 
 
-def _ours() -> dict[str, str]:
+def _inherited_environment() -> dict[str, str]:
     """Return the daemon's environment without ``NOTIFY_SOCKET``, which only the daemon may use."""
     return {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
 
 
-async def _ended(process: asyncio.subprocess.Process, program: str, seconds: float | None) -> int:
+async def _wait(process: asyncio.subprocess.Process, program: str, seconds: float | None) -> int:
     try:
         async with asyncio.timeout(seconds):
             return await process.wait()
     except BaseException as error:
-        ending = asyncio.create_task(_end(process, program))
-        _endings.add(ending)
-        ending.add_done_callback(_endings.discard)
-        await asyncio.shield(ending)
+        termination = asyncio.create_task(_terminate(process, program))
+        _terminations.add(termination)
+        termination.add_done_callback(_terminations.discard)
+        await asyncio.shield(termination)
         if isinstance(error, TimeoutError):
             raise HookError(f"{program} took more than {seconds} s") from error
         raise
 
 
-async def _end(process: asyncio.subprocess.Process, program: str) -> None:
+async def _terminate(process: asyncio.subprocess.Process, program: str) -> None:
     for number, seconds in ((signal.SIGTERM, TERMINATE_SECONDS), (signal.SIGKILL, KILL_SECONDS)):
         if process.returncode is not None:
             return

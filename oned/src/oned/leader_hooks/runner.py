@@ -148,12 +148,12 @@ class HookRunner:
 
     def became_leader(self, term: int) -> None:
         """Run the leader hook. Call this once the server leads in ``term`` and serves requests."""
-        self._order(Side.LEADER, term)
+        self._request(Side.LEADER, term)
 
     def became_follower(self, term: int) -> None:
         """Run the follower hook, unless this server already was a follower."""
         if self._latest is None or self._latest.side is Side.LEADER:
-            self._order(Side.FOLLOWER, term)
+            self._request(Side.FOLLOWER, term)
 
     def hold(self, *, is_held: bool) -> None:
         """Suspend hooks while the zone is inactive. Afterwards, run the hook of the current role.
@@ -210,7 +210,7 @@ class HookRunner:
             raise ConfigError(f"RAFT_{side.name}_HOOK: {error}") from error
         return _ResidentHook(resident, arguments)
 
-    def _order(self, side: Side, term: int) -> None:
+    def _request(self, side: Side, term: int) -> None:
         occasion = Occasion(side, term, self._server_id(), self._environment.server_name)
         if self._closing.is_set() or occasion == self._latest:
             return
@@ -229,34 +229,34 @@ class HookRunner:
             occasion, hook = self._latest, self._hooks.get(self._latest.side)
             if self._is_held and not _is_own_route(hook):
                 hook = None
-            async with self._keeping(occasion, hook):
+            async with self._renewing(occasion, hook):
                 if hook is not None:
-                    await self._serve(hook, occasion)
+                    await self._retry_until_done(hook, occasion)
                 if occasion.side is Side.LEADER:
                     await _first(self._newer.wait(), self._closing.wait())
 
     @contextlib.asynccontextmanager
-    async def _keeping(self, occasion: Occasion, hook: _Runnable | None) -> AsyncIterator[None]:
+    async def _renewing(self, occasion: Occasion, hook: _Runnable | None) -> AsyncIterator[None]:
         """Renew the addresses that an executable adds, until its role is over and it has exited."""
         added = hook.addresses() if isinstance(hook, _Executable) else ()
         if occasion.side is Side.FOLLOWER or not added:
             yield
             return
-        keeping = asyncio.create_task(self._keep(added))
+        renewing = asyncio.create_task(self._renew(added))
         try:
             yield
         finally:
-            keeping.cancel()
-            await asyncio.wait({keeping})
+            renewing.cancel()
+            await asyncio.wait({renewing})
             await self._floating.expire(added)
 
-    async def _keep(self, addresses: Sequence[Floating]) -> None:
+    async def _renew(self, addresses: Sequence[Floating]) -> None:
         try:
             await self._floating.hold(addresses, added=False)
         except HookError as error:
             _log.error("floating address is not renewed any more", error=str(error))
 
-    async def _serve(self, hook: _Runnable, occasion: Occasion) -> None:
+    async def _retry_until_done(self, hook: _Runnable, occasion: Occasion) -> None:
         """Retry a hook until it succeeds or its role is over."""
         for pause in self._retry:
             outcome = await self._attempt(hook, occasion)
@@ -277,7 +277,7 @@ class HookRunner:
                 await asyncio.wait({run}, timeout=hook.patience)
         finally:
             newer.cancel()
-            await _ended(run)
+            await _cancel(run)
         if not run.done() or run.cancelled():
             return "replaced"
         error = run.exception()
@@ -295,7 +295,7 @@ def _is_own_route(hook: _Runnable | None) -> bool:
     return isinstance(hook, _ResidentHook) and isinstance(hook.resident, KubernetesHook)
 
 
-async def _ended(run: asyncio.Task[None]) -> None:
+async def _cancel(run: asyncio.Task[None]) -> None:
     """Cancel a running hook, and wait up to ``RESIDENT_SECONDS`` for it to finish."""
     if run.done():
         return

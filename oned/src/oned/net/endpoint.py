@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 from oned.config import Config, Environment
 from oned.config.environment import peer_address
 
-_NOWHERE = {socket.AF_INET: ("192.0.2.1", 9), socket.AF_INET6: ("2001:db8::1", 9)}
+_PROBE_ADDRESSES = {socket.AF_INET: ("192.0.2.1", 9), socket.AF_INET6: ("2001:db8::1", 9)}
 """Documentation addresses. Nothing is sent to them: connecting only selects the source address."""
 
 
@@ -38,9 +38,9 @@ def _own_host(name: str, listen_address: str) -> str:
     is_ipv6 = ":" in listen_address
     if is_ipv6 and not ipaddress.IPv6Address(listen_address).is_unspecified:
         return f"[{listen_address}]"
-    for family in _NOWHERE if is_ipv6 else (socket.AF_INET,):
+    for family in _PROBE_ADDRESSES if is_ipv6 else (socket.AF_INET,):
         with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
-            probe.connect(_NOWHERE[family])
+            probe.connect(_PROBE_ADDRESSES[family])
             address = str(probe.getsockname()[0])
             return f"[{address}]" if family == socket.AF_INET6 else address
     return name

@@ -112,8 +112,8 @@ class Listener:
         self._count: Counter[Hashable] = Counter()
         self._total = 0
         # Idle connections, which may be evicted, oldest first.
-        self._waiting: OrderedDict[_Connection, None] = OrderedDict()
-        self._waiting_by_address: dict[Hashable, OrderedDict[_Connection, None]] = defaultdict(
+        self._idle: OrderedDict[_Connection, None] = OrderedDict()
+        self._idle_by_address: dict[Hashable, OrderedDict[_Connection, None]] = defaultdict(
             OrderedDict
         )
         self._lost = server.connection_lost
@@ -156,7 +156,7 @@ class Listener:
             loop.remove_reader(listening)
             self._sockets.remove(listening)
             listening.close()
-        for transport in [each.transport for each in self._waiting if each.transport]:
+        for transport in [each.transport for each in self._idle if each.transport]:
             if (address := transport.get_extra_info("sockname")) and address[1] == port:
                 transport.close()
 
@@ -222,17 +222,17 @@ class Listener:
         if connection is None or connection.address is None:
             return
         if at_work:
-            self._keep(connection)
+            self._mark_busy(connection)
         else:
-            self._may_make_way(connection)
+            self._mark_idle(connection)
 
-    def _keep(self, connection: _Connection) -> None:
-        self._waiting.pop(connection, None)
-        self._waiting_by_address[connection.address].pop(connection, None)
+    def _mark_busy(self, connection: _Connection) -> None:
+        self._idle.pop(connection, None)
+        self._idle_by_address[connection.address].pop(connection, None)
 
-    def _may_make_way(self, connection: _Connection) -> None:
-        self._waiting[connection] = None
-        self._waiting_by_address[connection.address][connection] = None
+    def _mark_idle(self, connection: _Connection) -> None:
+        self._idle[connection] = None
+        self._idle_by_address[connection.address][connection] = None
 
     def _accept(self, listening: socket.socket) -> None:
         for _ in range(ACCEPTS_IN_ROUND):
@@ -255,18 +255,18 @@ class Listener:
         loop = asyncio.get_running_loop()
         loop.remove_reader(listening)
 
-        def go_on() -> None:
+        def resume() -> None:
             if listening in self._sockets:
                 loop.add_reader(listening, self._accept, listening)
 
-        loop.call_later(EXHAUSTED_PAUSE_SECONDS, go_on)
+        loop.call_later(EXHAUSTED_PAUSE_SECONDS, resume)
 
     def _admit(self, accepted: socket.socket, address: Hashable) -> None:
-        is_free = self._make_way(
+        is_free = self._make_room(
             "connections_by_address",
             self._count[address] >= self._most_by_address,
-            self._waiting_by_address.get(address),
-        ) and self._make_way("connections", self._total >= self._most, self._waiting)
+            self._idle_by_address.get(address),
+        ) and self._make_room("connections", self._total >= self._most, self._idle)
         if not is_free:
             self._refuse(accepted)
             return
@@ -276,10 +276,10 @@ class Listener:
         connection = _Connection(address)
         self._count[address] += 1
         self._total += 1
-        self._may_make_way(connection)
+        self._mark_idle(connection)
         connection.task = asyncio.get_running_loop().create_task(self._open(connection, accepted))
 
-    def _make_way(
+    def _make_room(
         self, reason: str, is_full: bool, waiting: OrderedDict[_Connection, None] | None
     ) -> bool:
         """Evict the oldest idle connection if the limit is reached.
@@ -343,9 +343,9 @@ class Listener:
         """Stop counting a connection. Idempotent."""
         if connection.address is None:
             return
-        self._keep(connection)
+        self._mark_busy(connection)
         self._count[connection.address] -= 1
         if not self._count[connection.address]:
-            del self._count[connection.address], self._waiting_by_address[connection.address]
+            del self._count[connection.address], self._idle_by_address[connection.address]
         self._total -= 1
         connection.address = None

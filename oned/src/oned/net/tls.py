@@ -31,7 +31,7 @@ __all__ = ["Certificates", "Material", "load_api", "load_issuer", "load_peer"]
 RELOAD_SECONDS = 2.0
 """The polling interval. A poll costs a few calls of stat."""
 
-_MOMENT = "%Y-%m-%dT%H:%M:%SZ"
+_TIME_FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 
 _log = structlog.get_logger()
 
@@ -109,8 +109,8 @@ class Certificates:
         """Return the certificate's section of ``/status``, which has no secrets."""
         return {
             "fingerprint": self._material.fingerprint,
-            "not_before": self._material.not_before.strftime(_MOMENT),
-            "not_after": self._material.not_after.strftime(_MOMENT),
+            "not_before": self._material.not_before.strftime(_TIME_FORMAT),
+            "not_after": self._material.not_after.strftime(_TIME_FORMAT),
             "authorities": list(self._material.authorities),
             "refused": bool(self._refused),
         }

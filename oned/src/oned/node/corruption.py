@@ -107,7 +107,7 @@ class CorruptionCheck:
         self._awaited: list[_Awaited] = []
         self._round = _Round(0, frozenset())
         self._range: Range | None = None
-        self._is_comparing = self._found_some = False
+        self._is_comparing = self._has_mismatch = False
         self._ranges, self._ranges_before = 0, len(tables.REPLICATED)
         self._next = self._cost = 0.0
 
@@ -138,7 +138,7 @@ class CorruptionCheck:
             if isinstance(frame, DigestRequest):
                 self._wait_for(frame, link)
             elif frame.replace == core.server_id:
-                self._give_up_database(frame.text)
+                self._replace_database(frame.text)
             else:
                 self._note(frame.text)
 
@@ -197,7 +197,7 @@ class CorruptionCheck:
         elif reply.number == self._round.number:
             self._round.take(self._replica.core.server_id, digest)
 
-    def _give_up_database(self, why: str) -> None:
+    def _replace_database(self, why: str) -> None:
         self._database_failed(DatabaseDamaged(why))
 
     def _note(self, text: str) -> None:
@@ -241,9 +241,9 @@ class CorruptionCheck:
         self._range, self._ranges = which, self._ranges + 1
         if which.is_last:
             self._ranges_before, self._ranges = self._ranges, 0
-            if not self._found_some and self._leads():
-                self._tell("")
-            self._found_some = False
+            if not self._has_mismatch and self._leads():
+                self._broadcast_report("")
+            self._has_mismatch = False
 
     async def _compare(self, which: Range) -> bool:
         """Compare one range, and return whether enough servers answered."""
@@ -251,8 +251,8 @@ class CorruptionCheck:
         if found is not None and found[1].differing:
             again = await self._ask(which)  # rule out a transient read error
             if again is not None and again[1] == found[1] and self._leads():
-                self._found_some = True
-                self._conclude(which, *again)
+                self._has_mismatch = True
+                self._act_on_mismatch(which, *again)
         return found is not None
 
     async def _ask(self, which: Range) -> tuple[Index, Judgement] | None:
@@ -286,25 +286,27 @@ class CorruptionCheck:
                 break  # nobody was past the index, and a quiet zone would never reach a later one
         return None
 
-    def _conclude(self, which: Range, index: Index, judgement: Judgement) -> None:
+    def _act_on_mismatch(self, which: Range, index: Index, judgement: Judgement) -> None:
         """Replace one differing database, the leader's first. Without a majority, only report."""
         core = self._replica.core
         where = f"table {which.table} at log entry {index}"
         names = {member.server_id: member.name for member in core.configuration.members}
         who = ", ".join(sorted(names[server] for server in judgement.differing if server in names))
         if not judgement.has_majority:
-            self._tell(f"No majority of the servers holds the same in {where}: {who} differ")
+            self._broadcast_report(
+                f"No majority of the servers holds the same in {where}: {who} differ"
+            )
             return
         text = f"{who} differs in {where} from a majority of the servers"
         _log.error("a database is corrupt", servers=who, table=which.table, index=index)
         if core.server_id in judgement.differing:
-            self._give_up_database(text)
+            self._replace_database(text)
             return
-        self._tell(text)
+        self._broadcast_report(text)
         if all(member.voter for member in core.configuration.members):
             self._send(DigestVerdict(core.term, min(judgement.differing), text))
 
-    def _tell(self, text: str) -> None:
+    def _broadcast_report(self, text: str) -> None:
         """Set the mismatch report on all servers."""
         self._note(text)
         self._send(DigestVerdict(self._replica.core.term, NO_SERVER, text))

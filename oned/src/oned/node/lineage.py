@@ -88,8 +88,8 @@ class Lineage:
         self._remembered: dict[str, Remembered] = {}
         self._empty: dict[str, str] = {}
         self._applied: AppliedEntry | None = None
-        self._said: Position | None = None
-        self._say_at = 0.0
+        self._announced: Position | None = None
+        self._next_announcement = 0.0
         self.begin()
 
     # --- this server's disk ----------------------------------------------------------
@@ -135,9 +135,9 @@ class Lineage:
 
     def has_news(self, now: float) -> bool:
         """Whether it is time to send the peers this disk's state."""
-        if now < self._say_at or self._promised == self._said:
+        if now < self._next_announcement or self._promised == self._announced:
             return False
-        self._say_at, self._said = now + GREETING_SECONDS, self._promised
+        self._next_announcement, self._announced = now + GREETING_SECONDS, self._promised
         return True
 
     # --- the peers' disks -------------------------------------------------------------

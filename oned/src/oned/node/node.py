@@ -83,7 +83,7 @@ class Node:
         self.mailbox = Mailbox(self._replica, self._connections)
         self.samples = SampleChannel(self._replica, self._connections)
         self._make_roles()
-        self._make_trust(runtime)
+        self._make_membership(runtime)
         self._make_database(runtime, snapshot_directory)
         self._make_driver()
         # A read in any thread may hit a storage error.
@@ -107,7 +107,7 @@ class Node:
             metrics=self._metrics,
         )
 
-    def _make_trust(self, runtime: Runtime) -> None:
+    def _make_membership(self, runtime: Runtime) -> None:
         """Create the parts that verify peers and manage membership."""
         replica, connections, settings = self._replica, self._connections, self.settings
         self.lineage = Lineage(replica, runtime.token)

@@ -37,7 +37,7 @@ from oned.node.transport.links import Link
 from oned.node.transport.peers import Untold
 from oned.raft.types import Configuration, ServerId
 
-_NOBODY = (None, ())
+_NOT_CONNECTED = (None, ())
 
 
 class PeerHandler:
@@ -81,7 +81,7 @@ class PeerHandler:
         self._snapshots = snapshots
         self._samples = samples
         self._database_failed = database_failed
-        self._reached: tuple[Configuration | None, tuple[bytes, ...]] = _NOBODY
+        self._reached: tuple[Configuration | None, tuple[bytes, ...]] = _NOT_CONNECTED
 
     # --- incoming events ----------------------------------------------------------
 
@@ -111,17 +111,17 @@ class PeerHandler:
             # The original's servers would stop if they saw this history.
             raise Untold("this server is an inactive copy of the zone")
         self._admission.check(link)
-        self._meet(link)
+        self._check_peer(link)
 
     def _is_inactive_copy(self) -> bool:
         with suppress(StorageError):  # the store has reported it
             return activation.inactive_copy(self._replica.store) is not None
         return True
 
-    def _meet(self, link: Link) -> None:
+    def _check_peer(self, link: Link) -> None:
         if self._status.trouble is not None:
             return
-        self._judge(link)
+        self._check_lineage(link)
         self._membership.greeted(link)
         core = self._replica.core
         member = core.configuration.named(link.name)
@@ -129,7 +129,7 @@ class PeerHandler:
             core.reachable(member.server_id)
         self._steps.schedule()
 
-    def _judge(self, link: Link) -> None:
+    def _check_lineage(self, link: Link) -> None:
         """Check the lineage of the peer and of this server."""
         try:
             self._lineage.greeted(link)
@@ -204,7 +204,7 @@ class PeerHandler:
     def begin_anew(self) -> None:
         """Drop queued messages and repeat all handshakes after the Raft core is replaced."""
         self._mailbox.clear()
-        self._reached = _NOBODY
+        self._reached = _NOT_CONNECTED
         self.meet_again()
 
     def meet_again(self) -> None:
@@ -214,7 +214,7 @@ class PeerHandler:
             peers.greet_again()
             for link in peers.greeted():
                 if self._admission.admits(link):  # else ``reach_members`` closes it
-                    self._meet(link)
+                    self._check_peer(link)
 
     def tell_news(self, now: float) -> None:
         """Send peers this disk's state, if an update is due."""

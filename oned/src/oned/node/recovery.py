@@ -86,9 +86,9 @@ class Recovery:
             status.fail(error)  # the database is intact, but needs a newer release
         elif isinstance(error, Superseded):
             self._note(error)
-            self._steps.spawn(self._let_go())  # do not serve superseded data
-        elif not self._is_hopeless(error):
-            self._steps.spawn(self._bring_back())
+            self._steps.spawn(self._close_database())  # do not serve superseded data
+        elif not self._fail_if_unrecoverable(error):
+            self._steps.spawn(self._reopen_until_it_works())
 
     def recall(self) -> None:
         """At startup, restore a recorded finding that the zone was rebuilt without this server."""
@@ -117,7 +117,7 @@ class Recovery:
         """Stop retrying."""
         self._closing.set()
 
-    def _is_hopeless(self, error: StorageError) -> bool:
+    def _fail_if_unrecoverable(self, error: StorageError) -> bool:
         """Fail the server and return True if its data is lost and no other server has a copy."""
         core = self._replica.core
         is_with_others = isinstance(error, ForeignDatabase)  # a peer reported it
@@ -126,20 +126,20 @@ class Recovery:
         self._status.fail(error)
         return True
 
-    async def _let_go(self) -> None:
+    async def _close_database(self) -> None:
         """Close the database."""
         # An open reader would keep cached pages alive, and be the last connection to close.
         await self._release()
         await self._jobs.ended()
         self._replica.store.abandon()
 
-    async def _bring_back(self) -> None:
+    async def _reopen_until_it_works(self) -> None:
         pause, longest = PAUSE_SECONDS
         try:
-            await self._let_go()
+            await self._close_database()
             while not await self._is_closing_within(pause):
                 pause = min(2 * pause, longest)
-                if await self._is_open():
+                if await self._try_to_reopen():
                     return
         except Exception as error:  # noqa: BLE001 - the root of a task
             _log.exception("this server cannot go on")
@@ -153,7 +153,7 @@ class Recovery:
             return False
         return True
 
-    async def _is_open(self) -> bool:
+    async def _try_to_reopen(self) -> bool:
         """Try once to reopen the database. Return whether to stop retrying."""
         status, trouble = self._status, self._status.trouble
         assert trouble is not None
@@ -165,7 +165,7 @@ class Recovery:
             if str(error) != str(trouble):
                 _log.warning("the database does not work yet", error=str(error))
             status.database_failed(error)
-            return self._is_hopeless(error)
+            return self._fail_if_unrecoverable(error)
         _log.info("the database works again", disk=self._replica.store.state.disk)
         self._steps.schedule()
         return True

@@ -61,7 +61,7 @@ class RoleChanges:
         self._led_term: Term | None = None
         self._leadership: Leadership | None = None
         self._announced: tuple[bool, Term] | None = None
-        self._standing_since: float | None = None
+        self._candidate_since: float | None = None
 
     def note(self) -> None:
         """Notify callers and hooks if this server has gained or lost leadership."""
@@ -82,8 +82,8 @@ class RoleChanges:
         self._leaderless.note(now)
         self.elections.note(core.term, core.leader_id, now, is_own=core.is_leading)
         leading = core.is_leading and core.serving
-        standing = core.role is Role.CANDIDATE or (core.role is Role.LEADER and not leading)
-        if standing != (self._standing_since is not None):
+        is_candidate = core.role is Role.CANDIDATE or (core.role is Role.LEADER and not leading)
+        if is_candidate != (self._candidate_since is not None):
             self._note_election(won=leading)
         if leading and self._announced != (True, core.term):
             self._announced = (True, core.term)
@@ -106,11 +106,11 @@ class RoleChanges:
 
     def _note_election(self, *, won: bool) -> None:
         """Record the start or the end of this server's candidacy."""
-        now, since = self._now(), self._standing_since
+        now, since = self._now(), self._candidate_since
         if since is None:
-            self._standing_since = now
+            self._candidate_since = now
             return
-        self._standing_since = None
+        self._candidate_since = None
         self._metrics.election("won" if won else "lost", now - since if won else None)
 
     async def transfer(self, to: ServerId | None) -> bool:

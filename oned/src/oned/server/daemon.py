@@ -23,8 +23,8 @@ from oned.net import pki
 from oned.net.listener import raise_descriptor_limit
 from oned.node import Metrics, Node
 from oned.server import assembly, database, identity, stopping, stored_settings
-from oned.server.fence_file import Fence, fenced_report
-from oned.server.stopping import Ends
+from oned.server.fence_file import FenceFile, fenced_report
+from oned.server.stopping import StopEvents
 from oned.storage.store import Store
 from oned.telemetry import destinations, logs, systemd
 from oned.telemetry import metrics as telemetry
@@ -105,22 +105,24 @@ async def _serve(config: Config, environment: Environment) -> int:
     if len(config.warnings) > shown:
         more = len(config.warnings) - shown
         _log.warning("more settings have no effect: 'oned check' lists them", more=more)
-    ends = Ends(Fence(environment.fence_file))
+    stop_events = StopEvents(FenceFile(environment.fence_file))
     # Do this before anything that can fail: a crash may have left an address that another server
     # needs.
     await FloatingAddresses().expire(_floating(config))
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, ends.ask)
+        loop.add_signal_handler(number, stop_events.ask)
     code: int | None = None
     async with systemd.watched():
         while code is None:
-            stay = _stay_fenced if ends.fence.is_up() else _take_part
-            code = await stay(config, environment, ends)
+            stay = _stay_fenced if stop_events.fence.is_up() else _run_server
+            code = await stay(config, environment, stop_events)
     return code
 
 
-async def _take_part(config: Config, environment: Environment, ends: Ends) -> int | None:
+async def _run_server(
+    config: Config, environment: Environment, stop_events: StopEvents
+) -> int | None:
     """Serve until a signal or a failure. Return the exit code, or None if the server is fenced."""
     with contextlib.suppress(DatabaseFailed):  # opening it retries
         loop = asyncio.get_running_loop()
@@ -130,17 +132,19 @@ async def _take_part(config: Config, environment: Environment, ends: Ends) -> in
     parts = assembly.build(config, environment, await database.wait_until_open(config, environment))
     try:
         await parts.start()
-        _settle_memory()
+        _freeze_gc()
         systemd.notify("READY=1")
         _log.info("serving", port=config.port)
-        return await _until_stopped(parts, ends)
+        return await _until_stopped(parts, stop_events)
     finally:
         parts.archiver.note_leadership()
-        await stopping.retire(parts.node, environment.route_seconds, ends.hurried)
+        await stopping.retire(parts.node, environment.route_seconds, stop_events.hurried)
         await parts.stop()
 
 
-async def _stay_fenced(config: Config, environment: Environment, ends: Ends) -> int | None:
+async def _stay_fenced(
+    config: Config, environment: Environment, stop_events: StopEvents
+) -> int | None:
     """Serve only the admin port. Return 0 on a signal, or None when the fence is lifted.
 
     The database stays closed, so that an administrator can inspect it.
@@ -165,28 +169,28 @@ async def _stay_fenced(config: Config, environment: Environment, ends: Ends) -> 
     )
     await admin.start()
     systemd.notify("READY=1")
-    _log.warning("fenced: this server takes no part in its zone", file=str(ends.fence.path))
+    _log.warning("fenced: this server takes no part in its zone", file=str(stop_events.fence.path))
     try:
-        await stopping.first(ends.stopped.wait(), ends.fence.wait(up=False))
+        await stopping.first(stop_events.stopped.wait(), stop_events.fence.wait(up=False))
     finally:
         await admin.stop()
-    return 0 if ends.stopped.is_set() else None
+    return 0 if stop_events.stopped.is_set() else None
 
 
-def _settle_memory() -> None:
+def _freeze_gc() -> None:
     """Exclude the objects from startup from garbage collection, to shorten its pauses."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)
 
 
-async def _until_stopped(parts: assembly.Parts, ends: Ends) -> int | None:
+async def _until_stopped(parts: assembly.Parts, stop_events: StopEvents) -> int | None:
     failed = asyncio.Event()
     parts.node.failed.add_done_callback(lambda _failed: failed.set())
-    await stopping.first(ends.stopped.wait(), failed.wait(), ends.fence.wait(up=True))
+    await stopping.first(stop_events.stopped.wait(), failed.wait(), stop_events.fence.wait(up=True))
     if not parts.node.failed.done():
         _log.info("stopping")
-        return 0 if ends.stopped.is_set() else None
+        return 0 if stop_events.stopped.is_set() else None
     error = parts.node.failed.exception()
     _log.error("stopping, this server cannot go on", error=str(error))
     return EXIT_FAILED

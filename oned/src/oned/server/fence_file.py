@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
-__all__ = ["FENCED", "Fence", "fenced_report"]
+__all__ = ["FENCED", "FenceFile", "fenced_report"]
 
 LOOK_SECONDS = 1.0
 """The polling interval.
@@ -33,7 +33,7 @@ _log = structlog.get_logger()
 
 
 @dataclass(slots=True)
-class Fence:
+class FenceFile:
     """Whether this server is fenced. A missing file means that it is not."""
 
     path: Path

@@ -60,7 +60,7 @@ def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None
     """
     state = owner.state
     if zone_uuid is None:
-        _refuse_to_part(owner)
+        _refuse_solo_start(owner)
         return state.server_id
     if state.zone_uuid not in ("", zone_uuid):
         raise ForeignDatabase(
@@ -82,7 +82,7 @@ def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None
     return ServerId(wanted)
 
 
-def _refuse_to_part(owner: Owner) -> None:
+def _refuse_solo_start(owner: Owner) -> None:
     """Refuse to start a zone's member as a solo server, which would cause a split brain."""
     state = owner.state
     others = [m.name for m in owner.configuration.members if m.server_id != state.server_id]

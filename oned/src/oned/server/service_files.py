@@ -59,7 +59,7 @@ def _wanted(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
     credentials = f"{services.NAME}:{password}\n"
     for service in SERVICES:
         path = var / ".one" / f"{service}_auth"
-        if not _logs_in(path, reader):
+        if not _has_valid_credentials(path, reader):
             yield path, credentials
     key = var / ".one" / "fireedge_key"
     if not key.exists():
@@ -75,7 +75,7 @@ def _give_to_owner(path: Path, var: Path) -> None:
             os.chown(made, owner.st_uid, owner.st_gid)
 
 
-def _logs_in(path: Path, reader: Reader) -> bool:
+def _has_valid_credentials(path: Path, reader: Reader) -> bool:
     """Whether a file has valid credentials for serveradmin, or names another user."""
     try:
         name, _, password = textfiles.first_line(textfiles.read_text(path)).partition(":")

@@ -8,7 +8,7 @@ from collections.abc import Awaitable
 from dataclasses import dataclass, field
 
 from oned.node import Node
-from oned.server.fence_file import Fence
+from oned.server.fence_file import FenceFile
 
 VOTERS_TO_HAND_OVER = 2
 """With fewer voters, there is no successor to wait for."""
@@ -21,10 +21,10 @@ With the two seconds used on Kubernetes, another server leads before a force-del
 
 
 @dataclass(slots=True)
-class Ends:
+class StopEvents:
     """The events that stop a server: a signal, a second signal that hurries it, or its fence."""
 
-    fence: Fence
+    fence: FenceFile
     stopped: asyncio.Event = field(default_factory=asyncio.Event)
     hurried: asyncio.Event = field(default_factory=asyncio.Event)
 

@@ -108,7 +108,7 @@ def bootstrap_change(
             *[user.insert() for user in users],
             _zone(zone_endpoint, server).insert(),
             *[counters.start(table, oid) for table, oid in given.items()],
-            *_gained(0, level, config, content),
+            *_added_by_levels(0, level, config, content),
             zone_history.begun(now, token),
             *recognition.renewed((), token(recognition.KEY_BYTES)),
             services.kept(serveradmin_password),
@@ -131,10 +131,12 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
     before = levels.of(reader)
     due = [each.start(reader) for each in DATA_MIGRATIONS.values() if before < each.level <= level]
     started = [PROGRESS.insert(progress) for progress in due if progress]
-    return Change((*_gained(before, level, config, content), *started))
+    return Change((*_added_by_levels(before, level, config, content), *started))
 
 
-def _gained(after: int, level: int, config: Config, content: _Content) -> tuple[Statement, ...]:
+def _added_by_levels(
+    after: int, level: int, config: Config, content: _Content
+) -> tuple[Statement, ...]:
     """Return the counters and first objects of the levels above ``after``, up to ``level``."""
     models = [model for model in MODELS if after < model.KIND.level <= level]
     counted = [table for table in TABLES if table.has_counter and after < table.level <= level]

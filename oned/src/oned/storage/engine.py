@@ -50,7 +50,7 @@ _SHARED_LOCK = (0x40000002, 510)
 """The offset and length of SQLite's shared lock in a database file (sqlite.org/fileformat2)."""
 
 _NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
-_NO_PLACE = (errno.EACCES, errno.EEXIST, errno.EISDIR, errno.ENOENT, errno.ENOTDIR, errno.EPERM)
+_BAD_PATH = (errno.EACCES, errno.EEXIST, errno.EISDIR, errno.ENOENT, errno.ENOTDIR, errno.EPERM)
 """Errors for a wrong or forbidden path. They are permanent, so there is no point in retrying."""
 
 _DAMAGE = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
@@ -87,7 +87,7 @@ def translated(error: BaseException, doing: str) -> StorageError:
     # SQLite does not validate UTF-8, so only the driver reports corrupt text.
     if code in _DAMAGE or "decode to UTF-8" in str(error):
         return DatabaseDamaged(text)
-    if isinstance(error, OSError) and error.errno in _NO_PLACE:
+    if isinstance(error, OSError) and error.errno in _BAD_PATH:
         return StorageError(text)
     if isinstance(error, OSError) or not is_by_statement(error):
         return DatabaseFailed(text)
@@ -182,7 +182,7 @@ class SQLiteEngine:
     def _open(self) -> sqlite3.Connection:
         self.path.parent.mkdir(parents=True, exist_ok=True)
         self._lock = lock(self.path)
-        self._write_ahead_log_again()
+        self._rewrite_wal()
         writer = self.connect()
         writer.execute("PRAGMA journal_mode=WAL")
         writer.execute("PRAGMA synchronous=NORMAL")
@@ -201,14 +201,14 @@ class SQLiteEngine:
             raise DatabaseDamaged(f"the database {self.path} is damaged: {verdict}")
         for statement in tables.CREATE:
             writer.execute(statement)
-        self._reserve()
+        self._preallocate_wal()
         self._sync_directory()
         return writer
 
     def _beside(self, suffix: str) -> Path:
         return self.path.with_name(self.path.name + suffix)
 
-    def _write_ahead_log_again(self) -> None:
+    def _rewrite_wal(self) -> None:
         """Rewrite and sync the write-ahead log that a previous process left.
 
         After a failed sync, the kernel marks pages as clean that never reached the disk, and the
@@ -231,7 +231,7 @@ class SQLiteEngine:
         finally:
             os.close(wal)
 
-    def _reserve(self) -> None:
+    def _preallocate_wal(self) -> None:
         """Preallocate the write-ahead log.
 
         A sync that does not change the file's size takes half the time, and the space is still
@@ -321,7 +321,7 @@ class SQLiteEngine:
 
     def close(self) -> None:
         """Close all connections and files. Idempotent."""
-        guard = self._guard() if self.doubtful and self._connections else -1
+        guard = self._take_shared_lock() if self.doubtful and self._connections else -1
         while self._connections:
             self._connections.pop().close()
         if guard >= 0:
@@ -331,7 +331,7 @@ class SQLiteEngine:
                 os.close(descriptor)
         self._wal = self._lock = self._data = -1
 
-    def _guard(self) -> int:
+    def _take_shared_lock(self) -> int:
         """Take SQLite's shared lock, like another connection, until the descriptor is closed.
 
         Closing the last connection checkpoints the write-ahead log and deletes it. After a failed

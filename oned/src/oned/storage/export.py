@@ -26,7 +26,7 @@ NICE = 10
 EXIT_DAMAGED = 3
 """The exit code for a corrupt database."""
 
-_SAID_BYTES = 2000
+_STDERR_BYTES = 2000
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,14 +74,14 @@ async def write_beside(database: Path, path: Path) -> Export:
         stderr=asyncio.subprocess.PIPE,
     )
     try:
-        out, said = await process.communicate()
+        out, stderr = await process.communicate()
     except asyncio.CancelledError:
         process.kill()
         await process.wait()
         raise
     if process.returncode:
         failure = DatabaseDamaged if process.returncode == EXIT_DAMAGED else StorageError
-        raise failure(said[-_SAID_BYTES:].decode(errors="replace").strip())
+        raise failure(stderr[-_STDERR_BYTES:].decode(errors="replace").strip())
     return msgspec.json.decode(out, type=Export)
 
 

@@ -206,7 +206,7 @@ class Bucket:
         if not replace and self._size(store) is not None:
             raise StorageError(f"{self._url(self.key)} exists: choose another name, or -f")
         size = path.stat().st_size
-        with self._told("store"):
+        with self._translated("store"):
             obstore.put(store, self.key, path, chunk_size=PART_BYTES, max_concurrency=PARTS_AT_ONCE)
         stored = self._size(store)
         if stored != size:
@@ -219,7 +219,7 @@ class Bucket:
         import obstore  # noqa: PLC0415
 
         store, written = self._store(), 0
-        with self._told("read"):
+        with self._translated("read"):
             before = obstore.head(store, self.key)
             # Fetch in parts, because a single request for a large file would time out.
             with path.open("wb") as out:
@@ -237,13 +237,13 @@ class Bucket:
         import obstore  # noqa: PLC0415
 
         # S3 does not fail for a missing key, so "not found" means the bucket or the user.
-        with self._told("delete"):
+        with self._translated("delete"):
             obstore.delete(self._store(), self.key)
 
     def listed(self) -> list[Stored]:
         import obstore  # noqa: PLC0415
 
-        with self._told("list"):
+        with self._translated("list"):
             found = [
                 Stored(self._url(each["path"]), each["size"], each["last_modified"])
                 for part in obstore.list(self._store(), prefix=self.key or None)
@@ -265,14 +265,14 @@ class Bucket:
     def _listing(self) -> Any:
         import obstore  # noqa: PLC0415
 
-        with self._told("list"):
+        with self._translated("list"):
             return obstore.list_with_delimiter(self._store(), prefix=self.key or None)
 
     def _size(self, store: S3Store) -> int | None:
         import obstore  # noqa: PLC0415
 
         try:
-            with self._told("look at"):
+            with self._translated("look at"):
                 return int(obstore.head(store, self.key)["size"])
         except FileNotFoundError:
             return None
@@ -317,17 +317,17 @@ class Bucket:
             "max_retries": _RETRIES,
             "retry_timeout": timedelta(seconds=_RETRY_SECONDS),
         }
-        with self._told("reach"):
+        with self._translated("reach"):
             return S3Store(self.bucket, client_options=client, retry_config=retries, **settings)
 
     def _url(self, key: str) -> str:
         return f"s3://{self.bucket}/{key}"
 
-    def _told(self, doing: str) -> _Told:
-        return _Told(f"cannot {doing} {self._url(self.key)}")
+    def _translated(self, doing: str) -> _Translated:
+        return _Translated(f"cannot {doing} {self._url(self.key)}")
 
 
-class _Told:
+class _Translated:
     """Converts the S3 client's exceptions into a one-line ``StorageError`` without the request."""
 
     def __init__(self, what: str) -> None:

@@ -36,7 +36,7 @@ from oned.storage import records, server_state, snapshot, tables
 from oned.storage.engine import Connection
 from oned.storage.levels import Source
 from oned.storage.mirror_plan import Task, decide
-from oned.storage.mirror_schema import InUse, Misfit, Replica, Schema, Step
+from oned.storage.mirror_schema import InUse, Replica, Schema, SchemaMismatch, Step
 from oned.storage.server_state import ServerState
 
 SHARE = 0.02
@@ -65,7 +65,7 @@ class Mirror:
         self._connect: Callable[[], Connection] | None = None
         self._disk = ""
         self._index = Index(0)
-        self._next_look = 0.0
+        self._next_comparison = 0.0
 
     def connect(self) -> None:
         """Connect or reconnect, and discard the queue.
@@ -111,7 +111,7 @@ class Mirror:
                 others=others,
                 fresh=fresh,
                 solo=self._solo,
-                is_in_log=found is not None and self._has(found.index, found.term, state),
+                is_in_log=found is not None and self._log_has(found.index, found.term, state),
             )
             self._index = self._held = found.index if found else Index(0)
             if task is Task.CATCH_UP:
@@ -203,10 +203,10 @@ class Mirror:
             StorageError: the database cannot be used.
         """
         started = self._now()
-        if started < self._next_look:
+        if started < self._next_comparison:
             return
         with self._lock:
-            self._go_on()
+            self._write_queued()
             there, here = self._schema.read(as_bytes=True), read_back()
             ((applied,),) = here.execute("SELECT value FROM raft_state WHERE name='applied'")
             is_one_index = int(applied) == self._index
@@ -216,7 +216,7 @@ class Mirror:
         finally:
             there.close()
             here.close()
-        self._next_look = self._now() + (self._now() - started) / SHARE
+        self._next_comparison = self._now() + (self._now() - started) / SHARE
         if differs:
             _log.error("a table in MySQL is not what was written there", table=table)
             with self._lock:
@@ -229,7 +229,7 @@ class Mirror:
             StorageError: the outcome is unknown. Call ``connect`` to start again.
         """
         with self._lock:
-            self._go_on()
+            self._write_queued()
 
     def close(self) -> None:
         """Close the connection, which releases the schema's lock."""
@@ -237,7 +237,7 @@ class Mirror:
             self._schema.close()
             self._trouble = StorageError("the schema is closed")
 
-    def _go_on(self) -> None:
+    def _write_queued(self) -> None:
         if self._trouble is not None:
             raise self._trouble
         steps = []
@@ -256,11 +256,11 @@ class Mirror:
         try:
             self._schema.apply(self._disk, self._index, steps)
             self._index = steps[-1].index
-        except Misfit as error:
+        except SchemaMismatch as error:
             _log.warning("the tables in MySQL are filled again", why=str(error))
             self._fill()
 
-    def _has(self, index: Index, term: Term, state: ServerState) -> bool:
+    def _log_has(self, index: Index, term: Term, state: ServerState) -> bool:
         """Whether this server's log has the entry with this index and term, or starts at it."""
         if index == state.base_index:
             return term == state.base_term
@@ -308,7 +308,7 @@ class Mirror:
             _log.info(
                 "the tables in MySQL were filled", schema=self._schema.name, up_to=replica.index
             )
-        except Misfit as error:
+        except SchemaMismatch as error:
             raise StorageError(f"MySQL does not take this server's tables: {error}") from error
         finally:
             connection.close()

@@ -43,7 +43,7 @@ class Replica:
     was_restored: bool = False
 
 
-class Misfit(Exception):
+class SchemaMismatch(Exception):
     """A statement failed in MySQL, so its tables have diverged from SQLite's."""
 
 
@@ -77,7 +77,7 @@ class Schema(Protocol):
         """Apply the steps in one transaction, which advances the index from ``expected``.
 
         Raises:
-            Misfit: nothing was changed.
+            SchemaMismatch: nothing was changed.
         """
         ...
 

@@ -23,7 +23,7 @@ from oned.model.tables.entry import Row, Value
 from oned.raft.types import Index, Term
 from oned.storage import tables
 from oned.storage.literals import literal, written_out
-from oned.storage.mirror_schema import InUse, Misfit, Replica, Step
+from oned.storage.mirror_schema import InUse, Replica, SchemaMismatch, Step
 from oned.storage.server_state import decode_configuration, encode_configuration
 
 PORT = 3306
@@ -83,7 +83,7 @@ _REPLICA = """CREATE TABLE IF NOT EXISTS replica (
     made VARCHAR(512) NOT NULL
 )"""
 
-_MADE = (
+_CREATED_AT = (
     "(SELECT CONCAT(TABLE_SCHEMA, ' ', CREATE_TIME) FROM information_schema.TABLES"
     " WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'replica')"
 )
@@ -92,10 +92,10 @@ _MADE = (
 A dump keeps the copy in the row but not the real value, which reveals a restore.
 """
 
-_LABEL = f"UPDATE replica SET server = ?, disk = ?, zone_uuid = ?, made = {_MADE}"  # noqa: S608
+_LABEL = f"UPDATE replica SET server = ?, disk = ?, zone_uuid = ?, made = {_CREATED_AT}"  # noqa: S608
 _LABEL_EMPTY = (
     "REPLACE INTO replica (id, server, disk, zone_uuid, log_index, term, members, made)"  # noqa: S608
-    f" VALUES (1, ?, ?, ?, -1, 0, '', {_MADE})"
+    f" VALUES (1, ?, ?, ?, -1, 0, '', {_CREATED_AT})"
 )
 
 _FULL = (ER.DISK_FULL, ER.RECORD_FILE_FULL)
@@ -198,12 +198,12 @@ class MySQL:
 
     def claim(self, disk: str) -> Replica | None:
         with self._translated(f"use the schema {self.name}"):
-            found = self._found()
+            found = self._read_replica()
             self._take_lock(disk, found)
             self._make_tables()  # the schema may lack the tables of newer levels
-            return self._found()
+            return self._read_replica()
 
-    def _found(self) -> Replica | None:
+    def _read_replica(self) -> Replica | None:
         names = {
             name
             for (name,) in self._rows(
@@ -219,7 +219,7 @@ class MySQL:
             return None
         rows = self._rows(
             "SELECT server, disk, zone_uuid, log_index, term, members,"  # noqa: S608
-            f" made <> {_MADE} FROM replica"
+            f" made <> {_CREATED_AT} FROM replica"
         )
         if not rows:
             return None
@@ -313,7 +313,7 @@ class MySQL:
         except (pymysql.IntegrityError, pymysql.DataError, pymysql.ProgrammingError) as error:
             with self._translated(f"write the schema {self.name}"):
                 connection.rollback()
-            raise Misfit(str(error.args[-1])) from error
+            raise SchemaMismatch(str(error.args[-1])) from error
         except _ERRORS as error:
             raise translated(error, f"write the schema {self.name}") from error
         except BaseException:
@@ -335,7 +335,7 @@ class MySQL:
                 written_out(
                     "INSERT INTO replica (id, server, disk, zone_uuid,"  # noqa: S608
                     " log_index, term, members,"
-                    f" made) VALUES (1, ?, ?, ?, ?, ?, ?, {_MADE})",
+                    f" made) VALUES (1, ?, ?, ?, ?, ?, ?, {_CREATED_AT})",
                     (
                         *(replica.server, replica.disk, replica.zone_uuid),
                         *(replica.index, replica.term),
@@ -403,8 +403,8 @@ def _groups(texts: Iterable[str], between: str = ";\n") -> Iterator[str]:
 
 
 def _keep_alive(connection: pymysql.Connection[Any]) -> None:
-    plug: socket.socket = connection._sock  # type: ignore[attr-defined]  # noqa: SLF001
-    plug.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    tcp_socket: socket.socket = connection._sock  # type: ignore[attr-defined]  # noqa: SLF001
+    tcp_socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in KEEPALIVE:
         if (option := getattr(socket, name, None)) is not None:
-            plug.setsockopt(socket.IPPROTO_TCP, option, value)
+            tcp_socket.setsockopt(socket.IPPROTO_TCP, option, value)

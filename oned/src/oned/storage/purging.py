@@ -59,5 +59,5 @@ class Purging(Writing):
             ).rowcount
             after = self._save(after)
         self.state = after
-        self._ahead += self._outline.compact(target) + deleted * PAGE // 4
+        self._wal_bytes += self._outline.compact(target) + deleted * PAGE // 4
         return target

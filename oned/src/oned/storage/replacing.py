@@ -50,7 +50,7 @@ class Replacing(Writing):
         with self._transaction():
             for statement in change.statements:
                 self._writer.execute(statement.sql, statement.parameters)
-            after = self._save(self._begun(after))
+            after = self._save(self._with_base_level(after))
         self._content_replaced(after)
 
     def apply_all(self) -> None:
@@ -88,7 +88,7 @@ class Replacing(Writing):
             self._outline = LogOutline()
             for statement in change.statements:
                 self._writer.execute(statement.sql, statement.parameters)
-            after = self._save(self._begun(after))
+            after = self._save(self._with_base_level(after))
         self._content_replaced(after)
 
     def adopt(self, *, zone_uuid: str, server_id: ServerId, hard_state: HardState) -> None:
@@ -142,27 +142,27 @@ class Replacing(Writing):
                 base_term=header.term,
                 base_configuration=header.configuration,
             )
-            after = self._save(self._levelled(after))
+            after = self._save(self._with_level(after))
         kept = [e for e in self._unapplied if e.index > header.index] if agrees else []
         self._unapplied = deque(kept)
         if agrees:
             self._outline.compact(header.index)
         else:
             self._outline = LogOutline()
-        self._ahead += CHECKPOINT_BYTES
+        self._wal_bytes += CHECKPOINT_BYTES
         self._content_replaced(after)
         return header
 
-    def _begun(self, after: ServerState) -> ServerState:
-        """Like ``_levelled``, and also set the base configuration's level, for a new log."""
-        after = self._levelled(after)
+    def _with_base_level(self, after: ServerState) -> ServerState:
+        """Like ``_with_level``, and also set the base configuration's level, for a new log."""
+        after = self._with_level(after)
         configuration = replace(after.base_configuration, level=after.level)
         return after._replace(base_configuration=configuration)
 
     def _content_replaced(self, after: ServerState) -> None:
         """Update the in-memory state and the mirror after the content was replaced."""
         self.state = after
-        self._others = self._others_vote()
+        self._has_other_voters = self._others_vote()
         self.table_versions.update(tables.REPLICATED.keys())
         if self._mirror is not None:
             self._mirror.fill(self.state)

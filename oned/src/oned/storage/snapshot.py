@@ -35,7 +35,7 @@ LINE_BYTES = 256 << 20
 NUMBER_MAX = 1 << 62
 """The highest valid index and term: half of the largest integer that the database can store."""
 
-_NOT_WHOLE = (
+_DECODING_ERRORS = (
     *(OSError, EOFError, zlib.error, msgspec.MsgspecError),
     # Invalid UTF-8, numbers too large for a column, and deeply nested arrays.
     *(ValueError, OverflowError, RecursionError),
@@ -134,7 +134,7 @@ def read_header(path: Path) -> Header:
     try:
         with gzip.open(path, "rb") as file:
             return _header(file.readline(LINE_BYTES))
-    except _NOT_WHOLE as error:
+    except _DECODING_ERRORS as error:
         raise StorageError(f"{path.name} is not a whole snapshot: {error}") from error
 
 
@@ -163,7 +163,7 @@ def restore(connection: Connection, path: Path) -> Header:
             _restore_tables(connection, lines)
             if file.read(1):  # reading to the end also verifies gzip's checksum
                 raise StorageError(f"{path.name} goes on after its end")
-    except _NOT_WHOLE as error:
+    except _DECODING_ERRORS as error:
         raise StorageError(f"{path.name} is not a whole snapshot: {error}") from error
     return header
 

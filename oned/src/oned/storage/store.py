@@ -72,7 +72,7 @@ class Store(Purging, Replacing):
         self._open()
 
     def _open(self) -> None:
-        self._ahead = 0
+        self._wal_bytes = 0
         self._must_sync = True
         self._engine = self._new_engine(self.path)
         self._note_file = NoteFile(self.path)
@@ -83,12 +83,12 @@ class Store(Purging, Replacing):
             self._reader = self._engine.connect()
             self._spare = []
             self.state = server_state.load(self._writer, self._sources)
-            self._look_through(self._note_file.previous)
+            self._verify_log(self._note_file.previous)
             # Prove that the database is writable, and make everything that was read durable.
             with self._transaction():
                 self.state = self._save(self.state)
             self.checkpoint()  # the main file must be writable, too, not only the WAL
-            self._settle_mirror()
+            self._sync_mirror()
         except BaseException as error:
             self.abandon()
             if isinstance(error, DriverError | OSError):
@@ -97,13 +97,13 @@ class Store(Purging, Replacing):
         self._note()
         self._note_file.sync()
 
-    def _settle_mirror(self) -> None:
+    def _sync_mirror(self) -> None:
         """Sync MySQL with this database or, on an empty server, load the content from MySQL."""
         if self._mirror is None:
             return
         is_fresh = self._note_file.previous is None
         if self._mirror.settle(
-            self._engine.connect, self.state, others=self._others, fresh=is_fresh
+            self._engine.connect, self.state, others=self._has_other_voters, fresh=is_fresh
         ):
             with TemporaryDirectory(prefix=".restore-", dir=self.path.parent) as directory:
                 path = Path(directory) / "content"
@@ -111,7 +111,7 @@ class Store(Purging, Replacing):
                 header = self.install(path)
             _log.info("a dump in MySQL is taken for this server's content", up_to=header.index)
 
-    def _look_through(self, previous: Note | None) -> None:
+    def _verify_log(self, previous: Note | None) -> None:
         """Verify the log's checksums, and that no writes are missing at its end."""
         state = self.state
         self.replaces = previous is not None and previous.disk != state.disk
@@ -130,7 +130,7 @@ class Store(Purging, Replacing):
         self._unapplied = deque(records.look_through(rows, state.applied))
         if last < state.applied:
             raise DatabaseDamaged(f"log entry {state.applied} is applied, and is missing")
-        self._others = self._others_vote()
+        self._has_other_voters = self._others_vote()
 
     def close(self) -> None:
         """Close the database. Idempotent."""

@@ -54,10 +54,10 @@ class Writing(Reading):
     _writer: Connection
     _note_file: NoteFile
     _unapplied: deque[Entry]
-    _ahead: int
+    _wal_bytes: int
     """Bytes written since the last checkpoint began."""
     _must_sync: bool
-    _others: bool
+    _has_other_voters: bool
     """Whether other servers vote in the zone."""
 
     @contextmanager
@@ -113,13 +113,13 @@ class Writing(Reading):
                 self._writer.execute(records.MARK_APPLIED, (before.applied, write.apply_to))
                 after = after._replace(applied=write.apply_to)
                 if ATTRIBUTES in applied.tables:
-                    after = self._levelled(after)
+                    after = self._with_level(after)
             after = self._save(after)
         self.state, self._unapplied = after, pending
         if self._mirror is not None:
             self._must_sync |= write.must_sync
             self._mirror.add(steps)
-        self._ahead += size
+        self._wal_bytes += size
         self._track_log(write)
         self.table_versions.update(applied.tables)
         return applied
@@ -131,9 +131,9 @@ class Writing(Reading):
         for entry in write.entries:
             size, has_configuration = len(entry.data), entry.configuration is not None
             self._outline.append(entry.index, size, has_configuration=has_configuration)
-            self._ahead += size
+            self._wal_bytes += size
         if write.truncate_from is not None or any(e.configuration for e in write.entries):
-            self._others = self._others_vote()
+            self._has_other_voters = self._others_vote()
 
     def sync(self) -> None:
         """Make all writes durable.
@@ -160,9 +160,9 @@ class Writing(Reading):
         state = self.state
         if state.initialised:
             # Until then, keep the previous database's note, which proves that one existed.
-            self._note_file.write(Note(state.disk, state.writes, self._others))
+            self._note_file.write(Note(state.disk, state.writes, self._has_other_voters))
 
-    def _levelled(self, after: ServerState) -> ServerState:
+    def _with_level(self, after: ServerState) -> ServerState:
         """Return the state with the tables' zone level, which the transaction may have changed."""
         return after._replace(level=levels.level(self._writer))
 
@@ -174,12 +174,12 @@ class Writing(Reading):
     @property
     def wants_checkpoint(self) -> bool:
         """Whether the write-ahead log has grown enough for a ``checkpoint``."""
-        return self._ahead > CHECKPOINT_BYTES
+        return self._wal_bytes > CHECKPOINT_BYTES
 
     @property
     def is_nearly_checkpointed(self) -> bool:
         """Whether little was written since the last checkpoint began."""
-        return self._ahead <= CHECKPOINT_BYTES // 8
+        return self._wal_bytes <= CHECKPOINT_BYTES // 8
 
     def checkpoint(self) -> bool:
         """Copy the write-ahead log into the database file. Writes may continue meanwhile.
@@ -190,7 +190,7 @@ class Writing(Reading):
         Raises:
             DatabaseFailed: the database cannot be written.
         """
-        self._ahead = 0
+        self._wal_bytes = 0
         try:
             whole = self._engine.checkpoint()
         except (DriverError, OSError) as error:

@@ -13,7 +13,7 @@ from aiohttp import web
 
 from oned.errors import ConfigError
 from oned.net.listener import Listener
-from oned.telemetry.loop_lag import Pulse
+from oned.telemetry.loop_lag import LagMonitor
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -87,7 +87,7 @@ class AdminServer:
         self._healthy = healthy
         self._runner: web.AppRunner | None = None
         self._listener: Listener | None = None
-        self._pulse = Pulse(metrics.late)
+        self._lag_monitor = LagMonitor(metrics.late)
 
     async def start(self) -> None:
         """Start listening.
@@ -125,11 +125,11 @@ class AdminServer:
                 f"ADMIN: cannot listen on {self._host}:{self._port}: {error.strerror}"
             ) from error
         self._runner, self._listener = runner, listener
-        self._pulse.start()
+        self._lag_monitor.start()
 
     async def stop(self) -> None:
         """Stop listening. Safe to call without ``start``."""
-        self._pulse.stop()
+        self._lag_monitor.stop()
         runner, self._runner = self._runner, None
         if runner is not None:
             if self._listener is not None:

@@ -9,7 +9,7 @@ from collections.abc import Callable
 INTERVAL_SECONDS = 0.1
 
 
-class Pulse:
+class LagMonitor:
     """Measures ten times a second, and calls ``late`` with the lag in seconds."""
 
     def __init__(self, late: Callable[[float], object]) -> None:

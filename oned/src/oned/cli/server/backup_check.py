@@ -129,7 +129,7 @@ def _server(home: Path) -> Iterator[Client]:
     inherited = {k: v for k, v in os.environ.items() if not k.startswith(_INHERITED_NOT)}
     environment = inherited | {"ONED_VAR": str(home / "var"), "ONE_AUTH": str(home / "one_auth")}
     with ExitStack() as stack:
-        with (home / "oned.log").open("wb") as log, _ends_afterwards():
+        with (home / "oned.log").open("wb") as log, _deferring_sigterm():
             process = subprocess.Popen(  # noqa: S603 - this very program
                 [sys.executable, "-m", "oned", "serve", "-c", str(home / "oned.conf")],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=home, env=environment,
@@ -185,7 +185,7 @@ def ends_in_order() -> Iterator[None]:
 
 
 @contextmanager
-def _ends_afterwards() -> Iterator[None]:
+def _deferring_sigterm() -> Iterator[None]:
     """Defer SIGTERM until the block ends, so that a newly started process cannot be orphaned."""
     kept: list[int] = []
     before = signal.signal(signal.SIGTERM, lambda number, _: kept.append(number))

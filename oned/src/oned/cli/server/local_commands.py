@@ -71,7 +71,7 @@ def start_all(zone: LocalZone) -> None:
             for name in list(zone.entries):
                 zone.start(name)
         else:
-            _found(zone)
+            _bootstrap(zone)
         _join_all(zone)
     finally:
         if zone.founded:
@@ -90,7 +90,7 @@ def _check_ports(zone: LocalZone) -> None:
             )
 
 
-def _found(zone: LocalZone) -> None:
+def _bootstrap(zone: LocalZone) -> None:
     """Let the first server create the zone's database. Doing so twice would create another zone."""
     seed = next(iter(zone.servers))
     zone.start(seed, bootstrap=True)

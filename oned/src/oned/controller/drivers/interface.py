@@ -17,7 +17,7 @@ class Silent(Unreachable):
     """Nothing accepts a connection. Unlike a wrong key or name, this is a reason for fencing."""
 
 
-class Fenced(Unreachable):
+class TokenRejected(Unreachable):
     """The host rejected the leader token: it obeys a later leader, or another zone."""
 
 

@@ -67,7 +67,7 @@ def issue_server(
     key = create_key()
     text = sign_server(authority, name, hosts=hosts, key=key.public_key(), days=days)
     path = directory / f"{name}.crt"
-    _place(authority, text, key, path, directory / f"{name}.key")
+    _write_pair(authority, text, key, path, directory / f"{name}.key")
     return path
 
 
@@ -115,7 +115,7 @@ def issue_api(
     key = create_key()
     text = sign_api(authority, hosts=hosts, key=key.public_key(), days=days)
     path = directory / API_CERTIFICATE
-    _place(authority, text, key, path, directory / API_KEY)
+    _write_pair(authority, text, key, path, directory / API_KEY)
     return path
 
 
@@ -197,7 +197,7 @@ def _sign(
     return certificate.public_bytes(serialization.Encoding.PEM)
 
 
-def _place(
+def _write_pair(
     authority: Authority,
     certificate: bytes,
     key: ec.EllipticCurvePrivateKey,

@@ -205,7 +205,7 @@ class Peers:
 
     def refuse(self, link: Link, reason: str) -> None:
         """Close the connection of a peer that is no longer a member."""
-        self._say(link.name, reason)
+        self._log_refusal(link.name, reason)
         self._close_soon(link, reason)
 
     async def send_snapshot(
@@ -266,7 +266,7 @@ class Peers:
                     max_msg_size=codec.FRAME_BYTES,
                     heartbeat=IDLE_SECONDS,
                 )
-            return await self._converse(Link(name, socket, remembered))
+            return await self._serve_link(Link(name, socket, remembered))
 
     def _session(self, name: str) -> aiohttp.ClientSession:
         """Create a session that connects only to this peer."""
@@ -280,10 +280,10 @@ class Peers:
         socket = AcceptedSocket(request, max_msg_size=codec.FRAME_BYTES, heartbeat=IDLE_SECONDS)
         await socket.prepare(request)
         if not self._stopping:
-            await self._converse(Link(peer, socket, remembered))
+            await self._serve_link(Link(peer, socket, remembered))
         return socket
 
-    async def _converse(self, link: Link) -> bool:
+    async def _serve_link(self, link: Link) -> bool:
         """Send the handshake, then pass frames to the node until the connection ends."""
         links = self._links.setdefault(link.name, [])
         links.append(link)
@@ -301,7 +301,7 @@ class Peers:
                     self._events.frame_received(link, frame)
         except PeerError as error:
             refusal = str(error)
-            self._say(link.name, refusal)
+            self._log_refusal(link.name, refusal)
             if link.hello is not None and link.hello.history and not isinstance(error, Untold):
                 # The handshake tells a former member what became of the zone. A peer that reports
                 # no history would take it for acceptance, and redial immediately.
@@ -329,7 +329,7 @@ class Peers:
             for lost in self._lost.values():
                 lost.set()
 
-    def _say(self, name: str, refusal: str) -> None:
+    def _log_refusal(self, name: str, refusal: str) -> None:
         """Log a refusal once, however often the peer retries."""
         now = self._now()
         said, at = self._refusals.get(name, ("", 0.0))

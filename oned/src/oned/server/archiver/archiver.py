@@ -88,7 +88,7 @@ class Archiver:
             with suppress(TimeoutError):
                 async with asyncio.timeout(FLUSH_SECONDS):
                     await self._task
-            await self._rest()
+            await self._stop_workers()
 
     def report(self) -> dict[str, Any] | None:
         """Return the archive's section of ``/status``: see docs/reference/admin-api.md."""
@@ -138,10 +138,10 @@ class Archiver:
         while not self._is_ending.is_set():
             leads, now = self._leads(), time.monotonic()
             if role != (role := (self._role(), leads)):
-                await self._rest()
+                await self._stop_workers()
                 self._leading_since_us = timestamps.now() if leads else 0
                 due = now if leads else now + self._settings.interval_seconds
-            if now >= due and (leads or self._owes()):
+            if now >= due and (leads or self._must_assist()):
                 has_more = await self._round(leads=leads)
                 due = now if has_more else now + self._settings.interval_seconds
             elif leads and self._list_again and not self._errors["log"]:
@@ -149,10 +149,10 @@ class Archiver:
             with suppress(TimeoutError):
                 async with asyncio.timeout(TICK_SECONDS):
                     await self._is_ending.wait()
-        if self._last_confirmed_us or self._owes():
+        if self._last_confirmed_us or self._must_assist():
             await self._append(self._last_confirmed_us)
 
-    def _owes(self) -> bool:
+    def _must_assist(self) -> bool:
         is_usable = self._node.store.state.initialised and self._is_allowed()
         return is_usable and self._served != self._role()
 
@@ -209,7 +209,7 @@ class Archiver:
         self._upkeep_at = now if error else now + UPKEEP_EVERY_SECONDS
         self._list_again = True
 
-    async def _rest(self) -> None:
+    async def _stop_workers(self) -> None:
         """Stop the workers of the previous role."""
         if self._upkeep is not None:
             self._upkeep.cancel()

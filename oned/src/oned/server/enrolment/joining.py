@@ -95,9 +95,9 @@ def join(
     kept = [_put_database_aside(database)] if has_other else []
     own_authority = path.with_name("ca")
     if has_other and own_authority.exists():
-        kept.append(_keep(own_authority))
-    _let_begin(database)
-    kept += _place(joined, config, load_environment(config, environ), pending)
+        kept.append(_move_aside(own_authority))
+    _forget_lost_database(database)
+    kept += _install(joined, config, load_environment(config, environ), pending)
     environment = identity.named(config, load_environment(config, environ))
     return Server(joined.server, config, environment, tuple(kept))
 
@@ -119,21 +119,21 @@ def _put_database_aside(database: Path) -> Path:
         return Store.put_aside(database, foreign=True)
 
 
-def _let_begin(database: Path) -> None:
+def _forget_lost_database(database: Path) -> None:
     """Delete the durability note of a lost database. By joining, the admin accepts the loss."""
     if not database.exists():
         with suppress(FileNotFoundError):
             durability_note.path_of(database).unlink()
 
 
-def _place(
+def _install(
     joined: messages.Joined, config: Config, environment: Environment, pending: Path
 ) -> list[Path]:
     """Install all files. oned.conf comes last, because nothing refers to the others before."""
     peers = config.peer.directory
     needed = (pki.AUTHORITY_CERTIFICATE, f"{joined.server}.crt")
     # Keep only one certificate, because the server derives its name from it.
-    kept = [_keep(other) for other in sorted(peers.glob("*.crt")) if other.name not in needed]
+    kept = [_move_aside(other) for other in sorted(peers.glob("*.crt")) if other.name not in needed]
     write(peers / pki.AUTHORITY_CERTIFICATE, joined.authorities.encode(), PUBLIC)
     write(peers / f"{joined.server}.key", pending.read_bytes(), PRIVATE)
     write(peers / f"{joined.server}.crt", joined.certificate.encode(), PUBLIC)
@@ -145,12 +145,12 @@ def _place(
     kept += ssh.install(environment.ssh_directory, joined.ssh, backup_suffix=BEFORE)
     path = config.path
     if path.exists() and path.read_text(encoding="utf-8", errors="replace") != joined.settings:
-        kept.append(_keep(path))
+        kept.append(_move_aside(path))
     write(path, joined.settings.encode(), SETTINGS_MODE)
     pending.unlink()
     return kept
 
 
-def _keep(path: Path) -> Path:
+def _move_aside(path: Path) -> Path:
     aside = path.with_name(path.name + BEFORE)
     return path.replace(aside)

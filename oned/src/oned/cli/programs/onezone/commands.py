@@ -57,7 +57,7 @@ secrets. Erase it, or change them on the servers that stay (docs/how-to/replace-
 _STATUS_FIELDS = ("STATE", "TERM", "VOTEDFOR", "COMMIT", "LOG_INDEX", "FEDLOG_INDEX")
 
 
-def _say_of_zones(session: Session, zones: Sequence[_Element]) -> None:
+def _add_zone_status(session: Session, zones: Sequence[_Element]) -> None:
     """Add to each zone the federation index that it reports, and whether it is the current one."""
     endpoints = [zone.findtext("TEMPLATE/ENDPOINT") or "" for zone in zones]
     statuses = _statuses(session.client, endpoints)
@@ -66,7 +66,7 @@ def _say_of_zones(session: Session, zones: Sequence[_Element]) -> None:
         _add(zone, "CURRENT", "*" if endpoint == session.client.endpoint else "")
 
 
-def _say_of_servers(session: Session, zones: Sequence[_Element]) -> None:
+def _add_server_status(session: Session, zones: Sequence[_Element]) -> None:
     """Add to each zone the status of its servers."""
     for zone in zones:
         add_status(session.client, zone.findall("SERVER_POOL/SERVER"))
@@ -83,7 +83,7 @@ def _add(element: _Element, name: str, text: str) -> None:
     element.append(child)
 
 
-onezone = build(PROGRAM, in_list=_say_of_zones, in_show=_say_of_servers)
+onezone = build(PROGRAM, in_list=_add_zone_status, in_show=_add_server_status)
 
 
 @onezone.command("server-add")

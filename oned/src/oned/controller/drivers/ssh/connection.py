@@ -12,7 +12,7 @@ import asyncssh
 import msgspec
 
 from oned.agent.protocol import Order, Query, Report, Result, Token, wire
-from oned.controller.drivers.interface import Fenced, NoAnswer, Unreachable
+from oned.controller.drivers.interface import NoAnswer, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import replies
 from oned.controller.drivers.ssh.uploads import Uploads
 
@@ -175,7 +175,7 @@ class AgentConnection:
     def _receive(self, reply: wire.Reply) -> None:
         self._unanswered = 0
         if "fenced" in reply:
-            self._fail(lambda: Fenced(f"{self._host}: {reply['fenced']}"))
+            self._fail(lambda: TokenRejected(f"{self._host}: {reply['fenced']}"))
         elif call := self._calls.get(reply.get("id", 0)):
             if "progress" not in reply:
                 call.reply = reply

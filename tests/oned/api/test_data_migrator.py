@@ -7,7 +7,7 @@ import pytest
 
 from oned.api.services import Services
 from oned.config.settings import DEFAULT_ENCRYPTED
-from oned.controller.data_migrations import Migrator
+from oned.controller.data_migrations import DataMigrator
 from oned.controller.tasks import Tasks
 from oned.model.calls.data_migrations import BATCH_ROWS, PROGRESS
 from oned.model.calls.draft import Draft
@@ -39,7 +39,7 @@ def changes(database, config, key):
 
 
 def lead(changes) -> Tasks:
-    Migrator(changes, tasks := Tasks()).resume()
+    DataMigrator(changes, tasks := Tasks()).resume()
     return tasks
 
 
