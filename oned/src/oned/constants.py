@@ -12,6 +12,9 @@ ADMIN_PORT = 2636
 CA_PORT = 2637
 """The CA's port on the server that has its key, for joining and renewing certificates."""
 
+SERVER_NAME = r"[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?"
+"""The pattern of a server's name, which is also part of its certificate and of file names."""
+
 TUNNEL_ERROR_HEADER = "X-One-Error"
 """Why a tunnel is refused, percent-encoded: WebSocket libraries do not show a response's body."""
 

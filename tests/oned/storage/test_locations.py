@@ -62,7 +62,7 @@ def test_a_file_that_cannot_be_written_whole_is_not_there(source, tmp_path, monk
     def full(*_arguments):
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr(locations.shutil, "copyfileobj", full)
+    monkeypatch.setattr(locations.shutil, "copyfile", full)
     with pytest.raises(StorageError, match="No space left"):
         place((tmp_path / "there" / "zone.bck").as_uri()).put(source, replace=False)
     assert list((tmp_path / "there").iterdir()) == []

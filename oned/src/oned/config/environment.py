@@ -12,12 +12,12 @@ from urllib.parse import urlsplit
 
 from oned.config import kinds
 from oned.config.settings import Config
+from oned.constants import SERVER_NAME
 from oned.errors import ConfigError
 
 DEFAULT_VAR = Path("/var/lib/one")
 DEFAULT_LOG = Path("/var/log/one/oned.log")
 ROUTE_SECONDS_MAX = 60
-_SERVER_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,7 +148,7 @@ def _seconds(given: Mapping[str, str], variable: str) -> float:
 
 def _server_name(given: Mapping[str, str], variable: str) -> str:
     name = given.get(variable, "")
-    if name and not _SERVER_NAME.fullmatch(name):
+    if name and not re.fullmatch(SERVER_NAME, name):
         raise ConfigError(
             f'{variable}="{name}": must be letters, digits, ".", "_" and "-", at most 128'
         )
@@ -157,6 +157,6 @@ def _server_name(given: Mapping[str, str], variable: str) -> str:
 
 def _host_name() -> str:
     name = socket.gethostname()
-    if not _SERVER_NAME.fullmatch(name):
+    if not re.fullmatch(SERVER_NAME, name):
         raise ConfigError(f'the host name "{name}" cannot name a server; set ONED_SERVER_NAME')
     return name

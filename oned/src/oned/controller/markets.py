@@ -24,7 +24,8 @@ from oned.resources.markets import attributes, keys, listing, monitoring
 from oned.resources.markets.model import HTTP, ONE, App, AppState, Marketplace
 from oned.transactions.changes import Changes
 
-TABLES = _MARKETS, _APPS = Marketplace.KIND.table, App.KIND.table
+_MARKETS = Marketplace.KIND.table
+TABLES = _MARKETS, App.KIND.table
 
 REQUEST_SECONDS = 60.0
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import secrets
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -16,11 +15,9 @@ from pathlib import Path
 
 from oned.errors import StorageError
 from oned.storage import durability_note, export
-from oned.storage.engine import FILES, lock, sync_path, translated
+from oned.storage.engine import FILES, lock, replacing, sync_path, translated
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
-
-_PRIVATE = 0o600
 
 SCRATCH = ".restore-"
 """The prefix of the temporary directories in which databases are built."""
@@ -38,20 +35,13 @@ def write(database: Path, path: Path, *, replace: bool = False) -> export.Export
         raise StorageError(f"there is no database {database}")
     if path.exists() and not replace:
         raise StorageError(f"{path} exists: choose another name, or -f replaces it")
-    temporary = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
     try:
-        # It holds the users' password hashes.
-        os.close(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _PRIVATE))
-        written = export.write(database, temporary)
-        if not written.header.index:
-            raise StorageError(f"the database {database} holds no zone yet")
-        sync_path(temporary)
-        temporary.replace(path)
-        sync_path(path.parent)
+        with replacing(path) as temporary:
+            written = export.write(database, temporary)
+            if not written.header.index:
+                raise StorageError(f"the database {database} holds no zone yet")
     except OSError as error:
         raise translated(error, f"write the backup {path}") from error
-    finally:
-        temporary.unlink(missing_ok=True)
     return written
 
 
@@ -163,17 +153,12 @@ def write_whole(path: Path, content: bytes) -> None:
     Raises:
         StorageError: it cannot be written.
     """
-    temporary = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        temporary.write_bytes(content)
-        sync_path(temporary)
-        temporary.replace(path)
-        sync_path(path.parent)
+        with replacing(path, 0o666) as temporary:
+            temporary.write_bytes(content)
     except OSError as error:
         raise translated(error, f"write {path}") from error
-    finally:
-        temporary.unlink(missing_ok=True)
 
 
 def _restored(backup: Path, database: Path, finish: Callable[[Store], None]) -> Header:

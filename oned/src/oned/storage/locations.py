@@ -6,7 +6,6 @@ S3 credentials come from the standard ``AWS_*`` variables, and never appear in m
 from __future__ import annotations
 
 import os
-import secrets
 import shutil
 import time
 from collections.abc import Mapping
@@ -18,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import unquote, urlsplit
 
 from oned.errors import StorageError
-from oned.storage.engine import sync_path, translated
+from oned.storage.engine import replacing, sync_path, translated
 
 if TYPE_CHECKING:
     from obstore.store import S3Store
@@ -34,7 +33,6 @@ LISTED_MAX = 10_000
 LEFT_OVER_SECONDS = 86400
 """A temporary file of this age was left by a killed writer."""
 
-_PRIVATE = 0o600
 _RETRIES = 4
 _REQUEST_SECONDS = 60
 _RETRY_SECONDS = 120
@@ -124,23 +122,14 @@ class Directory:
         target = self.path
         if target.exists() and not replace:
             raise StorageError(f"{target} exists: choose another name, or -f replaces it")
-        temporary = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
         try:
             target.parent.mkdir(parents=True, exist_ok=True)
             if target.suffix == SUFFIX:
                 _sweep(target.parent)
-            # It holds the users' password hashes.
-            descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _PRIVATE)
-            with os.fdopen(descriptor, "wb") as out, path.open("rb") as file:
-                shutil.copyfileobj(file, out, PART_BYTES)
-                out.flush()
-                os.fsync(out.fileno())
-            temporary.replace(target)
-            sync_path(target.parent)
+            with replacing(target) as temporary:
+                shutil.copyfile(path, temporary)
         except OSError as error:
             raise translated(error, f"write the backup {target}") from error
-        finally:
-            temporary.unlink(missing_ok=True)
 
     def fetch(self, path: Path) -> None:
         if not self.path.is_file():

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Callable, Generator, Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +12,7 @@ from oned.model.tables.entry import STAMP_BYTES, Row, Stamp, Value, stamp_of
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage import records
 from oned.storage.engine import Connection, DriverError, Engine, translated
+from oned.storage.inspection import read_only
 from oned.storage.log_outline import LogOutline
 from oned.storage.server_state import ServerState
 
@@ -155,16 +155,13 @@ def logged(
     """
     if not path.exists():
         raise StorageError(f"there is no database {path}")
-    try:
-        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
-            (end,) = connection.execute("SELECT MAX(log_index) FROM logdb").fetchone()
-            end = min(end or 0, last or end or 0)
-            beginning = end - _LOG_SHOWN + 1 if first is None else first
-            for row in connection.execute(
-                f"SELECT applied, {records.COLUMNS} FROM logdb"  # noqa: S608
-                " WHERE log_index BETWEEN ? AND ? ORDER BY log_index",
-                (beginning, end),
-            ):
-                yield records.entry(row[1:]), bool(row[0])
-    except DriverError as error:
-        raise translated(error, f"read the database {path}") from error
+    with read_only(path) as connection:
+        (end,) = connection.execute("SELECT MAX(log_index) FROM logdb").fetchone()
+        end = min(end or 0, last or end or 0)
+        beginning = end - _LOG_SHOWN + 1 if first is None else first
+        for row in connection.execute(
+            f"SELECT applied, {records.COLUMNS} FROM logdb"  # noqa: S608
+            " WHERE log_index BETWEEN ? AND ? ORDER BY log_index",
+            (beginning, end),
+        ):
+            yield records.entry(row[1:]), bool(row[0])

@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from oned.constants import SERVER_NAME
 from oned.errors import PeerError
 from oned.net.pki.authority import AUTHORITY_DAYS, Authority, key_usage, validity
 from oned.net.pki.files import (
@@ -34,7 +35,6 @@ if TYPE_CHECKING:
 SERVER_DAYS = 730
 API_DAYS = 365
 _COMMON_NAME_MAX = 64
-_SERVER_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?")
 
 
 def issue_server(
@@ -220,7 +220,7 @@ def server_name(name: str) -> str:
     Raises:
         PeerError: the name is invalid.
     """
-    if not _SERVER_NAME.fullmatch(name):
+    if not re.fullmatch(SERVER_NAME, name):
         raise PeerError(
             f"{name!r} cannot be a server's name: letters, digits, '.', '_' and '-', at most "
             "128, beginning and ending with a letter or digit"
