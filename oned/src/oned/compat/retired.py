@@ -33,6 +33,7 @@ from oned.template import Template
 from oned.template.schema import Schema
 from oned.template.text import assignment
 from oned.template.types import INT_MAX, UNSUPPORTED, Choice, Integer, Unsupported
+from oned.template.user_inputs import UserInput
 
 T = TypeVar("T")
 Action: TypeAlias = Literal[
@@ -142,6 +143,10 @@ def measured(draft: Draft, oid: int, space: Space) -> None:
 
 def next_backup(call: Call) -> int | None:
     return Turns().next_vm(call)
+
+
+def is_valid_user_input(word: str, kind: str, choices: str) -> bool:
+    return UserInput.parse(f"M|{kind}||{choices}").accepts(word)
 
 
 def with_page_of_leases(call: Call, network: Network, offset: int, limit: int) -> tuple[str, int]:

@@ -83,7 +83,7 @@ class Recovery:
         _log.error("the database failed", database=status.database, error=str(error))
         self._resign()
         if isinstance(error, NewerRelease):
-            status.fail(error)  # the database is intact, but needs a newer release
+            status.fail(error)  # the database is intact, but needs a newer version of oned
         elif isinstance(error, Superseded):
             self._note(error)
             self._steps.spawn(self._close_database())  # do not serve superseded data

@@ -7,7 +7,6 @@ addresses may belong to anyone by now.
 from __future__ import annotations
 
 import asyncio
-import xmlrpc.client
 from contextlib import suppress
 
 import aiohttp
@@ -20,6 +19,7 @@ from oned.model import activation
 from oned.node import Node
 from oned.raft.types import NO_SERVER
 from oned.resources.zone.restores.original import Answer
+from oned.server import compat
 
 PATH = "/history"
 
@@ -29,8 +29,6 @@ ELECTION_SECONDS = 5.0
 
 _AGAIN_SECONDS = 0.5
 _BYTES_MAX = 64 * 1024
-_ANONYMOUS_CALL = xmlrpc.client.dumps(("",), "one.zone.raftstatus")
-_NO_SUCH_USER = b"be authenticated, aborting call"
 
 
 async def answer(node: Node, _request: web.BaseRequest) -> web.Response:
@@ -66,9 +64,7 @@ async def _ask_once(endpoint: str) -> Answer | None:
             with suppress(msgspec.MsgspecError):
                 body = await _body(session, "GET", url.with_path(PATH))
                 return msgspec.json.decode(body, type=Answer)
-            # A server without ``PATH`` shows that it has a zone by refusing an unknown user.
-            if _NO_SUCH_USER in await _body(session, "POST", url, _ANONYMOUS_CALL):
-                return Answer(history=None, has_leader=True)
+            return compat.read_refusal(await _body(session, "POST", url, compat.ANONYMOUS_CALL))
     return None
 
 

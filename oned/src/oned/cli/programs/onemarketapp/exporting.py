@@ -5,12 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from oned.cli.declare.values import number
-from oned.cli.programs.onemarketapp import STATE, TYPE, decoded
+from oned.cli.programs.onemarketapp import STATE, TYPE, compat, decoded
 from oned.cli.programs.onemarketapp.created import Created
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError, Resource
 from oned.errors import TemplateError
-from oned.model.tables.levels import Level
 from oned.template import Template, Vector
 
 if TYPE_CHECKING:
@@ -25,7 +24,6 @@ POSITION = "POSITION"
 _OF_OS = {"KERNEL": "KERNEL_DS", "RAMDISK": "INITRD_DS"}
 _FILE_TYPES = (*_OF_OS, "CONTEXT")
 _FILE_DATASTORE = 2
-_ONEADMIN = "0"
 _GROUPS = "SECURITY_GROUPS"
 _OF_APP = ("NAME", "APP", POSITION, *NAMING_IMAGE)
 
@@ -104,26 +102,8 @@ class Export:
         template.remove("NIC")
         for nic in nics:
             template.add("NIC", self._with_usable_groups(nic))
-        if int(self._session.call("one.zone.level")) < Level.SAFEGUARDS:
-            self._check_restricted(app, template)
+        compat.check_restricted(self._session, app, template)
         self.created.call("one.template.allocate", template.to_text(), number(app, "ID"))
-
-    def _check_restricted(self, app: _Element, template: Template) -> None:
-        """Check restricted attributes here.
-
-        Below ``Level.SAFEGUARDS``, the leader may trust the caller.
-        """
-        if _ONEADMIN in {app.findtext("UID"), app.findtext("GID")}:
-            return
-        restricted = self._session.document("one.system.config").iterfind("VM_RESTRICTED_ATTR")
-        for wanted in ("AS_UID", "AS_GID", *((each.text or "").upper() for each in restricted)):
-            name, _, item = wanted.partition("/")
-            vectors = template.vectors(name)
-            if any(item == "*" or item in it for it in vectors) if item else name in template:
-                raise CommandError(
-                    f"This app of {app.findtext('UNAME')} sets the restricted attribute {wanted}."
-                    " If you trust it, create the template with onetemplate create"
-                )
 
     def _with_usable_groups(self, nic: Vector) -> Vector:
         """Drop the security groups that the user cannot use, with which the VM would not start.

@@ -87,7 +87,7 @@ def extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
     declared = TemplateFile(vm_options.OPTIONS, compose)
     extra = Template.parse(inputs.template(session, declared, typed, required=False))
     open_inputs = {name: each for name, each in vector("USER_INPUTS").items() if name not in extra}
-    privileged = _privileged_attributes(session, found) if open_inputs else set()
+    privileged = privileged_attributes(session, found) if open_inputs else []
     for name, definition in open_inputs.items():
         if value := answer(name, definition):
             if name in privileged:
@@ -99,9 +99,9 @@ def extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
     return extra.to_text()
 
 
-def _privileged_attributes(session: Session, template: _Element) -> set[str]:
-    """Attributes that the template's owner must not set through another user's call."""
-    if _ONEADMIN in {template.findtext("UID"), template.findtext("GID")}:
-        return set()
+def privileged_attributes(session: Session, owned: _Element) -> list[str]:
+    """Return what the owner of a template or app must not set through another user's call."""
+    if _ONEADMIN in {owned.findtext("UID"), owned.findtext("GID")}:
+        return []
     restricted = session.document("one.system.config").iterfind("VM_RESTRICTED_ATTR")
-    return {"AS_UID", "AS_GID", *((each.text or "").upper() for each in restricted)}
+    return ["AS_UID", "AS_GID", *((each.text or "").upper() for each in restricted)]

@@ -43,10 +43,3 @@ def answer(name: str, definition: str) -> str:
     elif is_mandatory and not default and kind != "fixed":
         raise CommandError(f"The template needs a value for {name}: --user-inputs {name}=VALUE")
     return question.encode(value)
-
-
-def is_valid(word: str, kind: str, choices: str) -> bool:
-    """Whether ``word`` is a value of that type. Release 0.2 had this name."""
-    from oned.template.user_inputs import UserInput  # noqa: PLC0415
-
-    return UserInput.parse(f"M|{kind}||{choices}").accepts(word)

@@ -1,0 +1,29 @@
+"""Checks an export for a leader of release 0.3, which trusts the administrator who exports."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.programs.onetemplate.commands import privileged_attributes
+from oned.cli.toolkit.resource import CommandError
+from oned.model.tables.levels import Level
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+    from oned.template import Template
+
+
+def check_restricted(session: Session, app: _Element, template: Template) -> None:
+    """Refuse attributes that the app's author may not set, unless the leader does so itself."""
+    if int(session.call("one.zone.level")) >= Level.SAFEGUARDS:
+        return
+    for wanted in privileged_attributes(session, app):
+        name, _, item = wanted.partition("/")
+        vectors = template.vectors(name)
+        if any(item == "*" or item in it for it in vectors) if item else name in template:
+            raise CommandError(
+                f"This app of {app.findtext('UNAME')} sets the restricted attribute {wanted}."
+                " If you trust it, create the template with onetemplate create"
+            )
