@@ -80,7 +80,7 @@ async def test_connections_at_work_do_not_make_way(small, database):
     database.read_barrier = read_barrier
     body = encode(ONEADMIN, "one.zone.info", 0)
     under_way = [asyncio.create_task(post(small.port, body)) for _ in range(2)]
-    while len(small._listener._by_protocol) < 2 or small._listener._waiting:
+    while len(small._listener._by_protocol) < 2 or small._listener._idle:
         await asyncio.sleep(0.01)
     reader, writer = await asyncio.open_connection("127.0.0.1", small.port)
     answer = await reader.read()

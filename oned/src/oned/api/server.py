@@ -311,7 +311,7 @@ class ApiServer:
         consistency = headers.get(CONSISTENCY_HEADER, "").lower()
         listener, protocol = self._listener, request.protocol
         assert listener is not None
-        listener.is_at_work(protocol, at_work=True)
+        listener.set_busy(protocol, is_busy=True)
         try:
             envelope = Envelope(
                 body,
@@ -331,7 +331,7 @@ class ApiServer:
                 return ShortResponse(answer)
             return web.Response(body=answer, content_type=_CONTENT_TYPE)
         finally:
-            listener.is_at_work(protocol, at_work=False)
+            listener.set_busy(protocol, is_busy=False)
 
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
         """Answer a request that is not XML-RPC, by the first segment of its path."""
@@ -339,11 +339,11 @@ class ApiServer:
         if route is None:
             return web.Response(status=404, text=f"Calls are taken at {PATH}\n", headers=_NOT_RUN)
         assert self._listener is not None
-        self._listener.is_at_work(request.protocol, at_work=True)
+        self._listener.set_busy(request.protocol, is_busy=True)
         try:
             return await route(request)
         finally:
-            self._listener.is_at_work(request.protocol, at_work=False)
+            self._listener.set_busy(request.protocol, is_busy=False)
 
     async def _stream(self, request: web.BaseRequest, answer: Streamed) -> web.StreamResponse:
         """Stream a long answer, generating it only as fast as the client reads."""

@@ -216,12 +216,12 @@ class Listener:
         """The bound port, even if the system chose it."""
         return int(self._sockets[0].getsockname()[1])
 
-    def is_at_work(self, protocol: object, *, at_work: bool) -> None:
+    def set_busy(self, protocol: object, *, is_busy: bool) -> None:
         """Mark a connection as busy with a request, or as idle. Only idle ones are evicted."""
         connection = self._by_protocol.get(protocol)
         if connection is None or connection.address is None:
             return
-        if at_work:
+        if is_busy:
             self._mark_busy(connection)
         else:
             self._mark_idle(connection)

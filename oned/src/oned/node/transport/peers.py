@@ -362,5 +362,5 @@ class Peers:
             _log.warning("peer refused", address=request.remote, error=str(error))
             raise web.HTTPForbidden(text=str(error)) from error
         if self._listener is not None:
-            self._listener.is_at_work(request.protocol, at_work=True)
+            self._listener.set_busy(request.protocol, is_busy=True)
         return name

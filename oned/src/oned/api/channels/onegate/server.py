@@ -79,11 +79,11 @@ class OneGate:
     async def _handle(self, http: web.BaseRequest) -> web.Response:
         request = _parse(http, await read_short(http, BODY_MAX))
         assert self._listener is not None
-        self._listener.is_at_work(http.protocol, at_work=True)
+        self._listener.set_busy(http.protocol, is_busy=True)
         try:
             reply = await self._answer(http, request, may_forward=True)
         finally:
-            self._listener.is_at_work(http.protocol, at_work=False)
+            self._listener.set_busy(http.protocol, is_busy=False)
         return web.Response(status=reply.status, text=reply.text, content_type="application/json")
 
     async def _answer(self, http: web.BaseRequest, request: Request, *, may_forward: bool) -> Reply:
