@@ -18,6 +18,6 @@ def test_no_public_name_is_lost(present):
 
 
 def test_new_names_are_recorded(present):
-    """A new module alone does not fail this test; the next run of the tool records it."""
+    """Import paths are recorded only at a release."""
     new = {each for each in present - public_names.recorded() if not each[0].startswith("import")}
     assert not new, "run: .venv/bin/python -m tools.releases.public_names"

@@ -219,8 +219,10 @@ def make_verbs() -> list[str]:
 
 
 def record() -> None:
-    """Append the names that no file has yet."""
+    """Append the names that no file has yet. Modules may move freely until they are released."""
     new = present() - recorded()
+    if ".dev" in __version__:
+        new = {each for each in new if not each[0].startswith("import")}
     path = RECORDS / f"{'.'.join(__version__.split('.')[:2])}.txt"
     with path.open("a") as file:
         file.write(render(new))
