@@ -10,10 +10,10 @@ import asyncio
 import threading
 from collections import Counter
 from concurrent.futures import Future
-from functools import partial
 from pathlib import Path
 from urllib.parse import unquote
 
+import msgspec
 import structlog
 from aiohttp import web
 
@@ -26,7 +26,6 @@ from oned.model.access.callers import SERVER
 from oned.model.accounts import users
 from oned.model.calls import failures
 from oned.model.calls.failures import Failure, internal_error
-from oned.model.calls.registry import Method
 from oned.model.tables.levels import Level
 from oned.resources.accounts import directory_users
 from oned.resources.accounts.directory_users import Account, Entry
@@ -73,7 +72,12 @@ class DirectoryLogins:
         entry = await self._look_up(session, address)
         account = entry and directory_users.map_groups(services.database.reader, name, entry)
         if account and not directory_users.is_current(services.database.reader, account):
-            await self._synchronize(session, account, may_forward=not for_follower)
+            try:
+                await self._synchronize(session, account, may_forward=not for_follower)
+            except Failure:  # Without the master, a slave lets users in with the rights they had.
+                is_slave, reader = services.membership.is_slave, services.database.reader
+                if not (is_slave and directory_users.has_only_gained(reader, account)):
+                    raise
         user = users.by_name(services.database.reader, name) if account else None
         authenticator.note_verdict(session, user)
 
@@ -92,9 +96,9 @@ class DirectoryLogins:
     async def _synchronize(self, session: str, account: Account, *, may_forward: bool) -> None:
         database = self._services.database
         if database.leads():
-            method = Method.internal("login", partial(directory_users.synchronize, account=account))
+            method, arguments = directory_users.SYNCHRONIZE, [msgspec.json.encode(account).decode()]
             try:
-                await self._changes.carry_out(method, [], SERVER, lambda: SERVER)
+                await self._changes.carry_out(method, arguments, SERVER, lambda: SERVER)
             except ProposalError:
                 raise internal_error(failures.NO_LEADER) from None
             return

@@ -72,7 +72,7 @@ def _call(viewer: Viewer, asked: Action) -> tuple[str, *tuple[str | int, ...]]:
         case "fenced":
             return "one.host.fenced", oid
         case "transfer":
-            return "one.zone.transferleader", viewer.services.config.federation.zone_id, oid
+            return "one.zone.transferleader", viewer.services.zone_id, oid
         case name if name in vm_actions.names():
             return "one.vm.action", name, oid
         case name:

@@ -24,6 +24,7 @@ from oned.controller.tasks import Tasks
 from oned.errors import NotLeader
 from oned.model.activation import SURVEY, Phase
 from oned.model.calls.data_migrations import PROGRESS
+from oned.model.federation import membership
 from oned.model.tables import attributes, levels, orders, rows, zone_history
 from oned.model.tables.entry import Value
 from oned.model.tables.levels import Level
@@ -175,6 +176,10 @@ class _Leadership:
         else:
             self._follow(change.table, change.key, str(after.get("body", "")))
 
+    def role_changed(self) -> None:
+        """Only the master of a federation works on marketplaces."""
+        self._markets.load()
+
     def _follow_fence(self, body: str, *, exists: bool) -> None:
         fence = fences.parse(body)
         self._backups.zone_changed()
@@ -241,6 +246,8 @@ class Controller:
             for change in changes:
                 if change.table != attributes.TABLE:
                     self._leadership.changed(change)
+                elif change.key == membership.NAME:
+                    self._leadership.role_changed()
         elif self._term is not None:
             # The zone's level may have been raised, or the zone activated.
             self._tasks.start("begin", self._begin)

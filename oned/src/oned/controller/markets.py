@@ -20,7 +20,7 @@ from oned.model.pools.objects import NO_OID
 from oned.model.tables.orders import SSH, Target
 from oned.model.tables.row_changes import RowChange
 from oned.net.fetching import FetchError, fetch
-from oned.resources.markets import attributes, keys, listing, monitoring
+from oned.resources.markets import attributes, federation, keys, listing, monitoring
 from oned.resources.markets.model import HTTP, ONE, App, AppState, Marketplace
 from oned.transactions.changes import Changes
 
@@ -81,7 +81,10 @@ class Markets:
         self._tasks.start(("marketplace", oid), partial(self._watch, oid))
 
     def _load(self, oid: int) -> Marketplace | None:
-        return Marketplace.load(self._changes.services.database.reader, oid)
+        """Return a marketplace, unless it is gone or another zone does its work."""
+        services = self._changes.services
+        market = Marketplace.load(services.database.reader, oid)
+        return market if market and federation.is_served(services.membership, market) else None
 
     async def _watch(self, oid: int) -> None:
         missing: Counter[int] = Counter()

@@ -34,8 +34,8 @@ def check(content: Content) -> Iterator[Finding]:
         for (highest,) in content.select(table, f"max({column})"):
             if highest is not None:
                 used[counter] = max(highest, used.get(counter, highest))
-    if zone := content.pools[ZONE].get(0):
-        servers = [server.number("ID") for server in zone.each("SERVER_POOL/SERVER")]
+    if zones := content.pools[ZONE].values():  # Only this zone's row lists servers.
+        servers = [it.number("ID") for zone in zones for it in zone.each("SERVER_POOL/SERVER")]
         used["zone_server"] = max(servers, default=-1)
     stored = dict(content.select("pool_control", "tablename, last_oid"))
     for counter, highest in used.items():

@@ -11,6 +11,7 @@ from enum import StrEnum
 import msgspec
 
 from oned.model.calls.failures import Failure, action_error
+from oned.model.federation import membership
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
 
@@ -105,7 +106,7 @@ def advice(reader: Reader) -> str:
         return "This copy of a zone is asking whether its original is alive"
     return (
         f"This copy of a zone is inactive, and changes no host: {copy.reason}. Once the original"
-        " is stopped, run 'onezone activate 0'"
+        f" is stopped, run 'onezone activate {membership.zone_id(reader)}'"
     )
 
 

@@ -19,6 +19,7 @@ from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
+from oned.resources.federation import promotion
 from oned.resources.zone.restores import copies
 from oned.storage import backup
 from oned.storage.store import Store
@@ -63,8 +64,9 @@ def _mark(store: Store, *, solo: bool) -> None:
     store.apply_all()
     # A member keeps its history: a new one would stop the servers that have joined its zone since.
     history = [zone_history.rebuilt(store, int(time.time()), SYSTEM.token)] if solo else []
+    federation = promotion.after_restore(store, SYSTEM.token(32), {})
     store.force_bootstrap(
-        Change((*history, *copies.marked(store))),
+        Change((*history, *copies.marked(store), *federation)),
         zone_uuid=store.state.zone_uuid,
         server_id=store.state.server_id,
         configuration=store.configurations()[-1][1],

@@ -22,12 +22,14 @@ from urllib.parse import urlsplit
 import msgspec
 
 from oned import textfiles
+from oned.clock_and_rng import SYSTEM
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
 from oned.model.tables.entry import Change
 from oned.net import pki
 from oned.net.endpoint import located
 from oned.raft.types import Configuration, Member, ServerId
+from oned.resources.federation import promotion
 from oned.resources.zone.restores import copies
 from oned.server import restoring
 from oned.server.restoring import Outcome
@@ -282,7 +284,9 @@ def _begin_with_own(
     oneadmin = read_credentials(environment.auth_file)
     store = Store(database)
     try:
-        rebuild(store, config, environment, oneadmin=oneadmin, inactive=request.inactive)
+        store.apply_all()
+        also = Change(tuple(promotion.after_restore(store, SYSTEM.token(32), {})))
+        rebuild(store, config, environment, oneadmin=oneadmin, also=also, inactive=request.inactive)
         store.sync()
     finally:
         store.close()

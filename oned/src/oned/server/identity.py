@@ -19,12 +19,13 @@ from oned.errors import (
     ForeignDatabase,
     StorageError,
 )
-from oned.model.zones import LOCAL_ZONE, Zone
+from oned.model.federation import membership
+from oned.model.zones import Zone
 from oned.net import pki, tls
 from oned.raft.types import Configuration, ServerId
 from oned.server import forced_bootstrap, stored_settings
 from oned.storage import backends, durability_note, server_state
-from oned.storage.inspection import frozen, has_table, read_only
+from oned.storage.inspection import Frozen, frozen, has_table, read_only
 from oned.storage.server_state import ServerState
 from oned.storage.store import Store
 
@@ -220,7 +221,6 @@ def zone_endpoint(path: Path) -> str:
         StorageError: it cannot be read.
     """
     with read_only(path) as connection:
-        found = connection.execute(
-            "SELECT body FROM zone_pool WHERE oid=?", (LOCAL_ZONE,)
-        ).fetchone()
-    return "" if found is None else Zone.parse(found[0]).template.get("ENDPOINT") or ""
+        tables = Frozen(connection)
+        zone = Zone.load(tables, membership.zone_id(tables))
+    return "" if zone is None else zone.template.get("ENDPOINT") or ""

@@ -11,12 +11,14 @@ from pathlib import Path
 from typing import TypeAlias, cast
 
 from oned.agent.protocol import Query, Result
+from oned.clock_and_rng import SYSTEM
 from oned.config import Config, Environment
 from oned.errors import StorageError
 from oned.model.access.callers import SERVER
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call, Servers
 from oned.model.calls.draft import Draft
+from oned.model.federation import membership
 from oned.model.observed import Observed
 from oned.model.tables import orders, zone_history
 from oned.model.tables.entry import Change
@@ -198,9 +200,9 @@ class _Facts:
 
     cipher = None
 
-    def __init__(self, store: Store, config: Config) -> None:
+    def __init__(self, store: Store) -> None:
         self.rows, self.scan = store.rows, store.scan
-        self.rules = Rules.read(store, zone_id=config.federation.zone_id)
+        self.rules = Rules.read(store, zone_id=membership.zone_id(store))
         self.observed = Observed()
 
     def ask(self, target: orders.Target, query: Query) -> Result:
@@ -214,8 +216,9 @@ def _call(store: Store, config: Config) -> Call:
     return Call(
         method="onedb restore",
         caller=SERVER,
-        facts=_Facts(store, config),
+        facts=_Facts(store),
         servers=cast("Servers", None),
         config=config,
         now=int(time.time()),
+        fresh=SYSTEM.token(32),
     )

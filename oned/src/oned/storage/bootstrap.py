@@ -16,6 +16,7 @@ from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User, stored_password
 from oned.model.calls.data_migrations import PROGRESS
+from oned.model.federation import membership
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import counters, levels, orders, recognition, zone_history
 from oned.model.tables.entry import Change, Reader, Statement
@@ -99,7 +100,7 @@ def bootstrap_change(
         rules.TABLE: max(rule.oid for rule in FIRST_RULES),
         counters.ZONE_SERVER: server.server_id if server else -1,
     }
-    known = Rules(FIRST_RULES, zone_id=config.federation.zone_id)
+    known = Rules(FIRST_RULES, zone_id=LOCAL_ZONE)
     content = _Content(name, [USERS_GROUP], known, given[rules.TABLE], None)
     return Change(
         (
@@ -124,7 +125,7 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
     content = _Content(
         oneadmin.name,
         [int(oid or 0) for (oid,) in groups],
-        Rules.read(reader, zone_id=config.federation.zone_id),
+        Rules.read(reader, zone_id=membership.zone_id(reader)),
         counters.last_oid(reader, rules.TABLE),
         Cluster.load(reader, DEFAULT),
     )
@@ -193,7 +194,7 @@ def forced_bootstrap_change(
         endpoint: the zone's new endpoint; unchanged if None.
         token: generates secrets; see ``Sources``.
     """
-    zone = Zone.load(reader, LOCAL_ZONE)
+    zone = Zone.load(reader, membership.zone_id(reader))
     if zone is None:
         raise StorageError("there is no zone in it")
     zone.servers = {}
@@ -222,7 +223,7 @@ def _with_password(reader: Reader, name: str, password: str) -> Statement:
 
 def server_id_for(reader: Reader, name: str) -> ServerId:
     """Return the ID of the server with this name, or else an ID that was never used."""
-    zone = Zone.load(reader, LOCAL_ZONE)
+    zone = Zone.load(reader, membership.zone_id(reader))
     known = zone.servers.values() if zone else ()
     for server in known:
         if server.get("NAME") == name:

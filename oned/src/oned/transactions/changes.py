@@ -25,11 +25,15 @@ from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
 from oned.model.calls.registry import Method
 from oned.model.calls.slices import Unfinished
 from oned.model.calls.values import with_warnings
-from oned.model.tables import orders, rows
+from oned.model.federation import membership
+from oned.model.federation.log import LOG
+from oned.model.federation.scopes import CLEANUPS
+from oned.model.tables import attributes, orders, rows
 from oned.model.tables.entry import Change
 from oned.model.tables.orders import Target
 from oned.model.tables.rows import Key
 from oned.raft.types import Term
+from oned.resources.federation import shared
 from oned.resources.hooks.call_events import CallEvent, Request
 from oned.transactions import templates
 from oned.transactions.effects import Effects
@@ -52,6 +56,11 @@ ASKING_SECONDS = 25.0
 """How long a call waits for a restored zone to find out whether it is active."""
 
 _POLL_SECONDS = 0.05
+
+_MEMBERSHIP = Key(attributes.TABLE, "name", membership.NAME)
+_OF_FEDERATION = (_MEMBERSHIP, Key(LOG.name), Key(CLEANUPS.name))
+
+Forward = Callable[[Method, list[Any], Callable[[], Caller]], Awaitable[bytes | None]]
 
 
 class Decision(Struct, frozen=True):
@@ -81,19 +90,22 @@ class Changes:
 
     Attributes:
         ask: sends a decision's query to a host, on behalf of the user with this id.
+        forward: has the master zone run a call, or returns None if this zone is to run it.
+        federation_changed: called after a change of the zone's role, or of its federation's log.
     """
 
     def __init__(self, services: TransactionServices) -> None:
         self.services = services
         self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _ask_without_driver
+        self.forward: Forward | None = None
+        self.federation_changed: Callable[[], None] = lambda: None
         self.outbox = Outbox(services)
         self._effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
-        self._zone = Key(zones.KIND.table, "oid", services.config.federation.zone_id)
         self._write_budget = WriteBudget()
         rate = services.config.xmlrpc.bulk_write_rate * 1024
         self._throttle = Throttle(rate, services.sources.now, services.count_rejection)
-        self._ids_valid_in = (Term(-1), 0)
+        self._ids_valid_in = (Term(-1), 0, membership.ALONE.epoch)
         self._ids: dict[str, int] = {}
 
     def read(self, look: Callable[Concatenate[Call, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
@@ -134,6 +146,10 @@ class Changes:
         """
         if self.services.phase is activation.Phase.ASKING and caller is not SERVER:
             await self._wait_while_asking(method)
+            caller = authenticate()
+        if method.at_master and self.forward and self.services.membership.epoch:
+            if (forwarded := await self.forward(method, arguments, authenticate)) is not None:
+                return forwarded
             caller = authenticate()
         request = None
         if self.outbox.wants(method.name):
@@ -250,12 +266,13 @@ class Changes:
         services = self.services
         if not services.database.leads():
             raise NotLeader("leadership was lost while the call waited")
-        term, zone = services.database.term, self._zone
+        term, own = services.database.term, services.membership
+        zone = Key(zones.KIND.table, "oid", own.zone_id)
         if (level_change := services.database.level_change()) is not None:
             self._pending.touch([zone], level_change)  # every decision depends on this row
             return zone
-        if (current := (term, services.level)) != self._ids_valid_in:
-            # Earlier ids are either applied or lost by now. Raising the level also allocates ids.
+        if (current := (term, services.level, own.epoch)) != self._ids_valid_in:
+            # Earlier ids are applied or lost by now. A new level or epoch moves the counters.
             self._ids_valid_in, self._ids = current, {}
         changing = partial(self._pending.first, ticket=hold.ticket)
         facts = TrackedReader(
@@ -263,19 +280,16 @@ class Changes:
         )
         call = long_work.join(services.call(method.name, caller, facts))
         try:
-            facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone)
+            facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone, _MEMBERSHIP)
             if services.zone_disabled and not method.when_disabled:
                 raise internal_error(ZONE_DISABLED)
             result = method.handler(call, *arguments)
             call.warn(*templates.notes(arguments))
             _check_orders(call, services.phase)
             answer = services.encode(result)
-            size = sum([characters(each.parameters) for each in call.changes])
-            if size > CHANGE_MAX and size > (limit := change_limit(facts.sizes())):
-                raise internal_error(
-                    f"Nothing was changed: a change has {limit >> 20} MiB at most. Replace the"
-                    " object's template with a shorter one"
-                )
+            size = _checked_size(call, facts)
+            if own.epoch:
+                size += _add_record(call)
             event = request.succeeded(self.outbox.view(), result, call.changes) if request else None
             if call.changes and self.outbox.triggers:
                 size += self.outbox.add(call, event)
@@ -315,7 +329,28 @@ class Changes:
         # Not a set: waiters wake in this order, which must be deterministic.
         touched = {key: None for each in call.changes for key in rows.written(each)}
         self._pending.touch(touched, change)
+        if call.membership is not membership.ALONE or call.replicates:
+            if any(key in touched for key in _OF_FEDERATION):
+                change.add_done_callback(lambda _: self.federation_changed())
         return change
+
+
+def _checked_size(call: Call, facts: TrackedReader) -> int:
+    """Return the characters of a change. What a slave copies has passed the master's limits."""
+    size = sum([characters(each.parameters) for each in call.changes])
+    if size > CHANGE_MAX and not call.replicates and size > (limit := change_limit(facts.sizes())):
+        raise internal_error(
+            f"Nothing was changed: a change has {limit >> 20} MiB at most. Replace the"
+            " object's template with a shorter one"
+        )
+    return size
+
+
+def _add_record(call: Call) -> int:
+    """Extend a change by its record in the federation's log, and return the record's size."""
+    added = shared.record(call)
+    call.changes += tuple(added)
+    return sum(characters(each.parameters) for each in added)
 
 
 def _check_orders(call: Call, phase: activation.Phase) -> None:

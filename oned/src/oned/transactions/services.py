@@ -16,6 +16,8 @@ from oned.model.calls.call import Call, Facts
 from oned.model.calls.failures import level_too_low
 from oned.model.calls.registry import Method
 from oned.model.calls.values import Answer
+from oned.model.federation import membership
+from oned.model.federation.membership import Membership
 from oned.model.observed import Observed
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
@@ -77,24 +79,42 @@ class TransactionServices:
         self.turns = Turns(sources.now)
         self.vault = Vault(keys)
         self.sources = sources
-        zone_id = config.federation.zone_id
-        self._rules = Followed(
-            database, rules.TABLE, lambda tables: Rules.read(tables, zone_id=zone_id)
-        )
-        self._disabled = Followed(
-            database, zones.KIND.table, lambda tables: zones.is_disabled(tables, zone_id)
-        )
+        self._membership = Followed(database, attributes.TABLE, membership.read)
+        self._follow_zone(zones.LOCAL_ZONE)
         self._level = Followed(database, attributes.TABLE, levels.of)
         self._phase = Followed(database, attributes.TABLE, activation.phase)
+
+    def _follow_zone(self, zone_id: int) -> None:
+        self._followed_zone = zone_id
+        self._rules = Followed(
+            self.database, rules.TABLE, lambda tables: Rules.read(tables, zone_id=zone_id)
+        )
+        self._disabled = Followed(
+            self.database, zones.KIND.table, lambda tables: zones.is_disabled(tables, zone_id)
+        )
+
+    @property
+    def membership(self) -> Membership:
+        """The zone's ID, and its role in a federation."""
+        return self._membership.value
+
+    @property
+    def zone_id(self) -> int:
+        """It changes when the zone joins a federation."""
+        return self._membership.value.zone_id
 
     @property
     def rules(self) -> Rules:
         """The access rules at the applied index."""
+        if self.zone_id != self._followed_zone:
+            self._follow_zone(self.zone_id)
         return self._rules.value
 
     @property
     def zone_disabled(self) -> bool:
         """Whether this zone refuses changes."""
+        if self.zone_id != self._followed_zone:
+            self._follow_zone(self.zone_id)
         return self._disabled.value
 
     @property
@@ -129,5 +149,6 @@ class TransactionServices:
             config=self.config,
             now=self.now(),
             level=self.level,
+            member=self.membership,
             fresh=self.sources.token(32),
         )

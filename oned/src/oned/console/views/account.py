@@ -35,7 +35,7 @@ class AccountView(View):
         hosts: Chosen = viewer.read(*POOLS["hosts"].method).chosen
         reader, zone = viewer.services.database.reader, ""
         with suppress(Failure):
-            found = viewer.document("one.zone.info", viewer.services.config.federation.zone_id)
+            found = viewer.document("one.zone.info", viewer.services.zone_id)
             zone = found.findtext("NAME", "")
         return {
             "user": caller.uname,

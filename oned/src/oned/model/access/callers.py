@@ -22,6 +22,7 @@ class Caller:
         restricted: the session is limited to one of the user's groups. It then has the rights of
             that group and of everybody, but no owner rights on the user's objects in other groups.
         token: the login token that a restricted session was opened with, or empty.
+        zone_id: the slave zone that has forwarded the call, or -1.
     """
 
     uid: int
@@ -33,6 +34,7 @@ class Caller:
     list_order: str = ""
     restricted: bool = False
     token: str = field(default="", repr=False)
+    zone_id: int = -1
 
     @property
     def egid(self) -> int:

@@ -19,6 +19,8 @@ from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.effects import Effect
 from oned.model.calls.failures import internal_error, level_too_low, not_found, unauthorized
 from oned.model.calls.slices import Steps, at_once
+from oned.model.federation import membership
+from oned.model.federation.membership import Membership
 from oned.model.observed import Observed
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import PoolObject
@@ -108,6 +110,7 @@ class Call:
         now: seconds since the epoch.
         fresh: 64 random hexadecimal digits, for one secret.
         level: the zone's level, if the caller has it cached.
+        member: the zone's membership, likewise.
 
     Attributes:
         author: the authenticated user, also while ``caller`` is an owner whom they act for.
@@ -116,12 +119,15 @@ class Call:
         ids: the last id that it allocated, by table.
         effect: a side effect to run after the change.
         long_work: set by a server that can pause; otherwise ``sliced`` works at once.
+        replicates: its change copies shared rows, or changes the zone's role. The federation's log
+            gets no record of it.
         warnings: for the caller, if the call succeeds.
     """
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
         *("_level", "_views", "author", "effect", "long_work", "reader", "servers", "warnings"),
+        *("_membership", "replicates"),
     )
 
     def __init__(
@@ -135,8 +141,11 @@ class Call:
         now: int,
         fresh: str = "",
         level: int | None = None,
+        member: Membership | None = None,
     ) -> None:
         self._level = level
+        self._membership = member
+        self.replicates = False
         self.method = method
         self.caller = self.author = caller
         self.reader = facts
@@ -163,6 +172,7 @@ class Call:
             now=self.now,
             fresh=self.fresh,
             level=self._level,
+            member=self._membership,
         )
         copy.long_work = self.long_work
         return copy
@@ -215,8 +225,15 @@ class Call:
         return self.reader.rules
 
     @property
+    def membership(self) -> Membership:
+        """The zone's ID, and its role in a federation."""
+        if self._membership is None:
+            self._membership = membership.read(self.reader)
+        return self._membership
+
+    @property
     def zone_id(self) -> int:
-        return self.config.federation.zone_id
+        return self.membership.zone_id
 
     def load(self, model: type[T], oid: int) -> T:
         """The object with this id.

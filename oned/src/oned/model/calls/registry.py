@@ -101,6 +101,7 @@ class Method:
             verifies that both agree.
         level: the minimum zone level, see ``oned.model.tables.levels``.
         help: one sentence.
+        at_master: it writes shared rows, so a slave zone forwards it to the master.
     """
 
     name: str
@@ -113,6 +114,7 @@ class Method:
     rights: tuple[str, ...]
     level: int
     help: str
+    at_master: bool = False
 
     @classmethod
     def internal(cls, name: str, handler: Handler) -> Method:
@@ -265,6 +267,7 @@ class Registry:
         handler: Handler,
         *parameters: Parameter,
         when_disabled: bool = False,
+        at_master: bool = False,
         rights: tuple[str, ...] = (),
         summary: str = "",
     ) -> None:
@@ -281,6 +284,7 @@ class Registry:
                 rights=rights,
                 level=self._level,
                 help=summary,
+                at_master=at_master,
             )
         )
 

@@ -71,6 +71,7 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
         chmod,
         integer("id"),
         *BITS,
+        at_master=resource.is_shared,
         rights=_manage(resource),
         summary=f"Change the permissions of a {resource.kind.word}",
     )
@@ -125,6 +126,7 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
         integer("id"),
         integer("user_id"),
         integer("group_id"),
+        at_master=resource.is_shared,
         rights=_manage(resource),
         summary=f"Give a {resource.kind.word} to another user or group",
     )
@@ -163,6 +165,7 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         integer("id"),
         integer("level"),
         Parameter("test", Type.BOOLEAN, default=False),
+        at_master=resource.is_shared,
         rights=_manage(resource),
         summary=f"Lock a {resource.kind.word}: use (1), management (2) or administration (3)",
     )
@@ -170,6 +173,7 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         f"one.{resource.noun}.unlock",
         unlock,
         integer("id"),
+        at_master=resource.is_shared,
         rights=_manage(resource),
         summary=f"Unlock a {resource.kind.word}",
     )

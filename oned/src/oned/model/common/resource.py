@@ -13,6 +13,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, Reaction
 from oned.model.calls.failures import internal_error
 from oned.model.common.authorship import Authorship
+from oned.model.federation import scopes
 from oned.model.pools import names
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import levels
@@ -163,3 +164,8 @@ class Resource(Generic[T]):
     @property
     def kind(self) -> Kind:
         return self.model.KIND
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether the zones of a federation share its objects."""
+        return self.kind.type in scopes.SHARED

@@ -94,15 +94,14 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
 
     What was stored before there was a key is encrypted on the way out.
     """
-    paths = encrypted_paths(call, model.KIND)
-    values = [it for path in paths for it in _values_in(body, path.rpartition("/")[2])]
-    if not any(values):
+    paths, values = encrypted_paths(call, model.KIND), stored_values(call, model.KIND, body)
+    if not values:
         return body
     cipher = call.reader.cipher
     if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
         return body
     change = encryption.unseal if clear and call.caller.is_admin else encryption.seal
-    if change is encryption.seal and all(cipher.open(it) is not None for it in values if it):
+    if change is encryption.seal and all(cipher.open(it) is not None for it in values):
         return body
     found = model.parse(body)
     parts = [getattr(found, each.name, None) for each in model.KIND.elements]
@@ -115,6 +114,12 @@ def may_have_secrets(call: Call, kind: Kind, bodies: list[str]) -> bool:
     paths = encrypted_paths(call, kind)
     text = "".join(bodies) if paths else ""
     return any(f"<{path.rpartition('/')[2]}>" in text for path in paths)
+
+
+def stored_values(call: Call, kind: Kind, body: str) -> list[str]:
+    """Find the values of a body's encrypted attributes without parsing it, and any look-alikes."""
+    names = [path.rpartition("/")[2] for path in encrypted_paths(call, kind)]
+    return [value for name in names for value in _values_in(body, name) if value]
 
 
 def _values_in(body: str, name: str) -> list[str]:
@@ -133,12 +138,17 @@ def unseal(call: Call, kind: Kind, template: Template) -> None:
     """
     paths = encrypted_paths(call, kind)
     if encryption.values(template, paths):
-        cipher = call.reader.cipher
-        if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
-            raise internal_error(
-                "The leader lacks the zone's file one_key. 'oned check' there says how to get it"
-            )
-        encryption.unseal(template, paths, cipher)
+        encryption.unseal(template, paths, zones_key(call))
+
+
+def zones_key(call: Call) -> AttributeCipher:
+    """Return the cipher, or raise ``Failure`` if this server does not have the zone's key."""
+    cipher = call.reader.cipher
+    if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
+        raise internal_error(
+            "The leader lacks the zone's file one_key. 'oned check' there says how to get it"
+        )
+    return cipher
 
 
 def is_zones_key(reader: Reader, cipher: AttributeCipher | None) -> bool:
@@ -154,6 +164,8 @@ def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
 
 def _is_unused(call: Call) -> bool:
     """Whether no object has an encrypted attribute, so that the key can safely change."""
+    if call.membership.epoch:  # The key of the zone's certificate is encrypted too.
+        return False
     for model in MODELS.values():
         kind = model.KIND
         for path in encrypted_paths(call, kind):

@@ -42,6 +42,7 @@ from oned.model.common import (
 )
 from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource, Verb
+from oned.model.federation import scopes
 from oned.model.pools import names, objects
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.entry import Row
@@ -230,6 +231,7 @@ def register_update(
         integer("id"),
         template("template", secret=True),  # or it would be in the log in clear text
         Parameter("append", Type.INT, default=REPLACE),
+        at_master=resource.is_shared,
         rights=needed(resource.update_right, resource.kind),
         summary=f"Replace (0) or extend (1) the template of a {resource.kind.word}",
     )
@@ -316,6 +318,7 @@ def register_rename(
         long_changes.method(rename, is_long="rename" in resource.long_verbs),
         integer("id"),
         string("name"),
+        at_master=resource.is_shared,
         rights=needed(resource.rename_right, resource.kind),
         summary=f"Rename a {resource.kind.word}",
     )
@@ -336,6 +339,7 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
         f"one.{resource.noun}.delete",
         long_changes.method(delete, is_long="delete" in resource.long_verbs),
         integer("id"),
+        at_master=resource.is_shared,
         rights=needed(resource.delete_right, resource.kind),
         summary=f"Delete a {resource.kind.word}",
     )
@@ -348,8 +352,11 @@ def remove(draft: Draft, resource: Resource[T], found: T) -> None:
 
 
 def _remove(draft: Draft, resource: Resource[T], found: T) -> Steps[None]:
-    for rule in draft.call.rules.rules:
-        if rule.names(resource.kind.type, found.oid):
+    call, kind = draft.call, resource.kind.type
+    for rule in scopes.rules_naming(call.rules.rules, call.membership, kind, found.oid):
+        if call.membership.is_slave and not resource.is_shared:
+            draft.put(scopes.CLEANUPS, scopes.Deleted(int(kind), found.oid))
+        else:
             draft.delete(access_rules.ROWS, rule.oid)
     if resource.side_table:
         resource.side_table.cascade(draft, found.oid)

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.table import Layout
 
 ZONE_SERVER = "zone_server"
 """Counter of the server ids of this zone; it has no table of its own."""
 
 OID_MAX = 0x7FFF_FFFF
+
+ROWS = Layout("pool_control", ("tablename", "last_oid"), key=1, lookups=(), level=1)
 
 _RAISE = rows.loose(
     "pool_control", "UPDATE pool_control SET last_oid = ? WHERE tablename = ? AND last_oid < ?"
@@ -24,6 +27,13 @@ def last_oid(reader: Reader, table: str) -> int:
 def raise_to(table: str, oid: int) -> Statement:
     """Record that ``oid`` was allocated. Changes may be applied out of the order of their ids."""
     return _RAISE(oid, table, oid)
+
+
+def raised(statement: Statement) -> tuple[str, int] | None:
+    """Return the arguments of ``raise_to``, if it has made the statement."""
+    if statement.sql != _RAISE.sql:
+        return None
+    return str(statement.parameters[1]), int(statement.parameters[0] or 0)
 
 
 def start(table: str, oid: int) -> Statement:

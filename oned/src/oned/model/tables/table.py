@@ -77,6 +77,22 @@ class Layout:
     def delete(self, key: Row) -> Statement:
         return Statement(self._deletes[len(key)].sql, key)
 
+    def written(self, reader: Reader, statement: Statement) -> tuple[Row, Row | None]:
+        """Return the key that one of this table's statements names, and the row after it.
+
+        A DELETE has no row, and may name only the beginning of a key.
+        """
+        (sql, values), width, at = statement, len(self.key), self._body_at
+        if sql == self._insert.sql:
+            return values[:width], values
+        if sql == self._update.sql:
+            return values[-width:], values[-width:] + values[:-width]
+        if at and sql == self._update_body.sql:
+            before = self.read(reader, values[1:])
+            return values[1:], before and (*before[:at], values[0], *before[at + 1 :])
+        assert sql == self._deletes[len(values)].sql, sql
+        return values, None
+
     def body_in(self, statement: Statement) -> str:
         """Return the body that one of this table's statements writes; empty for a DELETE."""
         at = {

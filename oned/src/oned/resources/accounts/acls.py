@@ -58,6 +58,7 @@ def register(registry: Registry) -> None:
         string("resource"),
         string("rights"),
         Parameter("zone", Type.STRING, default=""),
+        at_master=True,
         rights=_NEEDED,
         summary="Add an access rule, given as hexadecimal numbers",
     )
@@ -65,6 +66,7 @@ def register(registry: Registry) -> None:
         "one.acl.delrule",
         _delete_rule,
         integer("id"),
+        at_master=True,
         rights=_NEEDED,
         summary="Delete an access rule",
     )
@@ -83,7 +85,8 @@ def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> i
     numbers = {}
     for name, text in (("user", user), ("resource", resource), ("rights", rights), ("zone", zone)):
         if name == "zone" and not text:
-            numbers[name] = acl.INDIVIDUAL | call.zone_id
+            own = call.zone_id if call.caller.zone_id < 0 else call.caller.zone_id
+            numbers[name] = acl.INDIVIDUAL | own
             continue
         number = acl.parse_hex(text)
         if number is None:

@@ -37,6 +37,7 @@ def register(registry: Registry) -> None:
             f"one.group.{name}",
             handler,
             *(integer("id"), integer("user_id")),
+            at_master=True,
             rights=("ADMIN GROUP", "ADMIN USER"),
             summary=summary,
         )

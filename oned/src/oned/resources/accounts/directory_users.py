@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import NamedTuple
 from urllib.parse import quote
+
+import msgspec
 
 from oned.model.access import rules
 from oned.model.access.callers import ONEADMIN
@@ -13,7 +16,8 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import LDAP_DRIVER, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure
+from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure, wrong_parameter
+from oned.model.calls.registry import Method, string
 from oned.model.tables.entry import Reader
 from oned.resources.accounts import acls, administrators
 
@@ -71,6 +75,29 @@ def is_current(reader: Reader, account: Account) -> bool:
     groups = filter(None, (Group.load(reader, gid) for gid in user.groups))
     wanted = account.administered
     return wanted is None or wanted == {it.oid for it in groups if user.oid in it.admins}
+
+
+def has_only_gained(reader: Reader, account: Account) -> bool:
+    """Whether the user exists, and the directory still gives it all its groups and roles."""
+    user = users.by_name(reader, account.name)
+    if user is None or user.driver != LDAP_DRIVER or not user.groups <= account.gids:
+        return False
+    groups = filter(None, (Group.load(reader, gid) for gid in user.groups))
+    wanted = account.administered
+    return wanted is None or wanted >= {it.oid for it in groups if user.oid in it.admins}
+
+
+def _synchronize_encoded(call: Call, account: str) -> bool:
+    try:
+        return synchronize(call, msgspec.json.decode(account, type=Account))
+    except msgspec.MsgspecError:
+        raise wrong_parameter("This is no account of an LDAP user") from None
+
+
+SYNCHRONIZE = replace(
+    Method.internal("login", _synchronize_encoded), parameters=(string("account"),), at_master=True
+)
+"""The server's own method, which takes an ``Account`` as JSON."""
 
 
 def synchronize(call: Call, account: Account) -> bool:

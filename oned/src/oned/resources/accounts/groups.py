@@ -67,6 +67,7 @@ def register(registry: Registry) -> None:
         "one.group.allocate",
         _allocate,
         string("name"),
+        at_master=True,
         rights=verbs.needed(Right.CREATE, Group.KIND),
         summary="Create a group",
     )

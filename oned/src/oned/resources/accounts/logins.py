@@ -23,6 +23,7 @@ def register(registry: Registry) -> None:
         _login,
         *(string("username"), string("token", secret=True), integer("valid_period")),
         Parameter("egid", Type.INT, default=users.NO_EGID),
+        at_master=True,
         rights=verbs.needed(Right.MANAGE, User.KIND),
         summary="Make, keep or (period 0) delete a login token",
     )

@@ -27,6 +27,7 @@ def register(registry: Registry) -> None:
             f"one.user.{name}",
             handler,
             *(integer("id"), integer("group_id")),
+            at_master=True,
             rights=("MANAGE USER", "MANAGE GROUP"),
             summary=summary,
         )

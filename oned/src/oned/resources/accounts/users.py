@@ -77,6 +77,7 @@ def register(registry: Registry) -> None:
         _allocate,
         *(string("username"), string("password", secret=True), string("auth_driver")),
         Parameter("group_ids", Type.INTEGERS, default=()),
+        at_master=True,
         rights=verbs.needed(Right.CREATE, User.KIND),
         summary="Create a user",
     )
@@ -84,6 +85,7 @@ def register(registry: Registry) -> None:
         "one.user.passwd",
         _passwd,
         *(integer("id"), string("password", secret=True)),
+        at_master=True,
         rights=verbs.needed(Right.MANAGE, User.KIND),
         summary="Change a user's password",
     )
@@ -91,6 +93,7 @@ def register(registry: Registry) -> None:
         "one.user.chauth",
         _chauth,
         *(integer("id"), string("driver"), string("password", secret=True)),
+        at_master=True,
         rights=verbs.needed(Right.ADMIN, User.KIND),
         summary="Change a user's authentication driver, and its password unless that is empty",
     )
@@ -98,6 +101,7 @@ def register(registry: Registry) -> None:
         "one.user.enable",
         _enable,
         *(integer("id"), boolean("enable")),
+        at_master=True,
         rights=verbs.needed(Right.ADMIN, User.KIND),
         summary="Let a user log in, or no longer",
     )

@@ -32,6 +32,9 @@ _TIMEOUT_SECONDS = 3600
 """For an order, with one more second for each megabyte, and a week at most."""
 _TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
 _DATASTORES = rows.loose(Datastore.KIND.table, "SELECT body FROM datastore_pool ORDER BY oid")
+_BEING_PUBLISHED = rows.search(
+    Image.KIND.table, "SELECT oid FROM image_pool WHERE instr(body, '<APP_CLONES><ID>')"
+)
 _READABLE = (images.State.READY, images.State.USED, images.State.CLONE)
 
 
@@ -103,7 +106,15 @@ def abandon(draft: Draft, app: App) -> None:
 
 def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
     """Apply the result of an app's open order."""
-    call, app = draft.call, draft.edit(App, row.oid)
+    call = draft.call
+    if call.membership.is_slave or not objects.exists(call.reader, App.KIND, row.oid):
+        # Another zone took the master's role by force, and may never have heard of the app.
+        for (oid,) in call.reader.rows(*_BEING_PUBLISHED()):
+            image = draft.edit(Image, int(oid or 0))
+            image.app_clones.discard(row.oid)
+            image.update_state()
+        return
+    app = draft.edit(App, row.oid)
     is_done, reason = result["outcome"] == "done", result.get("message") or result["outcome"]
     _release_image(draft, app)
     if row.purpose == PUBLISH and is_done:

@@ -12,7 +12,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import authorship, checks, ownership, sealing, verbs
 from oned.model.tables.levels import Level
 from oned.resources.apps import files
-from oned.resources.markets import app_texts, attributes
+from oned.resources.markets import app_texts, attributes, federation, records
 from oned.resources.markets.model import APPS_MAX, App, AppState, AppType, Marketplace
 from oned.resources.markets.records import APPS
 from oned.resources.templates import vm_templates
@@ -36,6 +36,7 @@ def register(registry: Registry) -> None:
             "one.marketapp.delete",
             _delete,
             integer("id"),
+            at_master=True,
             rights=_MANAGE,
             summary="Delete an app and its file; with ADMIN, a second call stops waiting",
         )
@@ -43,6 +44,7 @@ def register(registry: Registry) -> None:
             "one.marketapp.enable",
             _enable,
             *(integer("id"), boolean("enable")),
+            at_master=True,
             rights=_MANAGE,
             summary="Enable or disable an app for exports",
         )
@@ -50,6 +52,7 @@ def register(registry: Registry) -> None:
             "one.marketapp.chown",
             _chown,
             *(integer("id"), integer("user_id"), integer("group_id")),
+            at_master=True,
             rights=_MANAGE,
             summary="Give an app of an http or s3 marketplace to another user or group",
         )
@@ -59,6 +62,7 @@ def register(registry: Registry) -> None:
 def _allocate(call: Call, given: TemplateArgument, market_id: int) -> int:
     market = call.load(Marketplace, market_id)
     call.authorize(create(App.KIND), needs(Right.USE, market, Marketplace.KIND))
+    federation.require_served(call, market)
     if not market.is_writable:
         raise action_error(f"Create disabled for market: {market.name}")
     if not market.is_enabled:
@@ -123,12 +127,16 @@ def _delete(call: Call, oid: int) -> int:
         if files.is_being_deleted(call, app):
             call.authorize(needs(Right.ADMIN, app, App.KIND))
             files.abandon(draft, app)
-        elif (market := call.load(Marketplace, app.market_id)).is_writable:
-            files.delete(draft, app, market)
-        else:
+        elif not (market := call.load(Marketplace, app.market_id)).is_writable:
             raise action_error(
                 f"Cannot delete {App.KIND.word}. Delete disabled for market: {market.name}"
             )
+        elif federation.is_served(call.membership, market):
+            files.delete(draft, app, market)
+        else:
+            records.drop(draft, app)
+            if app.source:
+                call.warn(f"{app.source} stays: its marketplace belongs to zone {market.zone_id}.")
     return oid
 
 

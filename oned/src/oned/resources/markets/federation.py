@@ -1,10 +1,12 @@
-"""The methods by which a federation's other zones write to its master. There is no federation."""
+"""Marketplaces in a federation: all zones see them, and only the master works on them."""
 
 from __future__ import annotations
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string
+from oned.model.federation.membership import Membership
+from oned.resources.markets.model import Marketplace
 
 _XML = string("xml", secret=True)
 _METHODS = {
@@ -23,11 +25,35 @@ def register(registry: Registry) -> None:
             _refuse,
             *parameters,
             linearizable=False,
-            summary="Refused: only the zones of a federation call it",
+            summary="Refused: the zones of a federation use a port of their own",
         )
 
 
 def _refuse(call: Call, *_parameters: object) -> int:
     raise action_error(
-        f"{call.method} is for calls between the zones of a federation, and this zone stands alone"
+        f"{call.method} is for calls between the zones of a federation, which use their own port"
     )
+
+
+def is_served(own: Membership, market: Marketplace) -> bool:
+    """Whether this zone does a marketplace's work. One with files belongs to a single zone."""
+    if own.epoch is None:
+        return True
+    return not own.is_slave and (market.zone_id == own.zone_id or not market.is_writable)
+
+
+def require_master(call: Call) -> None:
+    if (epoch := call.membership.epoch) and call.membership.is_slave:
+        raise action_error(
+            "A slave zone cannot create marketplaces or apps yet. Create them in the master zone"
+            f" {epoch.master.zone_id}: all zones can then export the apps"
+        )
+
+
+def require_served(call: Call, market: Marketplace) -> None:
+    require_master(call)
+    if not is_served(call.membership, market):
+        raise action_error(
+            f"Marketplace {market.oid} belongs to zone {market.zone_id}, and takes new apps only"
+            " while that zone is the master"
+        )

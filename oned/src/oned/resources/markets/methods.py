@@ -100,6 +100,7 @@ def register(registry: Registry) -> None:
         "one.market.enable",
         long_changes.method(_enable),
         *(integer("id"), boolean("enable")),
+        at_master=True,
         rights=verbs.needed(Right.MANAGE, Marketplace.KIND),
         summary="Enable or disable a marketplace; a disabled one is never contacted",
     )
@@ -117,6 +118,7 @@ def _rename_in_apps(draft: Draft, market: Marketplace) -> Steps[None]:
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
     call.authorize(create(Marketplace.KIND))
+    federation.require_master(call)
     new = given.accept()
     verbs.check_restricted(call, RESOURCE, new)
     _check_places(call, new, Template())

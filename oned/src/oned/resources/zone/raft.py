@@ -14,6 +14,7 @@ from oned.model.common import verbs
 from oned.model.pools import xml
 from oned.model.zones import Zone
 from oned.raft.types import RaftStatus, Role
+from oned.resources.federation import status as federation
 
 _REPLICATION = {
     "replicate": (
@@ -52,7 +53,7 @@ def register(registry: Registry) -> None:
 def _refuse(call: Call, *_parameters: object) -> int:
     reason = "servers replicate over their own, mutually authenticated one"
     if call.method.rpartition(".")[2] in _BETWEEN_ZONES:
-        reason += ", and this zone is in no federation whose zones would call it"
+        reason += ", and so do the zones of a federation"
     raise action_error(f"{call.method} is not taken on this port: {reason}")
 
 
@@ -62,7 +63,13 @@ def _status(call: Call) -> str:
     elif not call.caller.is_admin:
         raise unauthorized(call.caller.uid, word=Zone.KIND.word)
     phase, advice = activation.phase(call.reader), activation.advice(call.reader)
-    return status_xml(call.servers.status(), call.servers.troubles(), phase, advice)
+    return status_xml(
+        call.servers.status(),
+        call.servers.troubles(),
+        phase,
+        advice,
+        fed_index=federation.sequence(call.reader),
+    )
 
 
 def status_xml(
@@ -70,6 +77,8 @@ def status_xml(
     troubles: list[str],
     phase: activation.Phase = activation.Phase.ACTIVE,
     advice: str = "",
+    *,
+    fed_index: int = -1,
 ) -> str:
     """The answer of ``raftstatus``; a solo server reports neither an ID nor a log."""
     solo = status.role is Role.SOLO
@@ -81,7 +90,7 @@ def status_xml(
         "COMMIT": 0 if solo else status.commit_index,
         "LOG_INDEX": -1 if solo else status.last_index,
         "LOG_TERM": -1 if solo else status.last_term,
-        "FEDLOG_INDEX": -1,
+        "FEDLOG_INDEX": fed_index,
     }
     inner = "".join(f"<{name}>{value}</{name}>" for name, value in values.items())
     if troubles:

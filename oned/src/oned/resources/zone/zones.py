@@ -18,6 +18,7 @@ from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
 from oned.model.common.resource import Resource, system_stays
+from oned.model.federation import membership
 from oned.model.tables import counters, recognition
 from oned.model.tables.attributes import ROWS
 from oned.model.zones import Zone
@@ -41,6 +42,16 @@ def _check_servers(call: Call, zone: Zone, new: Template) -> None:
             call.warn("SERVER has no effect here: use onezone server-add and server-del.")
 
 
+def _delete_blocker(call: Call, zone: Zone) -> str | None:
+    if reason := system_stays(call, zone):
+        return reason
+    if zone.oid == call.zone_id:
+        return "It is this zone."
+    if any(each.zone_id == zone.oid for each in membership.members(call.reader)):
+        return f"Zone {zone.oid} is in the federation: expel it first."
+    return None
+
+
 RESOURCE: Resource[Zone] = Resource(
     noun="zone",
     model=Zone,
@@ -49,7 +60,7 @@ RESOURCE: Resource[Zone] = Resource(
     before_update=_check_servers,
     after_update=defaults.check_delegated,
     delete_right=Right.ADMIN,
-    delete_blocker=system_stays,
+    delete_blocker=_delete_blocker,
     normalize_template=Zone.normalize_template,
     show=lambda _call, _oid, body: zones.shown(body),
 )
@@ -60,6 +71,7 @@ def register(registry: Registry) -> None:
         "one.zone.allocate",
         _allocate,
         template("template"),
+        at_master=True,
         rights=verbs.needed(Right.CREATE, Zone.KIND),
         summary="Create a zone",
     )
@@ -90,7 +102,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
-    if call.config.federation.mode != "MASTER":
+    if call.membership.epoch is None and call.config.federation.mode != "MASTER":
         raise Failure(
             Code.ALLOCATE,
             "Error allocating a new zone. New zones can only be created at federation master",

@@ -31,11 +31,13 @@ from oned.cli.toolkit.session import Session
 from oned.errors import StorageError
 from oned.fsck import Content, Finding
 from oned.model.calls.failures import Code
+from oned.model.federation import membership
 from oned.model.tables import levels, repairs
 from oned.model.tables.repairs import Outcome, Repair
 from oned.model.zones import LOCAL_ZONE
 from oned.printable import one_line
 from oned.raft.types import Role
+from oned.resources.federation import shared
 from oned.storage import backup, locations
 from oned.storage.inspection import frozen
 
@@ -137,8 +139,17 @@ def _check(path: Path) -> _Result:
         if not content.is_complete:
             echo("The check is incomplete. Correct these with 'onedb update-body':", err=True)
             found = [each._replace(fixes=()) for each in found]
+        if membership.read(reader).is_slave:
+            found = list(map(_on_a_slave, found))
         wanted = [(each, content.repair(each)) for each in found if each.fixes]
         return _Result(found, wanted, content.attribute(repairs.TOKEN))
+
+
+def _on_a_slave(finding: Finding) -> Finding:
+    """Only the master can judge shared rows, and repair them."""
+    if not any(map(shared.is_repaired_by, finding.fixes)):
+        return finding
+    return Finding(f"{finding.text}. This is shared: check the master zone", is_warning=True)
 
 
 @contextmanager

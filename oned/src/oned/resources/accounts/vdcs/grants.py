@@ -18,6 +18,7 @@ from oned.model.pools.reference_sets import REFERENCES, Reference
 from oned.model.tables.entry import Statement
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
+from oned.model.zones import LOCAL_ZONE
 from oned.resources.accounts import acls
 from oned.resources.accounts.vdcs.model import ALL_RESOURCES, DEFAULT, MEMBERS, Member, Vdc
 from oned.template import Template
@@ -102,22 +103,22 @@ def welcome(draft: Draft, gid: int) -> None:
         acls.add_missing(draft, group_rules(draft.call.config, gid))
 
 
-def _default(config: Config) -> Vdc:
+def _default() -> Vdc:
     text = Template.parse('DESCRIPTION="New groups join this VDC and get access to its resources."')
-    everything = Member(config.federation.zone_id, ALL_RESOURCES)
+    everything = Member(LOCAL_ZONE, ALL_RESOURCES)
     return Vdc(oid=DEFAULT, name="default", clusters={everything}, template=text)
 
 
 def group_rules(config: Config, gid: int) -> list[Rule]:
     """Return the rules that the default VDC gives a group, until that VDC is changed."""
-    return [each.rule() for each in wanted(config, _default(config), gid)]
+    return [each.rule() for each in wanted(config, _default(), gid)]
 
 
 def first_rows(
     config: Config, gids: Iterable[int], exists: Callable[[Rule], object]
 ) -> Iterator[Statement]:
     """Create the default VDC with the groups that already have all its rules. No rule changes."""
-    vdc = _default(config)
+    vdc = _default()
     yield vdc.insert()
     for gid in gids:
         grants = list(wanted(config, vdc, gid))

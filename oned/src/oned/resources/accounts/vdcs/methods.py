@@ -14,7 +14,8 @@ from oned.model.calls.registry import Parameter, Registry, Type, integer, templa
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import sealing, verbs
 from oned.model.common.resource import SYSTEM_IDS, Resource, at_most
-from oned.model.pools.objects import NO_OID, PoolObject
+from oned.model.federation import scopes
+from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import rows
 from oned.model.zones import Zone
@@ -62,6 +63,7 @@ def register(registry: Registry) -> None:
         "one.vdc.allocate",
         _allocate,
         *(template("template", secret=True), Parameter("cluster_id", Type.INT, default=-1)),
+        at_master=True,
         rights=verbs.needed(Right.CREATE, Vdc.KIND),
         summary="Create a VDC; as in OpenNebula, the cluster has no effect",
     )
@@ -71,6 +73,7 @@ def register(registry: Registry) -> None:
             f"one.vdc.{verb}group",
             partial(_change_group, adds=verb == "add"),
             *(integer("id"), integer("group_id")),
+            at_master=True,
             rights=("ADMIN VDC", "ADMIN GROUP"),
             summary=summary.format("group"),
         )
@@ -80,6 +83,7 @@ def register(registry: Registry) -> None:
                 f"one.vdc.{verb}{noun}",
                 partial(_change_member, model=model, adds=verb == "add"),
                 *(integer("id"), integer("zone_id"), integer(f"{noun}_id")),
+                at_master=True,
                 rights=("ADMIN VDC", "ADMIN ZONE", *verbs.needed(Right.ADMIN, model.KIND)),
                 summary=f"{summary.format(model.KIND.word)}; {ALL_RESOURCES} stands for all",
             )
@@ -124,7 +128,8 @@ def _change_member(
         needs(Right.ADMIN, vdc, Vdc.KIND),
         needs(Right.ADMIN, zone, Zone.KIND),
         AccessCheck(Right.ADMIN, kind.type)
-        if member_id == ALL_RESOURCES
+        # Only its own zone knows whether an object exists.
+        if member_id == ALL_RESOURCES or (zone_id != call.zone_id and member_id >= 0)
         else needs(Right.ADMIN, call.load(model, member_id), kind),
     )
     member, members = Member(zone_id, member_id), vdc.members(kind.type)
@@ -164,11 +169,31 @@ def _remove_group(draft: Draft, group: Group) -> None:
 
 
 def _remove_member(draft: Draft, deleted: PoolObject) -> None:
-    member, kind = Member(draft.call.zone_id, deleted.oid), deleted.KIND
+    call, kind = draft.call, deleted.KIND
+    if not call.membership.is_slave:
+        remove_member(draft, kind, call.zone_id, deleted.oid)
+    elif call.reader.rows(*_WITH_TEXT(Member(call.zone_id, deleted.oid).to_xml(kind.root))):
+        draft.put(scopes.CLEANUPS, scopes.Deleted(int(kind.type), deleted.oid))
+
+
+def remove_member(draft: Draft, kind: Kind, zone_id: int, deleted: int) -> None:
+    """Take a deleted object out of all VDCs. Its rules are deleted with it."""
+    member = Member(zone_id, deleted)
     for (oid,) in draft.call.reader.rows(*_WITH_TEXT(member.to_xml(kind.root))):
         vdc = draft.edit(Vdc, int(oid or 0))
-        vdc.members(kind.type).discard(member)
-        grants.forget(draft, vdc.groups, kind.type, member)
+        if kind.type in MEMBERS and member in vdc.members(kind.type):
+            vdc.members(kind.type).remove(member)
+            grants.forget(draft, vdc.groups, kind.type, member)
+
+
+@DELETED.of(Zone)
+def _remove_zone(draft: Draft, zone: Zone) -> None:
+    for (oid,) in draft.call.reader.rows(*_WITH_TEXT(f"<ZONE_ID>{zone.oid}</ZONE_ID>")):
+        vdc = draft.edit(Vdc, int(oid or 0))
+        for kind in MEMBERS:
+            for member in sorted(it for it in vdc.members(kind) if it.zone_id == zone.oid):
+                vdc.members(kind).remove(member)
+                grants.forget(draft, vdc.groups, kind, member)
 
 
 for _model in _MODELS:

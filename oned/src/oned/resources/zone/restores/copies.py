@@ -14,9 +14,10 @@ from oned.model.activation import Copy, Phase
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
+from oned.model.federation import membership
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader, Statement
-from oned.model.zones import LOCAL_ZONE, Zone
+from oned.model.zones import Zone
 from oned.resources.zone.restores import original
 
 KEPT_INACTIVE = "it was restored with the option 'inactive'"
@@ -27,7 +28,7 @@ def marked(reader: Reader, *, inactive: bool = False) -> tuple[Statement, ...]:
 
     This is written at every zone level: a server that does not know the row ignores it.
     """
-    zone = Zone.load(reader, LOCAL_ZONE)
+    zone = Zone.load(reader, membership.zone_id(reader))
     if zone is None or activation.is_inactive_import(reader):
         return ()  # only a person activates it anyway
     before = activation.inactive_copy(reader) or Copy()

@@ -12,6 +12,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
+from oned.resources.federation import promotion
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import Host
 from oned.resources.hosts.records import LEFTOVERS
@@ -81,7 +82,8 @@ def take(draft: Draft, future: Future) -> Findings:
         marker = attributes.Attribute(holds.RESTORED, str(last_ids[Vm.KIND.table]))
         draft.put(attributes.ROWS, marker)
     raised: list[Statement] = [counters.raise_to(*each) for each in sorted(last_ids.items())]
-    draft.commit(*raised)
+    draft.call.replicates = True
+    draft.commit(*raised, *promotion.after_restore(reader, draft.call.fresh, last_ids))
     return found
 
 

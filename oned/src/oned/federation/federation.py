@@ -1,0 +1,182 @@
+"""Runs the loops that a zone's role needs while this server leads."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+
+import msgspec
+import structlog
+
+from oned.controller.tasks import Tasks
+from oned.errors import OnedError
+from oned.federation.forwarding import Forwarding
+from oned.federation.master import Master
+from oned.federation.peers import Peers
+from oned.federation.slave import Slave
+from oned.model.activation import Phase
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.federation.membership import ALONE, Epoch, Membership, MemberZone
+from oned.model.federation.messages import (
+    Cleanup,
+    Connect,
+    Done,
+    Failed,
+    Leave,
+    LinkError,
+    OtherEpoch,
+    Probe,
+    Reply,
+    Request,
+)
+from oned.raft.types import Term
+from oned.resources.federation import cleanups, roles, status
+from oned.transactions.changes import Changes
+
+PROBE_SECONDS = 5.0
+"""How often the master, and a slave that lacks it, ask the other zones for a newer epoch."""
+
+_FAREWELLS = 5
+"""How often a zone that has left tries to tell the master, a second apart."""
+
+_log = structlog.get_logger()
+
+
+class Federation:
+    """One for each server. Call ``leading``, ``following`` and ``changed``."""
+
+    def __init__(self, changes: Changes, connect: Connect) -> None:
+        self._changes, self._services = changes, changes.services
+        self._peers = peers = Peers(changes, connect)
+        self._master, self._slave = Master(peers), Slave(peers)
+        self._tasks = Tasks(changes.services.sources.now)
+        self._is_leading = False
+        self._running_for = ALONE
+        changes.forward = Forwarding(peers, self._master, self._slave).forward
+        changes.federation_changed = self.changed
+
+    def leading(self, _term: Term) -> None:
+        self._stop()
+        self._is_leading = True
+        self.changed()
+
+    def following(self, _term: Term) -> None:
+        self._stop()
+        self._is_leading = False
+        self._peers.wake()
+
+    def changed(self, _rows: object = None) -> None:
+        """Follow a change of the zone's role or phase, or of the federation's log."""
+        services = self._services
+        is_active = self._is_leading and services.phase is Phase.ACTIVE
+        if (own := services.membership if is_active else ALONE) != self._running_for:
+            self._stop()
+            self._start(own)
+        self._peers.wake()
+
+    async def handle(self, zone_id: int, request: Request) -> Reply:
+        """Answer another zone: see ``Master.handle``."""
+        return await self._master.handle(zone_id, request)
+
+    async def close(self) -> None:
+        self.following(self._services.database.term)
+        await self._tasks.ended()
+
+    def report(self) -> dict[str, object] | None:
+        """Describe the federation; None if the zone stands alone. Only a leader knows the lag."""
+        services, slave, now = self._services, self._slave, self._services.sources.now()
+        if services.membership.epoch is None:
+            return None
+        stored = status.read(services.database.reader, services.now())
+        found: dict[str, object] = msgspec.to_builtins(stored)
+        found["members"] = [each.zone_id for each in stored.members]
+        if self._is_leading and services.membership.is_slave:
+            head = slave.master_head
+            found |= {
+                "is_in_step": slave.is_in_step,
+                "master_head": head,
+                "lag": None if head is None else max(head - stored.sequence, 0),
+                "contact_seconds_ago": None if slave.heard_at is None else now - slave.heard_at,
+                "error": slave.error,
+            }
+        elif self._is_leading:
+            heard = self._master.slaves
+            found["slaves"] = [
+                {
+                    "zone_id": zone.zone_id,
+                    "lag": max(stored.sequence - last.sequence, 0) if last else None,
+                    "contact_seconds_ago": now - last.at if last else None,
+                }
+                for zone in self._peers.others()
+                for last in [heard.get(zone.zone_id)]
+            ]
+        return found
+
+    def _stop(self) -> None:
+        self._tasks.cancel_all()
+        self._running_for = ALONE
+        self._slave.reset()
+        self._master.slaves.clear()
+        self._master.held_until = 0.0
+
+    def _start(self, own: Membership) -> None:
+        self._running_for = own
+        if own == ALONE:
+            return
+        self._tasks.start("federation cleanups", self._clean_up)
+        if own.is_slave:
+            self._tasks.start("federation pulls", self._slave.run)
+        if own.epoch:
+            self._tasks.start("federation probes", partial(self._probe_all, own.epoch))
+        if own.left:
+            self._tasks.start("federation farewell", partial(self._tell_master, own.left))
+
+    async def _probe_all(self, epoch: Epoch) -> None:
+        while True:
+            if not self._slave.is_in_step:
+                await asyncio.gather(*[self._probe(zone, epoch) for zone in self._peers.others()])
+            await asyncio.sleep(PROBE_SECONDS)
+
+    async def _probe(self, zone: MemberZone, epoch: Epoch) -> None:
+        # Zones need not reach each other, apart from a slave its master.
+        with suppress(OnedError, Failure):
+            reply = await self._peers.call(zone, Probe(epoch=epoch), PROBE_SECONDS)
+            await self._peers.observe(reply.epoch)
+
+    async def _clean_up(self) -> None:
+        """Work off the queue. A zone that was promoted, or has left, does that by itself."""
+        services, changes = self._services, self._changes
+
+        def is_due() -> bool:
+            is_possible = not services.membership.is_slave or self._slave.is_in_step
+            return is_possible and changes.read(cleanups.first) is not None
+
+        while await self._peers.wait_until(is_due, None):
+            if (deleted := changes.read(cleanups.first)) is None:
+                continue
+            if (epoch := services.membership.epoch) and services.membership.is_slave:
+                request = Cleanup(epoch=epoch, object_type=deleted.object_type, oid=deleted.oid)
+                reply = await self._peers.call(epoch.master, request)
+                if not isinstance(reply, Done):
+                    reason = reply.text if isinstance(reply, Failed) else "the master has changed"
+                    raise internal_error(reason)
+            else:
+                await changes.decide(cleanups.carry_out, services.zone_id, deleted)
+            await changes.decide(cleanups.close, deleted)
+
+    async def _tell_master(self, epoch: Epoch) -> None:
+        for _ in range(_FAREWELLS):
+            with suppress(LinkError):
+                reply = await self._peers.call(epoch.master, Leave(epoch=epoch))
+                if isinstance(reply, Done):
+                    break
+                if isinstance(reply, OtherEpoch):
+                    epoch = reply.epoch
+            await asyncio.sleep(1.0)
+        else:
+            _log.warning(
+                "the master did not confirm that this zone has left: expel it there",
+                master=epoch.master.zone_id,
+            )
+        await self._changes.decide(roles.forget_master)

@@ -1,0 +1,164 @@
+"""Has the master run a slave's shared writes, and answers once the slave has their result.
+
+A call is sent again only if the reply says that it did not run.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import AsyncExitStack, asynccontextmanager
+from typing import Any
+from weakref import WeakValueDictionary
+
+from oned.errors import NotLeader
+from oned.federation.master import Master
+from oned.federation.peers import Peers
+from oned.federation.slave import Slave
+from oned.model import activation
+from oned.model.access.callers import Caller
+from oned.model.calls.failures import ZONE_DISABLED, Code, Failure, internal_error, lost
+from oned.model.calls.registry import Method
+from oned.model.calls.values import with_warnings
+from oned.model.federation import log
+from oned.model.federation.membership import Epoch
+from oned.model.federation.messages import Done, Failed, Forward, LinkError, OtherEpoch, Reply
+from oned.resources.federation import secrets, status
+
+CONTACT_SECONDS = 1.0
+"""How long a call waits for the slave to reach the master and catch up."""
+
+ANSWER_SECONDS = 6.0
+COPY_SECONDS = 2.0
+"""How long it waits for the master's answer, and then for its change to arrive."""
+
+CALLS_MAX = 64
+CALLS_EACH = 16
+"""Calls under way, in total and for one user who is not an administrator."""
+
+_ATTEMPTS = 3
+_HOLD_SECONDS_MAX = 5.0
+_CODES = {code.value: code for code in Code}
+
+
+class Forwarding:
+    def __init__(self, peers: Peers, master: Master, slave: Slave) -> None:
+        self._peers, self._services = peers, peers.services
+        self._master, self._slave = master, slave
+        self._places = asyncio.Semaphore(CALLS_MAX)
+        self._by_user: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
+
+    async def forward(
+        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
+    ) -> bytes | None:
+        """Return the master's response, or None if this zone is to run the call.
+
+        Raises:
+            Failure: the call failed. If it may have run, the text says so.
+            NotLeader: it was not sent.
+        """
+        for _ in range(_ATTEMPTS):
+            await self._wait_for_handover()
+            if not self._services.membership.is_slave:
+                return None
+            async with self._place(authenticate()):
+                if (epoch := await self._contact(method)) is None:
+                    return None
+                reply = await self._send(epoch, method, arguments, authenticate())
+            match reply:
+                case Done():
+                    return await self._answer(reply)
+                case Failed(code=code, text=text, object_id=object_id):
+                    raise Failure(_CODES.get(code, Code.INTERNAL), text, object_id)
+                case OtherEpoch(epoch=heard):
+                    await self._peers.observe(heard)
+                case _:
+                    raise lost("the master's reply does not answer the call", writes=True)
+        raise internal_error("Nothing was changed: the master's role is moving, try again")
+
+    async def _wait_for_handover(self) -> None:
+        services, now = self._services, self._services.sources.now
+        deadline = now() + _HOLD_SECONDS_MAX
+        while not services.membership.is_slave:
+            if (seconds := min(self._master.held_until, deadline) - now()) <= 0:
+                return
+            await self._peers.wait_until(lambda: services.membership.is_slave, seconds)
+
+    @asynccontextmanager
+    async def _place(self, caller: Caller) -> AsyncIterator[None]:
+        async with AsyncExitStack() as stack:
+            try:
+                async with asyncio.timeout(ANSWER_SECONDS):
+                    if not caller.is_admin:
+                        own = self._by_user.setdefault(caller.uid, asyncio.Semaphore(CALLS_EACH))
+                        await stack.enter_async_context(own)
+                    await stack.enter_async_context(self._places)
+            except TimeoutError:
+                raise internal_error(
+                    "Nothing was changed: too many calls wait for the master zone, try again"
+                ) from None
+            yield
+
+    async def _contact(self, method: Method) -> Epoch | None:
+        """Wait until this zone is in step, so that a revoked password or token is refused here."""
+        services, slave = self._services, self._slave
+        activation.require_active(services.database.reader)
+        if services.zone_disabled and not method.when_disabled:
+            raise internal_error(ZONE_DISABLED)
+        if not slave.is_in_step:
+            failures = slave.failures
+            slave.hurry()
+            await self._peers.wait_until(
+                lambda: (
+                    slave.is_in_step
+                    or slave.failures > failures
+                    or not services.membership.is_slave
+                ),
+                CONTACT_SECONDS,
+            )
+        if not services.database.leads():
+            raise NotLeader("leadership was lost while the call waited")
+        epoch = services.membership.epoch
+        if epoch is None or not services.membership.is_slave:
+            return None
+        if slave.is_in_step:
+            return epoch
+        is_copying = log.replica(services.database.reader).scan is not None
+        reason = "this zone is copying its snapshot" if is_copying else "it has not answered"
+        raise _unavailable(epoch, slave.error or reason)
+
+    async def _send(
+        self, epoch: Epoch, method: Method, arguments: list[Any], caller: Caller
+    ) -> Reply:
+        texts = [
+            it for it, its in zip(arguments, method.parameters, strict=True) if its.is_template
+        ]
+        request = Forward(
+            epoch=epoch,
+            method=method.name,
+            arguments=tuple(arguments),
+            caller=caller,
+            secrets=self._peers.changes.read(secrets.in_texts, texts),
+        )
+        try:
+            return await self._peers.call(epoch.master, request, ANSWER_SECONDS)
+        except LinkError as error:
+            if error.may_have_run:
+                raise lost(f"the master zone did not answer ({error})", writes=True) from None
+            raise _unavailable(epoch, str(error)) from None
+
+    async def _answer(self, done: Done) -> bytes:
+        database = self._services.database
+        if await self._peers.wait_until(
+            lambda: status.sequence(database.reader) >= done.head, COPY_SECONDS
+        ):
+            return with_warnings(done.response, done.warnings)
+        late = "The master zone has made the change, but this zone does not show it yet."
+        return with_warnings(done.response, (*done.warnings, late))
+
+
+def _unavailable(epoch: Epoch, reason: str) -> Failure:
+    return internal_error(
+        f"Nothing was changed: this call needs the master of the federation, zone"
+        f" {epoch.master.zone_id}, which is unavailable: {reason}"
+    )

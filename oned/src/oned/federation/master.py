@@ -1,0 +1,193 @@
+"""Answers the requests of other zones. A zone that is not the master only tells its epoch."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import assert_never
+
+from msgspec import Struct
+
+from oned.errors import NotLeader, ProposalError, TemplateError
+from oned.federation.peers import Peers
+from oned.model import activation
+from oned.model.access.callers import SERVER, Caller
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure, action_error, from_proposal, internal_error
+from oned.model.calls.registry import Method, Registry
+from oned.model.calls.values import Fault, Warned
+from oned.model.federation import log
+from oned.model.federation.membership import Epoch, Role
+from oned.model.federation.messages import (
+    Cleanup,
+    Done,
+    Failed,
+    Forward,
+    Leave,
+    LinkError,
+    OtherEpoch,
+    Probe,
+    Pull,
+    Reply,
+    Request,
+)
+from oned.model.federation.scopes import Deleted
+from oned.resources.accounts import directory_users
+from oned.resources.catalogue import all_methods
+from oned.resources.federation import cleanups, promotion, roles, secrets, serving, status
+from oned.transactions.fair_scheduling import Work
+
+WAIT_SECONDS = 3.0
+"""How long a pull waits for a record."""
+
+HOLD_SECONDS = 1.0
+"""How long shared writes wait after a successor's pull, so that it can catch up."""
+
+
+class Heard(Struct, frozen=True):
+    """A slave's last pull: when it came, and the record that it had."""
+
+    at: float
+    sequence: int
+
+
+class Master:
+    """The handler of one server.
+
+    Attributes:
+        slaves: by zone ID.
+        held_until: shared writes wait until then, on the monotonic clock.
+    """
+
+    def __init__(self, peers: Peers) -> None:
+        self._peers, self._changes, self._services = peers, peers.changes, peers.services
+        self.slaves: dict[int, Heard] = {}
+        self.held_until = 0.0
+
+    @cached_property
+    def _registry(self) -> Registry:
+        return all_methods()
+
+    async def handle(self, zone_id: int, request: Request) -> Reply:
+        """Answer the zone that the port has authenticated.
+
+        Raises:
+            LinkError: this server does not lead, and has done nothing.
+        """
+        turns = self._services.turns
+        uid = request.caller.uid if isinstance(request, Forward) else SERVER.uid
+        try:
+            return await turns.run(Work(turns.account(uid)), self._answer(zone_id, request))
+        except NotLeader:
+            raise LinkError("the server does not lead its zone", may_have_run=False) from None
+        except ProposalError as error:
+            failure = from_proposal(error)
+        except (TemplateError, Fault) as error:
+            failure = internal_error(str(error))
+        except Failure as error:
+            failure = error
+        return Failed(
+            epoch=request.epoch, code=failure.code, text=failure.text, object_id=failure.object_id
+        )
+
+    async def _answer(self, zone_id: int, request: Request) -> Reply:
+        database = self._services.database
+        if not database.leads():
+            raise NotLeader("this server does not lead")
+        # A deposed leader would not know the cursor of a slave that its successor has served.
+        await database.read_barrier()
+        self._epoch_for(zone_id)
+        await self._peers.observe(request.epoch)
+        if isinstance(request, Pull) and self._is_master(request):
+            await self._prepare(zone_id, request)
+        epoch = self._epoch_for(zone_id)
+        if isinstance(request, Probe) or not self._is_master(request):
+            return OtherEpoch(epoch=epoch)
+        match request:
+            case Pull():
+                return await self._pull(request)
+            case Forward():
+                return await self._run(zone_id, request)
+            case Cleanup(object_type=kind, oid=oid):
+                await self._changes.decide(cleanups.carry_out, zone_id, Deleted(kind, oid))
+            case Leave():
+                await self._changes.decide(roles.expel, zone_id)
+            case _:
+                assert_never(request)
+        return Done(epoch=epoch)
+
+    def _epoch_for(self, zone_id: int) -> Epoch:
+        """Return this zone's epoch, if it may tell that zone."""
+        services = self._services
+        if services.phase is not activation.Phase.ACTIVE:
+            raise action_error(f"zone {services.zone_id} is not active")
+        epoch = services.membership.epoch
+        if epoch is None or all(each.zone_id != zone_id for each in self._peers.others()):
+            raise action_error(
+                f"zone {zone_id} is not in a federation with zone {services.zone_id}"
+            )
+        return epoch
+
+    def _is_master(self, request: Request) -> bool:
+        own = self._services.membership
+        return own.role is Role.MASTER and own.epoch == request.epoch
+
+    async def _prepare(self, zone_id: int, asked: Pull) -> None:
+        """Hand over to a slave that is ready, or wait until there is news for it."""
+        services = self._services
+        now = services.sources.now()
+        self.slaves[zone_id] = Heard(now, asked.cursor.sequence if asked.cursor else -1)
+        if asked.wants_role and asked.scan is None:
+            await self._changes.decide(promotion.hand_over, asked.epoch, zone_id, asked.cursor)
+            self.held_until = services.sources.now() + HOLD_SECONDS
+        elif asked.may_wait and asked.scan is None:
+
+            def has_news() -> bool:
+                is_current = services.database.leads() and self._is_master(asked)
+                return not is_current or log.head(services.database.reader) != asked.cursor
+
+            await self._peers.wait_until(has_news, WAIT_SECONDS)
+            if not services.database.leads():
+                raise NotLeader("leadership was lost while the pull waited")
+
+    async def _pull(self, asked: Pull) -> Reply:
+        if asked.scan is None:
+            return self._changes.read(serving.batch, asked)
+        replies: list[Reply] = []
+
+        def snapshot(call: Call) -> None:
+            """A decision, because that waits until no shared change is in flight."""
+            if not self._is_master(asked):
+                raise action_error("the master's role has moved")
+            replies.append(serving.batch(call, asked))
+
+        await self._changes.decide(snapshot)
+        return replies[-1]
+
+    async def _run(self, zone_id: int, request: Forward) -> Done:
+        services, method = self._services, self._method(request.method)
+        services.check_level(method)
+        arguments = method.bind(request.arguments)
+        reseal = self._changes.read(secrets.resealing, request.secrets)
+        for position, parameter in enumerate(method.parameters):
+            if parameter.is_template:
+                arguments[position] = reseal(arguments[position])
+
+        def authenticate() -> Caller:
+            if method is directory_users.SYNCHRONIZE:
+                return SERVER
+            return serving.caller_now(services.database.reader, request.caller, zone_id)
+
+        response = await self._changes.carry_out(method, arguments, authenticate(), authenticate)
+        return Done(
+            epoch=request.epoch,
+            head=status.sequence(services.database.reader),
+            response=bytes(memoryview(response)),
+            warnings=tuple(response.warnings) if isinstance(response, Warned) else (),
+        )
+
+    def _method(self, name: str) -> Method:
+        internal = directory_users.SYNCHRONIZE
+        method = internal if name == internal.name else self._registry.get(name)
+        if not method.at_master:
+            raise action_error(f"{name} runs in the caller's own zone")
+        return method

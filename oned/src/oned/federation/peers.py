@@ -1,0 +1,64 @@
+"""Calls other zones, learns newer epochs from them, and waits for this zone's rows to change."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from contextlib import suppress
+
+import structlog
+
+from oned.model.federation import membership
+from oned.model.federation.membership import Epoch, MemberZone
+from oned.model.federation.messages import CALL_SECONDS, Connect, LinkError, Reply, Request
+from oned.resources.federation import promotion
+from oned.transactions.changes import Changes
+
+_log = structlog.get_logger()
+
+
+class Peers:
+    def __init__(self, changes: Changes, connect: Connect) -> None:
+        self.changes, self.services, self._connect = changes, changes.services, connect
+        self._changed = asyncio.Event()
+
+    def wake(self) -> None:
+        """Have ``wait_until`` check its conditions again."""
+        self._changed.set()
+        self._changed = asyncio.Event()
+
+    async def wait_until(self, condition: Callable[[], object], seconds: float | None) -> bool:
+        """Return whether the condition holds in time."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                while not condition():
+                    await self._changed.wait()
+        return bool(condition())
+
+    async def call(
+        self, zone: MemberZone, request: Request, seconds: float = CALL_SECONDS
+    ) -> Reply:
+        """Send a request once.
+
+        Raises:
+            LinkError: there is no reply in time.
+        """
+        try:
+            async with asyncio.timeout(seconds):
+                return await self._connect(zone).call(request)
+        except TimeoutError:
+            raise LinkError(f"no answer in {seconds:g} s", may_have_run=True) from None
+
+    def others(self) -> list[MemberZone]:
+        known = membership.members(self.services.database.reader)
+        return [each for each in known if each.zone_id != self.services.zone_id]
+
+    async def observe(self, heard: Epoch) -> None:
+        """Follow another zone's epoch if it is newer: see ``promotion.observe``."""
+        if heard == (before := self.services.membership.epoch):
+            return
+        await self.changes.decide(promotion.observe, heard)
+        if (epoch := self.services.membership.epoch) and epoch != before:
+            _log.warning(
+                "the federation has a new epoch", epoch=epoch.number, master=epoch.master.zone_id
+            )

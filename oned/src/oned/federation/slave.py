@@ -1,0 +1,116 @@
+"""Pulls the master's records, or a snapshot, into this zone's log."""
+
+from __future__ import annotations
+
+import asyncio
+
+import structlog
+from msgspec.structs import replace
+
+from oned.errors import OnedError
+from oned.federation.master import WAIT_SECONDS
+from oned.federation.peers import Peers
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.federation.messages import Batch, Failed, OtherEpoch, Pull, UnknownCursor
+from oned.resources.federation import copying, promotion
+
+RETRY_SECONDS = (0.05, 2.0)
+"""The first and the longest pause after a pull that failed."""
+
+_SILENCE_SECONDS = WAIT_SECONDS + 2.0
+"""After so long without a reply, the master counts as unreachable."""
+
+_log = structlog.get_logger()
+
+
+class Slave:
+    """The state of the connection to the master.
+
+    Attributes:
+        error: why the last pull failed; empty if it did not.
+        failures: counts the pulls that failed.
+        master_head: the master's last record, as of ``heard_at``.
+    """
+
+    def __init__(self, peers: Peers) -> None:
+        self._peers, self._changes, self._services = peers, peers.changes, peers.services
+        self.error = ""
+        self.failures = 0
+        self.master_head: int | None = None
+        self.heard_at: float | None = None
+        self._has_caught_up = self._is_needed = False
+
+    def reset(self) -> None:
+        """Forget the connection. The role, the master or the leader has changed."""
+        self.error, self._has_caught_up = "", False
+        self.master_head = self.heard_at = None
+
+    @property
+    def is_in_step(self) -> bool:
+        """Whether the master answers, and this zone has caught up with it."""
+        if not self._has_caught_up or self.heard_at is None:
+            return False
+        return self._services.sources.now() - self.heard_at < _SILENCE_SECONDS
+
+    def hurry(self) -> None:
+        """End the pause after a failure, because a call waits."""
+        self._is_needed = True
+        self._peers.wake()
+
+    async def run(self) -> None:
+        """Pull for as long as this zone is a slave."""
+        shortest, longest = RETRY_SECONDS
+        pause = 0.0
+        while asked := self._changes.read(copying.next_pull):
+            self._is_needed = False
+            try:
+                await self._pull(asked)
+            except (OnedError, Failure) as error:
+                self._note_failure(str(error) or type(error).__name__)
+                await asyncio.sleep(shortest)
+                await self._peers.wait_until(lambda: self._is_needed, pause)
+                pause = min(2 * pause + shortest, longest)
+            else:
+                if self.error:
+                    _log.info("this zone follows its master again")
+                self.error, pause = "", 0.0
+                self._peers.wake()
+
+    def _note_failure(self, reason: str) -> None:
+        if not self.error:
+            _log.warning("this zone cannot follow its master", reason=reason)
+        self.error, self._has_caught_up = reason, False
+        self.failures += 1
+        self._peers.wake()
+
+    async def _pull(self, asked: Pull) -> None:
+        until = self._services.membership.promote_until
+        if 0 < until <= self._services.now():
+            reason = self.error or "this zone did not catch up"
+            text = f"no handover in {promotion.HANDOVER_SECONDS} s: {reason}"
+            await self._changes.decide(promotion.give_up, until, text)
+            return
+        wants_role = bool(until) and asked.scan is None
+        may_wait = self._has_caught_up and not wants_role
+        request = replace(asked, may_wait=may_wait, wants_role=wants_role)
+        match await self._peers.call(asked.epoch.master, request):
+            case Batch() as batch:
+                self.master_head, self.heard_at = batch.head, self._services.sources.now()
+                if batch.records or batch.pages:
+                    await self._changes.decide(copying.store, asked, batch)
+                now = self._changes.read(copying.next_pull)
+                if now and now.cursor and now.scan is None and now.cursor.sequence >= batch.head:
+                    self._has_caught_up = True
+            case UnknownCursor() as answer:
+                self._has_caught_up = False
+                await self._changes.decide(copying.rewind, asked, answer)
+            case OtherEpoch(epoch=heard):
+                await self._peers.observe(heard)
+                if self._services.membership.epoch == asked.epoch:
+                    raise internal_error(f"zone {asked.epoch.master.zone_id} is not the master")
+            case Failed(text=text):
+                if wants_role:
+                    await self._changes.decide(promotion.give_up, until, text)
+                raise internal_error(text)
+            case _:
+                raise internal_error("the master's reply does not answer a pull")

@@ -1,0 +1,159 @@
+"""A zone's ID and role, the member zones, and the invitations of the master."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from functools import lru_cache
+from typing import NamedTuple
+
+import msgspec
+from msgspec import Struct
+
+from oned.model.tables import attributes
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.model.zones import LOCAL_ZONE
+
+NAME = "ONED_FEDERATION"
+"""The row of ``system_attributes``. A zone that was never in a federation has none."""
+
+LEVEL = Level.SAFEGUARDS
+"""The zone level that federation needs."""
+
+FEDERATION_LEVEL = 1
+"""The newest version of the shared rows and the messages that this release knows."""
+
+ZONES_MAX = 16
+
+
+class Role(StrEnum):
+    STANDALONE = "standalone"
+    MASTER = "master"
+    SLAVE = "slave"
+
+
+class MemberZone(NamedTuple):
+    """A zone of the federation. The row of a zone that has left has no certificate.
+
+    Attributes:
+        slot: below ``ZONES_MAX``. It selects the IDs that the zone uses after a forced promotion.
+        certificate: in PEM.
+        addresses: ``host:port`` of its servers, separated by blanks.
+        level: the newest federation level that it knew when it joined.
+    """
+
+    zone_id: int
+    slot: int
+    certificate: str
+    addresses: str
+    level: int = FEDERATION_LEVEL
+
+
+MEMBERS = Table("federation_members", MemberZone, level=LEVEL)
+
+
+class Invitation(NamedTuple):
+    """An unused token, which only the master that made it knows."""
+
+    name: str
+    secret_hash: str
+    expires: int
+
+
+INVITATIONS = Table("federation_invitations", Invitation, level=LEVEL)
+
+
+class Epoch(Struct, frozen=True, kw_only=True):
+    """The time in which one zone is the master. Of two epochs, the higher ``rank`` wins.
+
+    Attributes:
+        federation: its UUID.
+        number: grows with each promotion, and with each restore of the master.
+        promotions: counts only the former, so that a restored master does not depose a newer one.
+        branch: the ID of the master's ``Branch``.
+        block: the block of IDs at which that branch began.
+        handed_over_at: the hash of the former master's last record; empty unless it handed over.
+        level: the federation's level.
+    """
+
+    federation: str
+    number: int
+    promotions: int
+    master: MemberZone
+    branch: str
+    block: int = 0
+    handed_over_at: str = ""
+    level: int = FEDERATION_LEVEL
+
+    @property
+    def rank(self) -> tuple[int, int, int]:
+        return self.promotions, self.number, self.master.zone_id
+
+
+class Credentials(Struct, frozen=True):
+    """The zone's certificate in PEM, and its key, encrypted with the zone's ``one_key``."""
+
+    certificate: str
+    sealed_key: str
+
+
+class Membership(Struct, frozen=True, kw_only=True):
+    """Who this zone is. Every decision depends on it, so it changes rarely.
+
+    Attributes:
+        epoch: the newest that it knows; None if it stands alone.
+        block: the last block of IDs that it began.
+        promote_until: a slave asks for the master's role until this time.
+        promotion_error: why its last such request failed.
+        left: the epoch in which it left, until it has told the master or given up.
+    """
+
+    zone_id: int = LOCAL_ZONE
+    epoch: Epoch | None = None
+    credentials: Credentials | None = None
+    block: int = 0
+    promote_until: int = 0
+    promotion_error: str = ""
+    left: Epoch | None = None
+
+    @property
+    def role(self) -> Role:
+        if self.epoch is None:
+            return Role.STANDALONE
+        return Role.MASTER if self.epoch.master.zone_id == self.zone_id else Role.SLAVE
+
+    @property
+    def is_slave(self) -> bool:
+        return self.epoch is not None and self.epoch.master.zone_id != self.zone_id
+
+    def row(self) -> attributes.Attribute:
+        return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
+
+
+ALONE = Membership()
+
+
+def read(reader: Reader) -> Membership:
+    body = attributes.read(reader, NAME)
+    return ALONE if body is None else _parse(body)
+
+
+@lru_cache(maxsize=8)
+def _parse(body: str) -> Membership:
+    return msgspec.json.decode(body, type=Membership)
+
+
+def zone_id(reader: Reader) -> int:
+    """The ID of the zone whose tables these are."""
+    return read(reader).zone_id
+
+
+def members(reader: Reader) -> list[MemberZone]:
+    """The zones of the federation, including this one; none if it stands alone."""
+    if (epoch := read(reader).epoch) is None:
+        return []
+    known = MEMBERS.find(reader)
+    if all(each.zone_id != epoch.master.zone_id for each in known):  # its row has yet to arrive
+        known.append(epoch.master)
+    return [each for each in known if each.certificate]

@@ -1,0 +1,176 @@
+"""What zones say to each other. Each request and reply carries its sender's epoch."""
+
+from __future__ import annotations
+
+from typing import Protocol, TypeAlias
+
+from msgspec import Struct
+
+from oned.errors import OnedError
+from oned.model.access.callers import Caller
+from oned.model.federation.log import Branch, Position, Record, Scan
+from oned.model.federation.membership import FEDERATION_LEVEL, Epoch, MemberZone
+from oned.model.tables.entry import Row
+
+MESSAGE_MAX = 32 * 2**20
+"""Bytes of an encoded request or reply."""
+
+CALL_SECONDS = 20.0
+"""The longest that a zone waits for a reply. A link needs no deadline of its own."""
+
+Secrets: TypeAlias = dict[str, str]
+"""The clear text of each encrypted value in a message. The receiver encrypts it with its key."""
+
+
+class Applicant(Struct, frozen=True, kw_only=True):
+    """A zone that asks to join.
+
+    Attributes:
+        secret: from its token.
+        addresses: ``host:port`` of its servers.
+        endpoint: where clients reach it.
+    """
+
+    secret: str
+    certificate: str
+    addresses: tuple[str, ...]
+    endpoint: str
+    level: int = FEDERATION_LEVEL
+
+
+class Admission(Struct, frozen=True, kw_only=True):
+    """The master's answer to an applicant."""
+
+    zone_id: int
+    name: str
+    endpoint: str
+    epoch: Epoch
+
+
+class _Message(Struct, frozen=True, kw_only=True, tag=True):
+    epoch: Epoch
+
+
+class Probe(_Message, frozen=True, kw_only=True):
+    """Ask any zone for its epoch."""
+
+
+class Pull(_Message, frozen=True, kw_only=True):
+    """Ask for the records after ``cursor``.
+
+    Attributes:
+        cursor: None to begin a snapshot.
+        scan: also ask for the next pages of a snapshot.
+        may_wait: if there is nothing new, the master may wait a few seconds for it.
+        wants_role: ask the master to hand over once the sender has all records.
+    """
+
+    cursor: Position | None
+    scan: Scan | None = None
+    may_wait: bool = False
+    wants_role: bool = False
+
+
+class Forward(_Message, frozen=True, kw_only=True):
+    """Run a method for a user whom the sender has authenticated."""
+
+    method: str
+    arguments: tuple[str | int | bool | tuple[int, ...], ...]
+    caller: Caller
+    secrets: Secrets = {}
+
+
+class Cleanup(_Message, frozen=True, kw_only=True):
+    """Remove the ACL rules and VDC members that name a deleted object of the sender."""
+
+    object_type: int
+    oid: int
+
+
+class Leave(_Message, frozen=True, kw_only=True):
+    """The sender has left the federation."""
+
+
+Request: TypeAlias = Probe | Pull | Forward | Cleanup | Leave
+
+
+class Page(Struct, frozen=True):
+    """All rows of a shared part after the previous page, up to the last of ``rows`` or the end."""
+
+    rows: tuple[Row, ...]
+    is_last: bool
+
+
+class Batch(_Message, frozen=True, kw_only=True):
+    """Records, and then pages as of the last record.
+
+    Attributes:
+        head: the master's last record.
+        records: if the request had no cursor, one that only marks the snapshot's position.
+        branch: set during a snapshot.
+    """
+
+    head: int
+    records: tuple[Record, ...] = ()
+    pages: tuple[Page, ...] = ()
+    branch: Branch | None = None
+    secrets: Secrets = {}
+
+
+class UnknownCursor(_Message, frozen=True, kw_only=True):
+    """The master's log cannot continue from the cursor: the sender needs a snapshot."""
+
+    branch: Branch
+
+
+class Done(_Message, frozen=True, kw_only=True):
+    """The request was carried out, and its change is in the records up to ``head``."""
+
+    head: int = 0
+    response: bytes = b""
+    warnings: tuple[str, ...] = ()
+
+
+class Failed(_Message, frozen=True, kw_only=True):
+    """The request failed, with the code, text and object of a ``Failure``."""
+
+    code: int
+    text: str
+    object_id: int = -1
+
+
+class OtherEpoch(_Message, frozen=True, kw_only=True):
+    """Nothing was done: this zone is not the master of the request's epoch. It answers a probe."""
+
+
+Reply: TypeAlias = Batch | UnknownCursor | Done | Failed | OtherEpoch
+
+
+class LinkError(OnedError):
+    """A request got no reply.
+
+    Attributes:
+        may_have_run: False only if the other zone cannot have carried it out.
+    """
+
+    def __init__(self, reason: str, *, may_have_run: bool) -> None:
+        super().__init__(reason)
+        self.may_have_run = may_have_run
+
+
+class Link(Protocol):
+    """The connection to the leader of one other zone."""
+
+    async def call(self, request: Request) -> Reply:
+        """Send a request once. Several calls may be under way.
+
+        Raises:
+            LinkError: there is no reply.
+        """
+        ...
+
+
+class Connect(Protocol):
+    def __call__(self, zone: MemberZone, /) -> Link:
+        """Return the link to a zone. This is called for each request, and must not wait."""
+        ...

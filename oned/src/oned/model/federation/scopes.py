@@ -1,0 +1,40 @@
+"""Which objects the zones of a federation share, and what the ID of a local object means."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from oned.model.access.acl import ALL, INDIVIDUAL, ObjectType, Rule
+from oned.model.federation.membership import LEVEL, Membership
+from oned.model.tables.table import Table
+
+SHARED = frozenset(
+    {
+        *(ObjectType.USER, ObjectType.GROUP, ObjectType.VDC, ObjectType.ZONE),
+        *(ObjectType.MARKETPLACE, ObjectType.MARKETPLACEAPP),
+    }
+)
+"""The pools that only the master writes. ``oned.resources.federation.shared`` has all tables."""
+
+
+class Deleted(NamedTuple):
+    """An object that a slave has deleted, and that ACL rules or VDCs still name."""
+
+    object_type: int
+    oid: int
+
+
+CLEANUPS = Table("federation_cleanups", Deleted, key=2, level=LEVEL)
+
+
+def rules_naming(rules: Iterable[Rule], zone: Membership, kind: ObjectType, oid: int) -> list[Rule]:
+    """Return the rules that are deleted with an object of ``zone``.
+
+    In a federation, a rule for all zones stays: it also names the other zones' objects with the ID.
+    """
+    named = [rule for rule in rules if rule.names(kind, oid)]
+    if kind in SHARED:
+        return named
+    own = INDIVIDUAL | zone.zone_id
+    return [rule for rule in named if rule.zone == own or (rule.zone == ALL and not zone.epoch)]

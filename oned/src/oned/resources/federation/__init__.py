@@ -1,0 +1,1 @@
+"""The decisions of federation. ``oned.federation`` runs them, and talks to the other zones."""

@@ -1,0 +1,36 @@
+"""Removes the ACL rules and VDC members that name an object which a slave has deleted."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from oned.model.access import rules
+from oned.model.access.acl import ObjectType
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import wrong_parameter
+from oned.model.federation import scopes
+from oned.model.federation.scopes import CLEANUPS, Deleted
+from oned.model.pools.objects import MODELS
+from oned.resources.accounts.vdcs import methods as vdcs
+
+
+def carry_out(call: Call, zone_id: int, deleted: Deleted) -> None:
+    """Forget an object of a zone. A repetition changes nothing."""
+    kind = next((it for it in MODELS if it == deleted.object_type), None)
+    if kind is None or kind in scopes.SHARED or deleted.oid < 0:
+        raise wrong_parameter(f"{deleted.object_type:x}/{deleted.oid} is no local object")
+    zone = replace(call.membership, zone_id=zone_id)
+    with Draft(call) as draft:
+        for rule in scopes.rules_naming(call.rules.rules, zone, ObjectType(kind), deleted.oid):
+            draft.delete(rules.ROWS, rule.oid)
+        vdcs.remove_member(draft, MODELS[kind].KIND, zone_id, deleted.oid)
+
+
+def first(call: Call) -> Deleted | None:
+    return next(iter(CLEANUPS.find(call.reader, limit=1)), None)
+
+
+def close(call: Call, deleted: Deleted) -> None:
+    with Draft(call) as draft:
+        draft.delete(CLEANUPS, *deleted)

@@ -1,0 +1,182 @@
+"""Moves the master's role: by a handover, by force, or after a restore."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from oned.model import activation
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.federation import log, membership
+from oned.model.federation.log import Branch, Position, Record, Replica, Scan
+from oned.model.federation.membership import (
+    FEDERATION_LEVEL,
+    MEMBERS,
+    ZONES_MAX,
+    Epoch,
+    Membership,
+    Role,
+)
+from oned.model.tables import attributes, counters, orders, rows
+from oned.model.tables.entry import Reader, Statement
+from oned.resources.federation import shared
+from oned.resources.markets.model import App
+
+HANDOVER_SECONDS = 60
+"""How long a slave asks for the master's role."""
+
+BLOCK = 100_000
+"""A new branch continues each shared counter at a block of so many IDs.
+
+A zone begins only the blocks of its slot, and each once, so two masters give out different IDs
+until one has used up a block.
+"""
+
+_ANCESTORS_MAX = 32
+_ORDERS_OF_APPS = rows.search(
+    orders.TABLE, "SELECT 1 FROM open_orders WHERE json_extract(body, '$.kind') = ? LIMIT 1"
+)
+
+
+def require_slave(call: Call) -> Epoch:
+    if (epoch := call.membership.epoch) is None:
+        raise action_error("This zone is in no federation")
+    if not call.membership.is_slave:
+        raise action_error("This zone is the master already")
+    return epoch
+
+
+def _store(call: Call, new: Membership) -> None:
+    call.replicates = True
+    with Draft(call) as draft:
+        draft.put(attributes.ROWS, new.row())
+
+
+def promote(call: Call, *, force: bool = False) -> None:
+    """Ask the master for its role, which the leader's loop carries out, or take it at once."""
+    epoch = require_slave(call)
+    activation.require_active(call.reader)
+    if not force:
+        until = call.now + HANDOVER_SECONDS
+        _store(call, replace(call.membership, promote_until=until, promotion_error=""))
+        return
+    if not _can_lead(call.reader):
+        raise action_error(
+            "This zone has only a part of the master's snapshot. Promote another zone, or leave"
+            " the federation"
+        )
+    call.replicates = True
+    above = replace(epoch, promotions=epoch.promotions + 1)
+    call.change(*_branch_off(call.reader, above, call.fresh, {}))
+
+
+def give_up(call: Call, asked_until: int, reason: str) -> None:
+    """End a request for the master's role."""
+    if call.membership.promote_until == asked_until:
+        _store(call, replace(call.membership, promote_until=0, promotion_error=reason))
+
+
+def hand_over(call: Call, epoch: Epoch, zone_id: int, cursor: Position | None) -> None:
+    """Make the slave the master and this zone its slave, if it has every record."""
+    if call.membership.epoch != epoch or call.membership.role is not Role.MASTER:
+        return
+    if call.reader.rows(*_ORDERS_OF_APPS(App.KIND.root)):
+        raise action_error("the master is publishing or deleting a marketplace app, try again")
+    successor = MEMBERS.get(call.reader, zone_id)
+    if successor and successor.certificate and cursor and cursor == log.head(call.reader):
+        new = replace(
+            epoch,
+            number=epoch.number + 1,
+            promotions=epoch.promotions + 1,
+            master=successor,
+            handed_over_at=cursor.hash,
+        )
+        _store(call, replace(call.membership, epoch=new))
+
+
+def observe(call: Call, heard: Epoch) -> None:
+    """Follow the epoch that another zone knows, if it outranks this zone's.
+
+    Raises:
+        Failure: this zone cannot be in that epoch.
+    """
+    own, known = call.membership, call.membership.epoch
+    if known is None or heard.federation != known.federation:
+        raise action_error(f"zone {own.zone_id} is not in federation {heard.federation}")
+    names_this_zone = heard.master.zone_id == own.zone_id
+    if heard == known or heard.rank < known.rank or (heard.rank == known.rank and own.is_slave):
+        return
+    if heard.level > FEDERATION_LEVEL:
+        raise action_error(f"the federation has level {heard.level}: upgrade zone {own.zone_id}")
+    if (master := MEMBERS.get(call.reader, heard.master.zone_id)) and not master.certificate:
+        raise action_error(f"zone {master.zone_id} was expelled, and cannot be the master")
+    if not names_this_zone:
+        _store(call, replace(own, epoch=heard))
+        return
+    head = log.head(call.reader)
+    is_complete = log.replica(call.reader).scan is None
+    if own.is_slave and is_complete and head and head.hash == heard.handed_over_at:
+        _store(call, replace(own, epoch=heard, promote_until=0, promotion_error=""))
+    elif _can_lead(call.reader):  # This zone was restored, and has forgotten that epoch.
+        call.replicates = True
+        call.change(*_branch_off(call.reader, heard, call.fresh, {}))
+
+
+def after_restore(reader: Reader, fresh: str, used_ids: Mapping[str, int]) -> list[Statement]:
+    """Return what a zone must store if its tables may have gone back in time.
+
+    A master begins a new branch, and a slave compares all its shared rows with the master's.
+
+    Args:
+        reader: the restored tables.
+        fresh: random hexadecimal digits.
+        used_ids: the last IDs that later copies of the zone gave out, by counter.
+    """
+    own = membership.read(reader)
+    if own.epoch is None:
+        return []
+    if not own.is_slave:
+        return _branch_off(reader, own.epoch, fresh, used_ids)
+    copy = log.replica(reader)
+    return [*attributes.put(*replace(copy, scan=copy.scan or Scan()).row())]
+
+
+def _can_lead(reader: Reader) -> bool:
+    """Whether the shared rows are those of one moment."""
+    copy, own = log.replica(reader), MEMBERS.get(reader, membership.zone_id(reader))
+    is_member = own is not None and bool(own.certificate)
+    return is_member and bool(copy.branch and log.head(reader)) and copy.scan in (None, Scan())
+
+
+def _branch_off(
+    reader: Reader, above: Epoch, fresh: str, used_ids: Mapping[str, int]
+) -> list[Statement]:
+    """Become the master after ``above``. Other zones may have records that this one lacks."""
+    own, head, former = membership.read(reader), log.head(reader), log.replica(reader).branch
+    member = MEMBERS.get(reader, own.zone_id)
+    if not (member and former and head):
+        raise action_error("The federation's rows in this zone are incomplete")
+    last_id = max(
+        max(counters.last_oid(reader, name), used_ids.get(name, 0)) for name in shared.COUNTERS
+    )
+    block = max(last_id // BLOCK + 2, own.block + 1, above.block + 1)
+    block += (member.slot - block) % ZONES_MAX
+    if (block + 1) * BLOCK > counters.OID_MAX:
+        raise action_error("No block of IDs is left for a new master")
+    ends = [(it, min(last, head.sequence)) for it, last in former.ancestors]
+    branch = Branch(fresh[:16], (*ends, (former.id, head.sequence))[-_ANCESTORS_MAX:])
+    number = max(above.number, own.epoch.number if own.epoch else 0) + 1
+    epoch = replace(
+        above, number=number, master=member, branch=branch.id, block=block, handed_over_at=""
+    )
+    new = replace(own, epoch=epoch, block=block, promote_until=0, promotion_error="")
+    first = log.following(head, Record(sequence=0, epoch=number, hash=""), branch.id)
+    return [
+        *attributes.put(*new.row()),
+        *attributes.put(*Replica(branch).row()),
+        *log.append(reader, [first]),
+        *[counters.raise_to(name, block * BLOCK) for name in shared.COUNTERS],
+    ]

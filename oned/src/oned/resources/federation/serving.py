@@ -1,0 +1,107 @@
+"""What the master reads for a slave: records, the pages of a snapshot, and its users' identity."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from oned.model.access.callers import Caller
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.failures import (
+    UNAUTHENTICATED,
+    Code,
+    Failure,
+    internal_error,
+    wrong_parameter,
+)
+from oned.model.federation import log
+from oned.model.federation.log import Record, Scan
+from oned.model.federation.messages import Batch, Page, Pull, UnknownCursor
+from oned.model.tables.entry import Reader, Row
+from oned.resources.federation import secrets, shared
+from oned.resources.federation.shared import PARTS, Part
+
+RECORDS_MAX = 128
+PAGE_ROWS = 512
+CHARACTERS = 256 * 1024
+"""A batch has so much in records, and as much in pages, unless a single one is larger."""
+
+
+def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
+    """Answer a pull. If it asks for pages, no shared change may be in flight.
+
+    Pages come only with all records up to the last. So the rows that a slave has scanned are always
+    the master's as of its cursor, however long the snapshot takes.
+    """
+    reader, epoch = call.reader, call.membership.epoch
+    head, branch = log.head(reader), log.replica(reader).branch
+    if not (epoch and head and branch):
+        raise internal_error("The federation's rows in the master zone are incomplete")
+    records: list[Record] | None = None
+    if asked.cursor is None:
+        records = [Record(sequence=head.sequence, epoch=epoch.number, hash=head.hash)]
+    elif asked.cursor.sequence >= branch.start and log.has(reader, asked.cursor):
+        records = log.after(reader, asked.cursor.sequence, most=RECORDS_MAX, characters=CHARACTERS)
+    if records is None:
+        return UnknownCursor(epoch=epoch, branch=branch)
+    sent = [
+        (part, each.row)
+        for record in records
+        for each in record.rows
+        if each.row and (part := shared.part_of(each.table, each.key[0]))
+    ]
+    pages = []
+    if asked.scan and (records[-1].position if records else asked.cursor) == head:
+        pages = _pages(reader, asked.scan)
+        parts = PARTS[asked.scan.part :]
+        sent += [(part, row) for part, page in zip(parts, pages, strict=False) for row in page.rows]
+    return Batch(
+        epoch=epoch,
+        head=head.sequence,
+        records=tuple(records),
+        pages=tuple(pages),
+        branch=branch if asked.scan else None,
+        secrets=secrets.in_rows(call, sent),
+    )
+
+
+def _pages(reader: Reader, scan: Scan) -> list[Page]:
+    if not 0 <= scan.part < len(PARTS) or (
+        scan.after and not PARTS[scan.part].fits(scan.after, len(PARTS[scan.part].table.key))
+    ):
+        raise wrong_parameter("The position of the snapshot is invalid")
+    pages, after, rows_left, room = [], scan.after, PAGE_ROWS, CHARACTERS
+    for part in PARTS[scan.part :]:
+        sizes = _sizes(reader, part, after, rows_left + 1)
+        count = 0
+        while count < min(len(sizes), rows_left) and room > 0:
+            room -= sizes[count]
+            count += 1
+        found = part.select(reader, ", ".join(part.table.columns), after, count)
+        page = tuple(row for each in found if (row := shared.without_local(part, each)))
+        pages.append(Page(page, is_last=count == len(sizes)))
+        after, rows_left = (), rows_left - count
+        if count < len(sizes) or not rows_left or room <= 0:
+            break
+    return pages
+
+
+def _sizes(reader: Reader, part: Part, after: Row, limit: int) -> list[int]:
+    size = "length(CAST(body AS BLOB))" if "body" in part.table.columns else "0"
+    return [int(found or 0) for (found,) in part.select(reader, size, after, limit)]
+
+
+def caller_now(reader: Reader, sent: Caller, zone_id: int) -> Caller:
+    """Return a slave's caller with the groups that the user has here.
+
+    Raises:
+        Failure: the user was deleted or disabled, or has lost the group of its token.
+    """
+    user = User.load(reader, sent.uid)
+    if user is None or not user.enabled or (sent.restricted and sent.gid not in user.groups):
+        raise Failure(Code.AUTHENTICATION, UNAUTHENTICATED)
+    sent = replace(sent, uname=user.name, zone_id=zone_id if sent.zone_id < 0 else sent.zone_id)
+    if sent.restricted:
+        return replace(sent, groups=frozenset({sent.gid}))
+    groups = frozenset(user.groups)
+    return replace(sent, gid=user.gid, gname=user.gname, groups=groups)

@@ -1,0 +1,213 @@
+"""Declares each table shared or local, and finds the shared rows that a change writes."""
+
+# ruff: noqa: S608  # names of tables and columns are constants
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from typing import get_type_hints
+
+import msgspec
+
+from oned.model import zones
+from oned.model.access import rules
+from oned.model.accounts import services
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.common.authorship import AUTHORS
+from oned.model.federation import log
+from oned.model.federation.log import Record, SharedRow
+from oned.model.federation.membership import MEMBERS
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.reference_sets import REFERENCES
+from oned.model.tables import attributes, counters, repairs, rows
+from oned.model.tables.entry import Reader, Row, Statement, Value
+from oned.model.tables.row_changes import subject
+from oned.model.tables.table import Layout, Table
+from oned.model.zones import Zone
+from oned.resources.accounts.vdcs.grants import GRANTS
+from oned.resources.accounts.vdcs.model import Vdc
+from oned.resources.markets.model import App, Marketplace
+
+RECORD_MAX = 6 * 2**20
+"""Bytes of a record's rows. A slave stores them twice in one log entry."""
+
+
+@dataclass(frozen=True)
+class Part:
+    """A shared table, or those of its rows whose first column is ``only``.
+
+    Attributes:
+        model: of a pool's objects.
+        unique: the columns of its unique constraint, if it has one.
+    """
+
+    table: Layout
+    only: Value = None
+    model: type[PoolObject] | None = None
+    unique: tuple[str, ...] = ()
+
+    @cached_property
+    def _types(self) -> tuple[type, ...]:
+        if isinstance(self.table, Table):
+            return tuple(get_type_hints(self.table.row).values())
+        texts = ("name", "body", "tablename")
+        return tuple(str if name in texts else int for name in self.table.columns)
+
+    def fits(self, values: Row, width: int) -> bool:
+        """Whether these can be the first ``width`` columns of one of its rows."""
+        types = tuple(map(type, values))
+        return types == self._types[:width] and self.only in (None, values[0])
+
+    def select(self, reader: Reader, columns: str, after: Row, limit: int) -> list[Row]:
+        """Read the rows that follow a key, in order. The read is not tracked for conflicts."""
+        key, tests, values = ", ".join(self.table.key), ["1"], list[Value]()
+        if self.only is not None:
+            tests.append(f"{self.table.key[0]} = ?")
+            values.append(self.only)
+        if after:
+            tests.append(f"({key}) > ({', '.join('?' * len(after))})")
+        where = " AND ".join(tests)
+        sql = f"SELECT {columns} FROM {self.table.name} WHERE {where} ORDER BY {key} LIMIT ?"
+        return reader.rows(*rows.loose(self.table.name, sql)(*values, *after, limit))
+
+
+def _pool(model: type[PoolObject]) -> Iterator[Part]:
+    kind: Kind = model.KIND
+    yield Part(kind.rows, model=model, unique=("name", "uid") if kind.per_owner else ("name",))
+    yield from (Part(REFERENCES, relation) for relation in kind.relations)
+
+
+_MODELS = (Zone, Group, User, Vdc, Marketplace, App)
+COUNTERS = (*(model.KIND.table for model in _MODELS), rules.TABLE)
+"""The shared ID counters."""
+
+PARTS = (
+    Part(MEMBERS),
+    *(part for model in _MODELS for part in _pool(model)),
+    Part(AUTHORS, int(App.KIND.type)),
+    Part(GRANTS),
+    Part(rules.ROWS, unique=rules.ROWS.unique["acl_rule"]),
+    Part(attributes.ROWS, services.ATTRIBUTE),
+    *(Part(counters.ROWS, name) for name in COUNTERS),
+)
+"""All that is shared, in the order of a snapshot. A change needs a new federation level."""
+
+LOCAL = frozenset(
+    """
+    backupjob_pool cluster_pool datastore_pool document_pool hook_pool host_pool image_pool
+    network_pool secgroup_pool template_pool vm_pool vmgroup_pool vn_template_pool vrouter_pool
+    CLUSTER/DATASTORES CLUSTER/HOSTS CLUSTER/VNETS DATASTORE/IMAGES IMAGE/VMS
+    backup_requesters backupjob_moves backupjob_schedules cluster_plans data_migrations
+    db_versioning federation_cleanups federation_invitations federation_log federation_lost_writes
+    firewall_errors firewall_generations firewall_ports group_quotas group_vlans guest_commands
+    hook_log hook_queue host_addresses host_bookings host_boots host_fences host_inventories
+    host_leftovers lease_cursors lease_gaps leases migration_routes network_sweeps network_updates
+    network_versions open_orders operations placements plan_actions quota_usage resched_marks
+    reservations scheduled_actions secgroup_vms shared_leases showback_imported showback_months
+    user_logouts user_quotas vlan_claims vm_accounting vm_backups vm_history vm_log vm_short_forms
+    vm_spellings vm_uuids vmgroup_members vrouter_ports zone_server
+    """.split()  # noqa: SIM905  # a list would take a line for each
+)
+"""The tables, relations and counters of each zone. A test demands a choice for every new one."""
+
+_BY_TABLE = {
+    name: {part.only: part for part in PARTS if part.table.name == name}
+    for name in {part.table.name for part in PARTS}
+}
+
+
+def part_of(table: str, first: Value) -> Part | None:
+    """Return the part that has a table's row with this first column; None if the row is local."""
+    parts = _BY_TABLE.get(table)
+    return (parts.get(None) or parts.get(first)) if parts else None
+
+
+def part_written(statement: Statement) -> Part | None:
+    found = subject(statement.sql)
+    assert found is not None, statement.sql
+    if found.table not in _BY_TABLE:
+        return None
+    return part_of(found.table, statement.parameters[found.parameter])
+
+
+def is_repaired_by(fix: repairs.Fix) -> bool:
+    """Whether one of fsck's fixes writes a shared row."""
+    match fix:
+        case repairs.Put(table=table, row=(first, *_)) | repairs.Delete(table, (first, *_)):
+            return part_of(table, first) is not None
+        case repairs.Rewrite(table=table, oid=oid):
+            return part_of(table, oid) is not None
+        case repairs.RaiseCounter(name=name):
+            return name in COUNTERS
+        case _:
+            return False
+
+
+def without_local(part: Part, row: Row | None) -> Row | None:
+    """Leave out a zone's servers and STATE, which only that zone knows."""
+    if row is None or part.model is not Zone:
+        return row
+    zone = Zone.parse(str(row[2]))
+    zone.servers, zone.state = {}, zones.ENABLED
+    return zone.row()
+
+
+def written(reader: Reader, statements: Iterable[Statement]) -> list[SharedRow]:
+    """Return the shared rows that these statements would change, with their new values."""
+    after: dict[tuple[Part, Row], Row | None] = {}
+    for statement in statements:
+        if (part := part_written(statement)) is None:
+            continue
+        table = part.table
+        if raised := counters.raised(statement):
+            name, last = raised
+            before = after.get((part, (name,))) or table.read(reader, (name,)) or raised
+            after[part, (name,)] = name, max(last, int(before[1] or 0))
+            continue
+        key, row = table.written(reader, statement)
+        if len(key) == len(table.key):
+            after[part, key] = row
+        else:
+            assert isinstance(table, Table)
+            found = table.find(reader, limit=None, **dict(zip(table.key, key, strict=False)))
+            after |= {(part, tuple(each[: len(table.key)])): None for each in found}
+    return [
+        SharedRow(part.table.name, key, new)
+        for (part, key), row in after.items()
+        if (new := without_local(part, row)) != without_local(part, part.table.read(reader, key))
+    ]
+
+
+def record(call: Call) -> list[Statement]:
+    """Return what adds the shared rows of a call's change to the federation's log.
+
+    Raises:
+        Failure: there are some, and this zone is a slave.
+    """
+    epoch = call.membership.epoch
+    if epoch is None or call.replicates or not (found := written(call.reader, call.changes)):
+        return []
+    if call.membership.is_slave:
+        raise action_error(
+            f"Nothing was changed: {found[0].table} is shared by the federation, and only its"
+            f" master, zone {epoch.master.zone_id}, can change it"
+        )
+    if len(msgspec.json.encode(found)) > RECORD_MAX:
+        raise internal_error(
+            f"Nothing was changed: a change of shared objects has {RECORD_MAX >> 20} MiB at most"
+        )
+    new = Record(
+        sequence=0,
+        epoch=epoch.number,
+        hash="",
+        time=call.now,
+        uid=call.author.uid,
+        method=call.method,
+        rows=tuple(found),
+    )
+    return log.append(call.reader, [log.following(log.head(call.reader), new)])
