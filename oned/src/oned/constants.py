@@ -12,6 +12,9 @@ ADMIN_PORT = 2636
 CA_PORT = 2637
 """The CA's port on the server that has its key, for joining and renewing certificates."""
 
+FEDERATION_PORT = 2638
+"""Between the leaders of federated zones, mutual TLS."""
+
 SERVER_NAME = r"[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?"
 """The pattern of a server's name, which is also part of its certificate and of file names."""
 

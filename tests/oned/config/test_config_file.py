@@ -108,9 +108,9 @@ def test_a_server_is_solo_unless_told_otherwise():
         ),
         ("DB = [ BACKEND = oracle ]", '1: DB/BACKEND = "oracle": must be one of sqlite, mysql'),
         (
-            "FEDERATION = [ MODE = SLAVE ]",
+            "FEDERATION = [ MODE = CACHE ]",
             (
-                '1: FEDERATION/MODE = "SLAVE": must be STANDALONE or MASTER '
+                '1: FEDERATION/MODE = "CACHE": must be STANDALONE or MASTER or SLAVE '
                 "(anything else is not supported yet)"
             ),
         ),

@@ -10,7 +10,7 @@ import ipaddress
 import re
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal, Protocol
+from typing import Any, ClassVar, Literal, Protocol
 from urllib.parse import urlsplit
 
 from oned.template.types import BOOLEAN, Choice, Integer, ListOf, Pattern
@@ -236,6 +236,25 @@ class HostPort:
 
     def format(self, value: str) -> str:
         return value
+
+
+@dataclass(frozen=True, slots=True)
+class HostPorts:
+    """Up to ``MOST`` of ``host:port``, separated by commas or blanks."""
+
+    MOST: ClassVar[int] = 16
+
+    def parse(self, text: str) -> tuple[str, ...]:
+        words = tuple(dict.fromkeys(text.replace(",", " ").split()))
+        try:
+            if len(words) <= self.MOST:
+                return tuple(map(HostPort().parse, words))
+        except ValueError:
+            pass
+        raise ValueError(f"up to {self.MOST} of host:port, for example one.example.org:2638")
+
+    def format(self, value: tuple[str, ...]) -> str:
+        return " ".join(value)
 
 
 def is_host(text: str) -> bool:

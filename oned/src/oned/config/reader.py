@@ -290,7 +290,10 @@ def _check(config: Config, reader: _Reader) -> None:
 
 def _check_ports(config: Config, reader: _Reader) -> None:
     taken = {config.port: "PORT"}
-    for section, port in (("PEER", config.peer.port), ("ADMIN", config.admin.port)):
+    sections = [("PEER", config.peer.port), ("ADMIN", config.admin.port)]
+    if reader.given("FEDERATION", "PORT"):  # A file of 0.3 may use the default for another port.
+        sections.append(("FEDERATION", config.federation.port))
+    for section, port in sections:
         if port in taken:
             line = reader.line(section, "PORT") or reader.attributes.line("PORT")
             raise reader.findings.error(line, f"{section}/PORT", str(port), f"unlike {taken[port]}")

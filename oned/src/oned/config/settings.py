@@ -43,7 +43,7 @@ from oned.config.declarations import (
     section,
     single,
 )
-from oned.constants import ADMIN_PORT, PEER_PORT, RPC_PORT
+from oned.constants import ADMIN_PORT, FEDERATION_PORT, PEER_PORT, RPC_PORT
 from oned.template import Template, Vector, types
 
 
@@ -99,18 +99,25 @@ class FederationSettings:
     """FEDERATION.
 
     Attributes:
-        mode: STANDALONE, or MASTER, which may register further zones.
-        zone_id: this zone's id; 0 when standalone.
+        mode: STANDALONE fits every zone: the database has its role. MASTER and SLAVE must agree
+            with it. MASTER also lets a zone outside a federation register further zones.
+        zone_id: 0 with STANDALONE, else the ID in the database.
         server_id: -1 solo, an id that the zone gave, or AUTO.
         master_oned: endpoint that bootstrap gives to the zone instead of the local one.
+        listen_address: where the leader of a federated zone listens; empty for the API's address.
+        port: its TCP port.
+        addresses: where other zones reach that port; empty for the hosts of this zone's servers.
     """
 
     mode: str = single(
-        "MODE", types.Choice("STANDALONE", "MASTER", later=("SLAVE", "CACHE")), "STANDALONE"
+        "MODE", types.Choice("STANDALONE", "MASTER", "SLAVE", later=("CACHE",)), "STANDALONE"
     )
     zone_id: int = single("ZONE_ID", types.Integer(0), 0)
     server_id: int | Literal["AUTO"] = single("SERVER_ID", kinds.ServerNumber(), kinds.SOLO)
     master_oned: str = single("MASTER_ONED", kinds.Endpoint(required=False), "")
+    listen_address: str = single("LISTEN_ADDRESS", kinds.OptionalHost(), "")
+    port: int = single("PORT", kinds.PORT, FEDERATION_PORT)
+    addresses: tuple[str, ...] = single("ADDRESSES", kinds.HostPorts(), ())
 
     @property
     def solo(self) -> bool:
