@@ -486,6 +486,48 @@ spec:
                     minimum: 1
                     type: integer
                     description: A fixed node port, unless spec.endpoint.type is ClusterIP.
+              federation:
+                description: Be a master or a slave in a federation. Removing it closes the port, but
+                  the zone stays a member until it leaves.
+                type: object
+                properties:
+                  address:
+                    maxLength: 255
+                    pattern: ^([A-Za-z0-9][-A-Za-z0-9.]*|\[[0-9A-Fa-f:.]+\]):[0-9]{1,5}$
+                    type: string
+                    description: 'host:port at which other zones reach port 2638 of the zone''s Service.
+                      Absent: the Service''s name, which works only within the cluster. A change restarts
+                      the servers one by one.'
+                  nodePort:
+                    maximum: 65535
+                    minimum: 1
+                    type: integer
+                    description: A fixed node port, unless spec.endpoint.type is ClusterIP.
+                  tokenSecretRef:
+                    description: Join as a slave, with the Secret's key token from 'onezone federation
+                      invite'. The chart's allowed.secrets must list it. oneadmin must have the same password
+                      as in the master.
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                  ports:
+                    default:
+                    - 2638
+                    description: The other zones' TCP ports, which spec.networkPolicy lets the servers
+                      reach at any address.
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
               outbound:
                 description: How the servers reach marketplaces.
                 type: object
@@ -1079,6 +1121,141 @@ spec:
                   oneGateFrom:
                     description: 'Who may call OneGate, if spec.oneGate is set: the guests'' networks.
                       Empty: everybody.'
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      description: Pods, selected by their labels and namespaces, or a block of addresses.
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
+                          of them
+                        rule: has(self.ipBlock) != (has(self.podSelector) || has(self.namespaceSelector))
+                      properties:
+                        podSelector:
+                          description: 'Pods: of the OneZone''s namespace, or of those that namespaceSelector
+                            selects.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Set-based conditions on labels.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        namespaceSelector:
+                          description: 'Namespaces: all their pods, or those that podSelector selects.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Set-based conditions on labels.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        ipBlock:
+                          description: Addresses.
+                          required:
+                          - cidr
+                          type: object
+                          properties:
+                            cidr:
+                              description: The network, 192.0.2.0/24 or 2001:db8::/64.
+                              format: cidr
+                              maxLength: 43
+                              type: string
+                            except:
+                              description: Subnets that are excluded.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                format: cidr
+                                maxLength: 43
+                                type: string
+                  federationFrom:
+                    description: 'Who may reach the federation''s port, if spec.federation is set. Empty:
+                      everybody, with a zone''s certificate or a token.'
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
@@ -2253,6 +2430,23 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
+              federation:
+                description: The zone's role and lag; absent while it stands alone.
+                required:
+                - zoneID
+                - role
+                type: object
+                properties:
+                  zoneID:
+                    description: The zone's ID.
+                    type: integer
+                  role:
+                    description: master or slave.
+                    type: string
+                  lagSeconds:
+                    description: How long ago a slave last had all of the master's changes, rounded up
+                      to a power of two; 0 below 64.
+                    type: integer
               backup:
                 description: The zone's backups; absent while there are none and none are configured.
                 type: object

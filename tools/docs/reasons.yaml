@@ -344,6 +344,7 @@ events:
   ConfigInSync: All pods run the current spec.
   ConfigNotInSync: Pods have to be updated.
   ExpansionRefused: Kubernetes refuses to expand a volume.
+  FederationJoined: The zone has joined the federation of `spec.federation.tokenSecretRef`.
   FenceChanged: A server was fenced or unfenced.
   Hibernated: All servers have stopped.
   LeaderElected: Another server leads, or the same one in a new term.

@@ -109,6 +109,7 @@ CONFIG_KEY: Final = "oned.conf"
 BOOTSTRAP_KEY: Final = "bootstrap"
 FORCED_BOOTSTRAP_KEY: Final = "founding"
 AUTH_KEY: Final = "one_auth"
+TOKEN_KEY: Final = "token"  # noqa: S105
 ONE_KEY: Final = "one_key"
 """The key that encrypts attributes.
 
@@ -136,6 +137,7 @@ CERTIFICATE_API_VERSION: Final = "cert-manager.io/v1"
 API_PORT: Final = 2633
 PEER_PORT: Final = 2635
 ADMIN_PORT: Final = 2636
+FEDERATION_PORT: Final = 2638
 EVENTS_PORT: Final = 2101
 ONEGATE_PORT: Final = 5030
 

@@ -112,6 +112,12 @@ def test_the_name_of_a_zone_mounts_no_foreign_ssh_key(listed: str, *, is_allowed
     assert (isinstance(step, Wait) and step.reason == NOT_ALLOWED) is not is_allowed
 
 
+@pytest.mark.parametrize(("name", "is_allowed"), [("onezone-token", True), ("payments", False)])
+def test_the_secret_of_a_federations_token_must_be_listed(name: str, *, is_allowed: bool):
+    spec = {"federation": {"tokenSecretRef": {"name": name}}}
+    assert is_refused(spec, Allowed()) is not is_allowed
+
+
 @pytest.mark.parametrize(("name", "is_allowed"), [("onezone-ldap", True), ("payments", False)])
 def test_the_ldap_secret_must_be_listed(name: str, *, is_allowed: bool):
     assert is_refused({"ldap": {"secretRef": {"name": name}}}, Allowed()) is not is_allowed
@@ -150,6 +156,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.credentialsSecretRef",
         "spec.hooks.configMapRef",
         "spec.ldap.secretRef",
+        "spec.federation.tokenSecretRef",
         "spec.outbound.caSecretRef",
         "spec.bootstrap.import.oneKeySecretRef",
         "spec.bootstrap.import.onedConfSecretRef",

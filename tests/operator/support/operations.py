@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import json
 from collections.abc import Callable
 from dataclasses import dataclass
 
 from onezone_operator import naming
 from tests.operator.support.cluster import ZONE
+from tests.operator.support.servers import TOKEN
 from tests.operator.support.world import World
 
 DELETED = {"storage": {"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}}
@@ -60,6 +62,12 @@ def _configure_with_a_secret(world: World) -> None:
 def _hold_level(world: World) -> None:
     world.known_levels = {"oned:1": 1}
     world.declare(updateStrategy={"holdLevel": True})
+
+
+def join(world: World, token: str = TOKEN) -> None:
+    data = {"token": base64.b64encode(f"{token}\n".encode()).decode()}
+    world.put("Secret", "onezone-token", {"data": data})
+    world.declare(federation={"tokenSecretRef": {"name": "onezone-token"}})
 
 
 EXPOSED = {"ingress": {"host": "cloud.example"}}
@@ -251,6 +259,7 @@ OPERATIONS = (
     Operation("shrink 5 to 3", 5, _declare(replicas=3)),
     Operation("roll the image", 3, _declare(image="oned:2")),
     Operation("hold the level", 1, _hold_level, is_done=lambda world: world.is_level_held),
+    Operation("join a federation", 1, join, is_done=lambda world: world.zone_id == 100),
     Operation("roll a secret of spec.config", 3, _configure_with_a_secret),
     Operation("roll resources", 3, _declare(resources={"requests": {"cpu": "1"}})),
     Operation("roll the configuration", 3, _declare(logLevel="debug")),

@@ -13,6 +13,7 @@ from onezone_operator.errors import ZoneRefused, ZoneUnreachable
 from onezone_operator.models.observed import (
     Member,
     ReportedCertificate,
+    ReportedFederation,
     ReportedLevel,
     ServerReport,
 )
@@ -23,6 +24,9 @@ from tests.operator.support.cluster import NAMESPACE, ZONE, Cluster, Disk, Viola
 
 LONG_AGO = datetime(2025, 12, 31, tzinfo=UTC)
 """The last contact with a server that is down."""
+
+TOKEN = "invited"
+"""The one token that the master accepts."""
 
 BACKUP_COMMIT = 5
 """The last entry in the backup that a zone is restored from."""
@@ -67,6 +71,8 @@ class Servers(Cluster):
     """The highest supported level by image. Other images support no levels."""
     level: int = 1
     is_level_held: bool = False
+    zone_id: int = 0
+    """100 once the zone has joined a federation."""
     _unsettled: int = 0
     _leading_pod: str = ""
     _ids: int = 0
@@ -295,6 +301,14 @@ class Servers(Cluster):
         self.is_level_held = held
         self._end()
 
+    async def join_federation(self, address: ApiAddress, session: str, *, token: str) -> None:
+        self._begin("join the federation", writes=True)
+        self._check_call(address, session)
+        if token != TOKEN:
+            raise ZoneRefused("The token is unknown")
+        self.zone_id = 100
+        self._end()
+
     def _refuse(self, reason: str) -> None:
         """Refuse a late call. Any other call is a bug, since the operator should have checked."""
         if self.is_late:
@@ -305,6 +319,8 @@ class Servers(Cluster):
         assert session.startswith("oneadmin:")
         if session != self.session:
             raise ZoneRefused("User couldn't be authenticated, aborting call.")
+        if address.zone_id != self.zone_id:
+            self._refuse(f"zone {self.zone_id} was called as zone {address.zone_id}")
         if self.refusal:
             raise ZoneRefused(self.refusal)
         if self.leader is None or not self.has_quorum():
@@ -412,6 +428,8 @@ class Servers(Cluster):
             configuration_committed=not self._unsettled,
             certificates=self._certificates_of(name),
             level=self._level_of(name),
+            zone_id=self.zone_id,
+            federation=ReportedFederation("slave") if self.zone_id else None,
             members=tuple(self._member(each, is_leader) for each in self.members) if knows else (),
         )
 

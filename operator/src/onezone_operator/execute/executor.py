@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import singledispatchmethod
 
 from onezone_operator import naming
-from onezone_operator.errors import FactsChanged, ZoneRefused
+from onezone_operator.errors import FactsChanged, Invalid, ZoneRefused
 from onezone_operator.kube.apply import (
     add_to_secret,
     annotate_secret,
@@ -67,6 +67,7 @@ from onezone_operator.reconcile.steps import (
     HoldLevel,
     IssueApiCertificate,
     IssueCertificates,
+    JoinFederation,
     PromoteAuthority,
     RecordBootstrap,
     RecreateStatefulSet,
@@ -345,7 +346,7 @@ class Executor:
             raise FactsChanged("another change of the server set is under way")
         host = naming.server_host(self.zone.name, self.zone.namespace, leader)
         trusted = self.credentials.authority if self.zone.spec.tls.enabled else None
-        address = ApiAddress(pod.address, host, trusted)
+        address = ApiAddress(pod.address, host, trusted, report.zone_id)
         return address, self.credentials.session, report
 
     @_do.register
@@ -378,6 +379,17 @@ class Executor:
     async def _hold_level(self, step: HoldLevel) -> None:
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.hold_level(address, session, held=step.is_held)
+
+    @_do.register
+    async def _join_federation(self, step: JoinFederation) -> None:
+        secret = await read_secret(self.kube, self.zone, step.secret)
+        token = secret_data(secret).get(naming.TOKEN_KEY, b"").decode(errors="replace").strip()
+        if not token:
+            raise Invalid(f"there is no Secret {step.secret} with the key {naming.TOKEN_KEY}")
+        if not (token.isascii() and token.isprintable()):
+            raise Invalid(f"the key {naming.TOKEN_KEY} of Secret {step.secret} holds no token")
+        address, session, _ = await self._confirm_leader(step.leader)
+        await self.zone_api.join_federation(address, session, token=token)
 
     @_do.register
     async def _delete_volume(self, step: DeleteVolume) -> None:

@@ -23,7 +23,7 @@ _OWNED = {
     "ARCHIVE": "use spec.archive",
     "CONSOLE/ENABLED": "use spec.console.enabled",
     "DB/BACKEND": "use spec.database.backend",
-    "FEDERATION": "it identifies the zone and its servers",
+    "FEDERATION": "it identifies the zone and its servers; see spec.federation",
     "HM_MAD": "use spec.events",
     "LDAP_AUTH_CONF": "use spec.ldap",
     "LOG/DEBUG_LEVEL": "use spec.logLevel",

@@ -135,6 +135,12 @@ class NetworkPolicy(Model):
     )
     """Who may call OneGate, if spec.oneGate is set: the guests' networks. Empty: everybody."""
 
+    federation_from: Annotated[
+        list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)
+    ] = Field(default_factory=list)
+    """Who may reach the federation's port, if spec.federation is set. Empty: everybody, with a
+    zone's certificate or a token."""
+
     hook_ports: Annotated[list[_Port], Field(max_length=32, json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )

@@ -77,6 +77,14 @@ class ReportedArchive:
 
 
 @dataclass(frozen=True, slots=True)
+class ReportedFederation:
+    """A zone's role in its federation. Only a slave's leader reports a lag."""
+
+    role: str
+    lag_seconds: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
 class ServerReport:
     """A server's ``/status``."""
 
@@ -107,6 +115,10 @@ class ServerReport:
     """"active", "asking", "inactive" or "activating"; empty while the server does not know."""
     activation_advice: str = ""
     """Why a restored zone is not active, and what activates it."""
+    zone_id: int = 0
+    """The zone's ID in the API. It is 0 unless the zone has joined a federation."""
+    federation: ReportedFederation | None = None
+    """None while the zone stands alone."""
 
 
 @dataclass(frozen=True, slots=True)

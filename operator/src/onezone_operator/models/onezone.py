@@ -17,6 +17,7 @@ from onezone_operator.models.base import Model, SecretReference, map_list, rules
 from onezone_operator.models.bootstrap import Bootstrap, ImportSource
 from onezone_operator.models.console import Console
 from onezone_operator.models.endpoint import Endpoint
+from onezone_operator.models.federation import Federation
 from onezone_operator.models.hooks import Events, Hooks
 from onezone_operator.models.ldap import Ldap
 from onezone_operator.models.networkpolicy import NetworkPolicy
@@ -114,6 +115,10 @@ class OneZoneSpec(Model):
 
     one_gate: OneGate | None = None
     """Serve OneGate on port 5030, which CONTEXT/TOKEN needs."""
+
+    federation: Federation | None = None
+    """Be a master or a slave in a federation. Removing it closes the port, but the zone stays a
+    member until it leaves."""
 
     outbound: Outbound = Field(default_factory=Outbound)
     """How the servers reach marketplaces."""

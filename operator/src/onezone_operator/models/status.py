@@ -9,6 +9,7 @@ from pydantic import Field
 from onezone_operator.models.base import ATOMIC, Model, Moment, Name, map_list
 from onezone_operator.models.bootstrap import ImportStatus
 from onezone_operator.models.console import ConsoleStatus
+from onezone_operator.models.federation import FederationStatus
 
 
 class Condition(Model):
@@ -160,6 +161,8 @@ class OneZoneStatus(Model):
     """The last twenty steps that changed something, the latest last."""
     level: LevelStatus | None = None
     """The zone's level; absent while the leader does not support levels."""
+    federation: FederationStatus | None = None
+    """The zone's role and lag; absent while it stands alone."""
     backup: BackupStatus | None = None
     """The zone's backups; absent while there are none and none are configured."""
     import_: Annotated[ImportStatus | None, Field(alias="import")] = None

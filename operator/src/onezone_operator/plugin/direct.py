@@ -15,8 +15,6 @@ from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.steps import BEST_SERVER
 from onezone_operator.zone.codec import decode_answer, encode_call
 
-_ZONE_ID = 0
-
 
 async def hand_over(kube: KubeReader, facts: Facts, server: str | None) -> str:
     """Transfer leadership to a server, or to the best one, and return the new leader's name.
@@ -34,7 +32,7 @@ async def hand_over(kube: KubeReader, facts: Facts, server: str | None) -> str:
     body = encode_call(
         "one.zone.transferleader",
         await _session(kube, facts),
-        _ZONE_ID,
+        diagnosis.leader.zone_id,
         BEST_SERVER if server is None else ids[server],
     )
     answer = await kube.call_server(

@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass
 from datetime import datetime
 from typing import Any
 
+from onezone_operator.models.federation import FederationStatus
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import LevelStatus
@@ -75,6 +76,7 @@ class ZoneView:
     planned_by: str
     level: str | None
     servers: tuple[ServerView, ...]
+    federation: str | None = None
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
@@ -125,6 +127,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         planned_by="operator" if by_operator else "plugin",
         level=_level(status.level),
         servers=tuple(servers),
+        federation=_federation(status.federation),
     )
 
 
@@ -140,6 +143,14 @@ def _level(level: LevelStatus | None) -> str | None:
     if level.lagging:
         parts.append(f"of a former release: {', '.join(level.lagging)}")
     return "; ".join(parts)
+
+
+def _federation(status: FederationStatus | None) -> str | None:
+    """Describe the zone's role, and a slave's lag."""
+    if status is None:
+        return None
+    lag = f", up to {status.lag_seconds} s behind its master" if status.lag_seconds else ""
+    return f"{status.role} with the ID {status.zone_id}{lag}"
 
 
 def _refused(observed: ObservedZone, server: str) -> str | None:
@@ -192,6 +203,8 @@ def render_table(view: ZoneView) -> str:
     ]
     if view.level is not None:
         head.insert(-1, ("Level", view.level))
+    if view.federation is not None:
+        head.insert(-1, ("Role", view.federation))
     rows = [
         (
             server.name,

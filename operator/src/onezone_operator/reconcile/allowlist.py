@@ -91,6 +91,7 @@ def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
         yield Use("spec.ldap.secretRef", spec.ldap.secret_ref.name, "secrets")
     if spec.hooks.config_map_ref is not None:
         yield Use("spec.hooks.configMapRef", spec.hooks.config_map_ref.name, "config_maps")
+    yield from _federation_uses(spec)
     yield from _outbound_uses(spec)
     yield from _tls_uses(spec)
     yield from _endpoint_uses(spec)
@@ -156,6 +157,11 @@ def _import_uses(source: ImportSource) -> Iterator[Use]:
         yield from _storage_uses(f"{path}.storage", source.storage)
     if source.mysql is not None:
         yield Use(f"{path}.mysql", source.mysql.address, "databases")
+
+
+def _federation_uses(spec: OneZoneSpec) -> Iterator[Use]:
+    if spec.federation is not None and (token := spec.federation.token_secret_ref) is not None:
+        yield Use("spec.federation.tokenSecretRef", token.name, "secrets")
 
 
 def _outbound_uses(spec: OneZoneSpec) -> Iterator[Use]:

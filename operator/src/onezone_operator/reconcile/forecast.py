@@ -22,6 +22,7 @@ from onezone_operator.models.observed import (
     ObservedStatefulSet,
     ObservedVolume,
     ObservedZone,
+    ReportedFederation,
     ServerReport,
 )
 from onezone_operator.models.onezone import OneZone
@@ -39,6 +40,7 @@ from onezone_operator.reconcile.steps import (
     HoldLevel,
     IssueApiCertificate,
     IssueCertificates,
+    JoinFederation,
     RecordBootstrap,
     RecreateStatefulSet,
     RegisterMember,
@@ -211,6 +213,12 @@ def _(step: HoldLevel, world: _World) -> ObservedZone:
     leader = world.observed.reports[step.leader]
     assert leader.level is not None
     told = replace(leader, level=replace(leader.level, is_held=step.is_held))
+    return replace(world.observed, reports={**world.observed.reports, step.leader: told})
+
+
+@_after.register
+def _(step: JoinFederation, world: _World) -> ObservedZone:
+    told = replace(world.observed.reports[step.leader], federation=ReportedFederation("slave"))
     return replace(world.observed, reports={**world.observed.reports, step.leader: told})
 
 

@@ -380,6 +380,20 @@ class HoldLevel(Step):
 
 
 @dataclass(frozen=True, slots=True)
+class JoinFederation(Step):
+    """Make the zone a slave, with the token in a Secret."""
+
+    event = "FederationJoined"
+
+    leader: str
+    secret: str
+
+    @property
+    def sentence(self) -> str:
+        return f"Joining the federation with the token in Secret {self.secret}"
+
+
+@dataclass(frozen=True, slots=True)
 class DeleteVolume(Step):
     """Delete the PVC of a removed member, and the pod that mounts it."""
 

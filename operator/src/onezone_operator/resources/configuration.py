@@ -15,6 +15,8 @@ from onezone_operator.resources.archive import render_archive
 from onezone_operator.resources.metadata import build_metadata, digest
 
 _LOG_LEVELS = {"error": 0, "warning": 1, "info": 2, "debug": 3}
+_IDENTITY = 'MODE = "STANDALONE", ZONE_ID = 0, SERVER_ID = "AUTO", MASTER_ONED = ""'
+"""Fits every zone, also a federated one: the database has its role and ID."""
 _POINTER = "# The servers read the complete file from Secret"
 
 
@@ -73,7 +75,7 @@ LOG = [ SYSTEM = "std", DEBUG_LEVEL = {_LOG_LEVELS[zone.spec.log_level]}{shared[
 LISTEN_ADDRESS = "{address}"
 PORT = {naming.API_PORT}
 DB = [ BACKEND = "{zone.spec.database.backend}"{shared["DB"]} ]
-FEDERATION = [ MODE = "STANDALONE", ZONE_ID = 0, SERVER_ID = "AUTO", MASTER_ONED = "" ]
+FEDERATION = [ {_IDENTITY}{_advertised(zone)} ]
 RAFT = [
     LIMIT_PURGE = {raft.log_purge_limit},
     LOG_RETENTION = {raft.log_retention},
@@ -92,6 +94,15 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader {route} {naming.API_PORT}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {naming.API_PORT}" ]
 """
+
+
+def _advertised(zone: OneZone) -> str:
+    """Tell other zones to call the leader Service."""
+    if (federation := zone.spec.federation) is None:
+        return ""
+    service = f"{naming.leader_service_name(zone.name)}.{zone.namespace}.svc"
+    address = federation.address or f"{service}:{naming.FEDERATION_PORT}"
+    return f', ADDRESSES = "{address}"'
 
 
 def _onegate(zone: OneZone) -> str:

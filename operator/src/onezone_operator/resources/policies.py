@@ -79,6 +79,8 @@ def build_policies(
             *_from_hooks(zone),
             *_to_marketplaces(zone),
             *([_rule(tuple(zone.spec.ldap.ports))] if zone.spec.ldap else []),
+            # Only the zone's database knows the other zones' addresses.
+            *([_rule(tuple(zone.spec.federation.ports))] if zone.spec.federation else []),
         ],
     }
     backups = {
@@ -118,6 +120,7 @@ def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
         clients += [_peer(each) for each in policy.console_from if zone.spec.console.enabled]
     subscribers = [_peer(each) for each in policy.events_from if zone.spec.events.enabled]
     guests = [_peer(each) for each in policy.one_gate_from]
+    zones = [_peer(each) for each in policy.federation_from]
     watchers = [operator, *(_peer(each) for each in policy.metrics_from)]
     return [
         _rule((naming.PEER_PORT,), origin=[_servers(zone)]),
@@ -125,6 +128,7 @@ def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
         _rule((naming.ADMIN_PORT,), origin=watchers),
         *([_rule((naming.EVENTS_PORT,), origin=subscribers)] if subscribers else []),
         *([_rule((naming.ONEGATE_PORT,), origin=guests)] if zone.spec.one_gate else []),
+        *([_rule((naming.FEDERATION_PORT,), origin=zones)] if zone.spec.federation else []),
     ]
 
 

@@ -19,6 +19,7 @@ def build_leader_service(zone: OneZone) -> Manifest:
     spec: dict[str, Any] = {"type": endpoint.type, **_family(zone)}
     port: dict[str, Any] = _port("api", naming.API_PORT, target=naming.API_PORT)
     onegate = _onegate(zone, targetPort=naming.ONEGATE_PORT)
+    federation = _federation(zone, targetPort=naming.FEDERATION_PORT)
     if endpoint.metallb is not None:
         if endpoint.metallb.address:
             annotations[f"{_METALLB}/loadBalancerIPs"] = endpoint.metallb.address
@@ -33,6 +34,8 @@ def build_leader_service(zone: OneZone) -> Manifest:
             port["nodePort"] = endpoint.node_port
         if zone.spec.one_gate and zone.spec.one_gate.node_port:
             onegate[0]["nodePort"] = zone.spec.one_gate.node_port
+        if zone.spec.federation and zone.spec.federation.node_port:
+            federation[0]["nodePort"] = zone.spec.federation.node_port
     return {
         "apiVersion": "v1",
         "kind": "Service",
@@ -41,7 +44,12 @@ def build_leader_service(zone: OneZone) -> Manifest:
         ),
         "spec": {
             **spec,
-            "ports": [port, *_leader_events(zone, targetPort=naming.EVENTS_PORT), *onegate],
+            "ports": [
+                port,
+                *_leader_events(zone, targetPort=naming.EVENTS_PORT),
+                *onegate,
+                *federation,
+            ],
         },
     }
 
@@ -126,6 +134,7 @@ def build_leader_slice(zone: OneZone) -> Manifest:
             {"name": "api", "port": naming.API_PORT, "protocol": "TCP"},
             *_leader_events(zone),
             *_onegate(zone),
+            *_federation(zone),
         ],
     }
 
@@ -181,6 +190,11 @@ def _leader_events(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
 def _onegate(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
     port = {"name": "onegate", "port": naming.ONEGATE_PORT, "protocol": "TCP", **fields}
     return [port] if zone.spec.one_gate else []
+
+
+def _federation(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
+    port = {"name": "federation", "port": naming.FEDERATION_PORT, "protocol": "TCP", **fields}
+    return [port] if zone.spec.federation else []
 
 
 def _family(zone: OneZone) -> dict[str, Any]:

@@ -27,9 +27,6 @@ from onezone_operator.zone.interface import ApiAddress
 _ANSWER_MAX = 1024 * 1024
 """Largest response, in bytes. The status of nine servers has a few thousand."""
 
-_ZONE_ID = 0
-"""The id of a standalone zone within itself."""
-
 
 class ZoneClient:
     """Connections to the servers of all zones. Use as an async context manager.
@@ -81,21 +78,27 @@ class ZoneClient:
         self, address: ApiAddress, session: str, *, name: str, endpoint: str, peer: str
     ) -> None:
         template = build_server_template(name=name, endpoint=endpoint, peer=peer)
-        await self._call(address, "one.zone.addserver", session, _ZONE_ID, template)
+        await self._call(address, "one.zone.addserver", session, address.zone_id, template)
 
     async def delete_server(self, address: ApiAddress, session: str, *, server_id: int) -> None:
-        await self._call(address, "one.zone.delserver", session, _ZONE_ID, server_id)
+        await self._call(address, "one.zone.delserver", session, address.zone_id, server_id)
 
     async def transfer_leadership(
         self, address: ApiAddress, session: str, *, server_id: int
     ) -> int:
-        answer = await self._call(address, "one.zone.transferleader", session, _ZONE_ID, server_id)
+        answer = await self._call(
+            address, "one.zone.transferleader", session, address.zone_id, server_id
+        )
         if not isinstance(answer, int):
             raise ZoneError("one.zone.transferleader answers with no id")
         return answer
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
-        await self._call(address, "one.zone.holdlevel", session, _ZONE_ID, held)
+        await self._call(address, "one.zone.holdlevel", session, address.zone_id, held)
+
+    async def join_federation(self, address: ApiAddress, session: str, *, token: str) -> None:
+        password = session.partition(":")[2]
+        await self._call(address, "one.federation.join", session, token, password)
 
     async def _read_report(self, address: str) -> ServerReport:
         url = f"http://{_host(address)}:{naming.ADMIN_PORT}/status"

@@ -12,6 +12,7 @@ from onezone_operator.models.observed import (
     Member,
     ReportedArchive,
     ReportedCertificate,
+    ReportedFederation,
     ReportedLevel,
     ServerReport,
 )
@@ -79,6 +80,8 @@ def parse_report(data: Any) -> ServerReport:
             archive=_parse_archive(data["archive"]) if data.get("archive") else None,
             activation=_typed(data.get("activation", "active") or "", str),
             activation_advice=_typed(data.get("activation_advice", ""), str),
+            zone_id=_typed(data.get("zone_id") or 0, int),
+            federation=_parse_federation(data["federation"]) if data.get("federation") else None,
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error
@@ -91,6 +94,10 @@ def _parse_archive(data: Any) -> ReportedArchive:
         first_index=_typed(data["first_index"] or 0, int),
         is_failing="log" in data["errors"],
     )
+
+
+def _parse_federation(data: Any) -> ReportedFederation:
+    return ReportedFederation(_typed(data["role"], str), float(data.get("lag_seconds") or 0))
 
 
 def _parse_member(data: Any) -> Member:

@@ -17,11 +17,13 @@ class ApiAddress:
         address: its pod's IP address.
         host: the DNS name in its certificate.
         authority: PEM of the trusted CAs, or None for HTTP. An empty bundle trusts nothing.
+        zone_id: the ID that its zone has in calls.
     """
 
     address: str
     host: str
     authority: str | None = None
+    zone_id: int = 0
 
 
 class ZoneApi(Protocol):
@@ -49,4 +51,8 @@ class ZoneApi(Protocol):
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         """Hold or release the zone's level, through the leader at ``address``."""
+        ...
+
+    async def join_federation(self, address: ApiAddress, session: str, *, token: str) -> None:
+        """Make the zone a slave of the master that issued ``token``. It can be repeated."""
         ...

@@ -27,6 +27,7 @@ from onezone_operator.reconcile.objects.certificates import certificate_ends
 from onezone_operator.reconcile.objects.console import build_console_status
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, diagnose
 from onezone_operator.reconcile.reporting.conditions import judge
+from onezone_operator.reconcile.servers.federation import build_federation_status
 from onezone_operator.reconcile.servers.level import build_level_status
 from onezone_operator.reconcile.steps import Rest, Step, rounded_lag
 
@@ -67,6 +68,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         if not isinstance(step, Rest)
         else zone.status.history,
         level=build_level_status(observed, diagnosis),
+        federation=build_federation_status(zone, diagnosis),
         backup=build_backup_status(zone, observed, now),
         import_=build_import_status(zone, observed),
         certificates=certificate_ends(observed),
