@@ -173,6 +173,7 @@ SLOW = (
         "recovery",
         (
             *_files("tests/oned/processes", "copied_zone quorum_recovered silent_corruption"),
+            "tests/oned/processes/test_federation_failover.py",
             "tests/cloud/test_faults.py::*[disconnected]",
             "tests/cloud/test_faults.py::*[paused]",
         ),

@@ -574,6 +574,37 @@ tests:
       - expr: ALERTS{alertname="OneZoneArchiveGap", alertstate="firing"}
         eval_time: 65m
         exp_samples: []
+  - name: "OneZoneFederationLagging fires for a slave without contact"
+    interval: 1m
+    input_series:
+      - series: 'oned_federation_silence_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '5+60x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFederationLagging", alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneFederationLagging", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneFederationLagging fires for a slave that stays behind"
+    interval: 1m
+    input_series:
+      - series: 'oned_federation_lag_changes{namespace="n", pod="z-0", zone="z"}'
+        values: '5000x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFederationLagging", alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneFederationLagging", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneFederationLagging does not fire for an outage of two minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_federation_silence_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '5 65 125 5x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFederationLagging", alertstate="firing"}
+        eval_time: 8m
+        exp_samples: []
   - name: "OneZoneHostDown fires after 5 minutes"
     interval: 1m
     input_series:

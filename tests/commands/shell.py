@@ -21,7 +21,7 @@ from oned.cli.command import exit_code
 from tests.commands import script
 
 COMMON = {
-    "*": ("--verbose", "--user", "--password", "--endpoint"),
+    "*": ("--verbose", "--user", "--password", "--endpoint", "--zone"),
     "onedb": ("--verbose",),
     "oned": (),
 }
@@ -97,6 +97,7 @@ class Shell(ExitStack):
         self._seen.add(path)
         known = set().union(*script.options(command))
         values = {"--user": "oneadmin", "--password": "$PASSWORD", "--endpoint": "$ONE_XMLRPC"}
+        known.discard("--zone")  # It costs a call, and scripts/federation.txt has its run.
         added = [it for it in COMMON.get(path.split()[0], COMMON["*"]) if it in known]
         options = " ".join(f"{it}={values[it]}" if it in values else it for it in added)
         return text.replace(path, f"{path} {os.path.expandvars(options)}", 1)

@@ -17,7 +17,7 @@ def run(zone: onezones.Zone, *command: str) -> str:
 
 
 def wait_until_role(zone: onezones.Zone, zone_id: int, role: str) -> None:
-    wanted = {"zoneID": zone_id, "role": role, "lagSeconds": 0}
+    wanted = {"zoneID": zone_id, "role": role, "lag": 0, "silenceSeconds": 0}
     kube.wait_until(
         f"{zone.name} is a {role}",
         lambda: zone.get()["status"].get("federation") == wanted,

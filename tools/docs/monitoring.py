@@ -14,6 +14,7 @@ import onezone_operator.cleaner.service  # Importing these registers their metri
 import onezone_operator.handlers.metrics  # noqa: F401
 from oned import controller, node
 from oned.api.metrics import Metrics as ApiMetrics
+from oned.federation.metrics import Metrics as FederationMetrics
 from oned.leader_hooks.metrics import Metrics as HookMetrics
 from oned.server import archiver
 from oned.telemetry.metrics import Metrics
@@ -51,6 +52,7 @@ def registries() -> dict[str, CollectorRegistry]:
     node.Metrics(server)
     controller.Metrics(server)
     archiver.Metrics(server)
+    FederationMetrics(server)
     return {"oned": server, "onezone-operator": REGISTRY}
 
 

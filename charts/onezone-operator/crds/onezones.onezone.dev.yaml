@@ -2443,9 +2443,12 @@ spec:
                   role:
                     description: master or slave.
                     type: string
-                  lagSeconds:
-                    description: How long ago a slave last had all of the master's changes, rounded up
-                      to a power of two; 0 below 64.
+                  lag:
+                    description: The master's changes that a slave knows it lacks, rounded up to a power
+                      of two; 0 below 64.
+                    type: integer
+                  silenceSeconds:
+                    description: Time since a slave last heard from its master, rounded likewise.
                     type: integer
               backup:
                 description: The zone's backups; absent while there are none and none are configured.

@@ -211,6 +211,15 @@ groups:
           summary: The archive of zone {{ $labels.namespace }}/{{ $labels.zone }} has a gap
           description: A period that ended {{ $value | humanizeDuration }} ago cannot be restored.
           runbook_url: docs/runbooks/OneZoneArchiveGap.md
+      - alert: OneZoneFederationLagging
+        expr: max by (namespace, zone) (oned_federation_silence_seconds) > 60 or max by (namespace, zone) (oned_federation_lag_changes) > 1000
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} does not keep up with the master of its federation
+          description: It does not learn of changed users and rights. onezone federation status has the reason.
+          runbook_url: docs/runbooks/OneZoneFederationLagging.md
       - alert: OneZoneHostDown
         expr: max by (namespace, zone) (oned_hosts_silent + sum without (state) (oned_hosts_fenced)) > 0
         for: 5m

@@ -84,7 +84,7 @@ def test_environment_is_the_servers_own(tmp_path, monkeypatch):
 
 def test_ports_are_derived_or_free():
     # Below those that zones choose for themselves: other ones may run on this machine.
-    assert choose_ports(2, base=15000, taken=()) == Ports(15020, 15022, 15023)
+    assert choose_ports(2, base=15000, taken=()) == Ports(15020, 15022, 15023, 0, 15005)
     with (
         socket.create_server(("127.0.0.1", 0)) as busy,
         pytest.raises(CommandError, match="is in use"),

@@ -484,6 +484,7 @@ def many_members(zone):
 
 NOT_RUN = {
     "zone system": "Only administrators manage zones and servers, and those methods have pages.",
+    "federation": "Only administrators manage zones, and what those methods list has a limit.",
     "market.allocatedb market.updatedb marketapp.allocatedb marketapp.updatedb marketapp.dropdb": (
         "They always refuse."
     ),

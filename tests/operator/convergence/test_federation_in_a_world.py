@@ -78,7 +78,7 @@ async def test_a_slave_is_called_by_its_own_id():
     await settle(world)
     assert world.is_as_desired()
     status = world.zone().status.federation
-    assert status.model_dump(by_alias=True) == {"zoneID": 100, "role": "slave", "lagSeconds": 0}
+    assert (status.zone_id, status.role, status.lag, status.silence_seconds) == (100, "slave", 0, 0)
 
 
 @pytest.mark.parametrize(
@@ -102,8 +102,11 @@ async def test_a_refused_join_is_reported_and_blocks_nothing(token: str, said: s
 def test_the_plugin_shows_role_and_lag():
     zone = build_zone(federation={})
     reports = {
-        name: replace(report, zone_id=101, federation=ReportedFederation("slave", 100.5))
+        name: replace(report, zone_id=101, federation=ReportedFederation("slave", 70, 200.5))
         for name, report in build_observed(zone).reports.items()
     }
     view = build_view(Facts(zone, build_observed(zone, reports=reports), {}), NOW)
-    assert "Role:     slave with the ID 101, up to 128 s behind its master" in render_table(view)
+    said = (
+        "slave with the ID 101; up to 128 changes behind; cut off from its master for up to 256 s"
+    )
+    assert f"Role:     {said}" in render_table(view)

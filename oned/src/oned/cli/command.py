@@ -115,6 +115,11 @@ class ResourceGroup(click.Group):
         self.params.append(_version_option())
         self.context_settings.setdefault("help_option_names", ["-h", "--help"])
 
+    @property
+    def usage(self) -> str:
+        """The name of a group within a program, and its argument."""
+        return f"{self.name} <command>"
+
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Return the command, or report one of OpenNebula's as unsupported."""
         if cmd_name in self.later and cmd_name not in self.commands and not ctx.resilient_parsing:
@@ -123,17 +128,17 @@ class ResourceGroup(click.Group):
 
     def get_help(self, ctx: click.Context) -> str:
         """Synopsis, options, and each command with its arguments."""
-        lines = ["## SYNOPSIS", "", f"{ctx.info_name} <command> [<args>] [<options>]", ""]
+        lines = ["## SYNOPSIS", "", f"{ctx.command_path} <command> [<args>] [<options>]", ""]
         lines += [*_options(self, ctx), "", "## COMMANDS", ""]
         for name in self.list_commands(ctx):
             command = self.commands[name]
-            if isinstance(command, ResourceCommand) and not command.hidden:
+            if isinstance(command, ResourceCommand | ResourceGroup) and not command.hidden:
                 first = inspect.cleandoc(command.help or "").partition("\n\n")[0]
                 lines += [f"* {command.usage}", *(f"        {x}" for x in first.splitlines()), ""]
         if missing := sorted(set(self.later) - set(self.commands)):
             names = f"Not supported yet: {', '.join(missing)}."
             lines += [textwrap.fill(names, 100, break_on_hyphens=False), ""]
-        return "\n".join([*lines, f"Options of a command: {ctx.info_name} <command> --help"])
+        return "\n".join([*lines, f"Options of a command: {ctx.command_path} <command> --help"])
 
 
 def _unsupported(ctx: click.Context, word: str) -> click.UsageError:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from oned import textfiles
@@ -47,6 +48,17 @@ def find_session(
         return line
     places = ", ".join(map(str, candidates))
     raise CredentialsError(f"No credentials: give --user, or put user:password into {places}")
+
+
+def files_with(environ: Mapping[str, str], session: str) -> list[Path]:
+    """The files of credentials that hold this ``user:password``, and that the caller may read."""
+    named = [Path(environ["ONE_AUTH"])] if environ.get("ONE_AUTH") else []
+    found = []
+    for path in dict.fromkeys([*named, *_places(environ, "one_auth")]):
+        with suppress(OSError):
+            if textfiles.first_line(textfiles.read_text(path)) == session:
+                found.append(path)
+    return found
 
 
 def find_endpoint(environ: Mapping[str, str], *, endpoint: str | None = None) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 LAG_MAX = 1000
+SILENT_MASTER_SECONDS = 60
 FLAPPING_ELECTIONS, FLAPPING_SECONDS = 3, 900
 _DAY = 86400
 
@@ -28,7 +29,7 @@ def _warning(runbook: str, text: str) -> Problem:
 
 def find(zone: dict[str, Any], now: int) -> list[Problem]:
     """Return the problems of a zone as ``views.zone`` describes it, the critical ones first."""
-    found = [*_of_quorum(zone["servers"]), *_of_history(zone, now)]
+    found = [*_of_quorum(zone["servers"]), *_of_history(zone, now), *_of_federation(zone)]
     for server in zone["servers"]:
         found += [*_of_server(server), *_of_certificates(server, now)]
     if count := zone["hosts"]["error"]:
@@ -59,6 +60,16 @@ def _of_history(zone: dict[str, Any], now: int) -> Iterator[Problem]:
         yield _warning("OneZoneLeaderFlapping", text)
     for difference in sorted({it.get("databases_differ") or "" for it in zone["servers"]} - {""}):
         yield _critical("OneZoneDatabasesDiffer", f"The servers' databases differ: {difference}")
+
+
+def _of_federation(zone: dict[str, Any]) -> Iterator[Problem]:
+    own = zone.get("federation") or {}
+    if own.get("silence_seconds", 0) > SILENT_MASTER_SECONDS:
+        yield _warning("OneZoneFederationLagging", "The federation's master does not answer.")
+    elif (own.get("lag") or 0) > LAG_MAX:
+        yield _warning(
+            "OneZoneFederationLagging", "The zone is far behind the federation's master."
+        )
 
 
 def _of_server(server: dict[str, Any]) -> Iterator[Problem]:

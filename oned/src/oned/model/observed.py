@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from oned.agent.protocol import Report
 from oned.model.samples import Samples
@@ -25,3 +27,5 @@ class Observed:
     hosts: dict[int, tuple[int, Report]] = field(default_factory=dict)
     samples: Samples = field(default_factory=Samples)
     """Unlike the rest, these are on every server and outlast a term."""
+    federation: Callable[[], Mapping[str, Any] | None] = lambda: None
+    """Returns the section ``federation`` of ``/status``, which has the zones' lag."""

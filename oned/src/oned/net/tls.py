@@ -26,7 +26,15 @@ from oned.errors import PeerError
 from oned.net import pki
 from oned.net.pki.files import key_pem
 
-__all__ = ["Certificates", "Material", "load_api", "load_issuer", "load_peer"]
+__all__ = [
+    "Certificates",
+    "Material",
+    "Renewable",
+    "load_api",
+    "load_chain_from_memory",
+    "load_issuer",
+    "load_peer",
+]
 
 RELOAD_SECONDS = 2.0
 """The polling interval. A poll costs a few calls of stat."""
@@ -55,7 +63,7 @@ class Material:
     authorities: tuple[str, ...]
 
 
-class _Renewable(ssl.SSLContext):
+class Renewable(ssl.SSLContext):
     """A context that delegates each handshake to the current context.
 
     A CA cannot be removed from a context, and a listening socket keeps the context that it was
@@ -82,8 +90,8 @@ class Certificates:
 
     def __init__(self, which: str, files: tuple[Path, ...], load: Callable[[], Material]) -> None:
         self.which = which
-        self.server = _Renewable(ssl.PROTOCOL_TLS_SERVER)
-        self.client = _Renewable(ssl.PROTOCOL_TLS_CLIENT)
+        self.server = Renewable(ssl.PROTOCOL_TLS_SERVER)
+        self.client = Renewable(ssl.PROTOCOL_TLS_CLIENT)
         self._files = files
         self._load = load
         self._seen = self._signature()
@@ -264,16 +272,23 @@ def load_issuer(directory: Path) -> Material:
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.verify_mode = ssl.CERT_OPTIONAL
     context.num_tickets = 0
-    with _anonymous_file(directory) as file:  # OpenSSL loads keys only from files
-        file.write(text + key_pem(key))
-        file.flush()
-        context.load_cert_chain(f"/proc/self/fd/{file.fileno()}")
+    load_chain_from_memory(context, text + key_pem(key), directory)
     certificate = x509.load_pem_x509_certificate(text)
     authorities = tuple(map(pki.fingerprint, authority.trusted))
     return _material(context, context, certificate, authorities)
 
 
-def _anonymous_file(directory: Path) -> IO[bytes]:
+def load_chain_from_memory(
+    context: ssl.SSLContext, chain: bytes, directory: Path | None = None
+) -> None:
+    """Load a certificate and its key, in PEM. OpenSSL reads keys only from files."""
+    with _anonymous_file(directory) as file:
+        file.write(chain)
+        file.flush()
+        context.load_cert_chain(f"/proc/self/fd/{file.fileno()}")
+
+
+def _anonymous_file(directory: Path | None) -> IO[bytes]:
     """Open a file in memory or, without ``memfd_create``, an unnamed one in ``directory``."""
     if hasattr(os, "memfd_create"):
         return os.fdopen(os.memfd_create("ca"), "wb")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -18,13 +19,17 @@ from oned.controller.drivers.builtin import drivers
 from oned.controller.drivers.hook_executor import HookExecutor
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.controller.sample_relay import SampleRelay
+from oned.federation.metrics import Metrics as FederationMetrics
+from oned.federation.port.service import FOLLOWED, Port
 from oned.leader_hooks.floating import FloatingAddresses
 from oned.leader_hooks.kubernetes import KubernetesHook
 from oned.leader_hooks.metrics import Metrics as HookMetrics
 from oned.leader_hooks.runner import HookRunner
 from oned.leader_hooks.vip import Vip
+from oned.model.accounts import services
 from oned.model.activation import Phase
 from oned.model.tables import attributes
+from oned.model.tables.row_changes import RowChange
 from oned.net import tls
 from oned.node import Metrics, Node, Observers, Settings
 from oned.node.transport.peers import Peers
@@ -56,6 +61,7 @@ class Parts:
     events: Publisher
     archiver: Archiver
     console: Console
+    federation: Port
 
     async def start(self) -> None:
         await self.admin.start()
@@ -72,6 +78,7 @@ class Parts:
         await self.hooks.close()
         self.console.stop()
         await self.api.stop()
+        await self.federation.close()
         await self.events.stop()
         await self.samples.close()
         await self.archiver.close()
@@ -118,18 +125,21 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
 
     def follow_activation(_changes: object = None) -> None:
         hooks.hold(is_held=api.changes.services.phase is not Phase.ACTIVE)
+        logs.set_zone_id(api.changes.services.zone_id)
 
     def installed() -> None:
         follow_activation()
-        node.spawn(asyncio.to_thread(service_files.provide, environment.var, node.store))
+        _provide_service_files(node, environment)
 
     def leading(term: Term) -> None:
         hooks.became_leader(term)
         cloud.leading(term)
+        federation.leading(term)
 
     def following(term: Term) -> None:
         hooks.became_follower(term)
         cloud.following(term)
+        federation.following(term)
 
     observers = Observers(
         leading=leading,
@@ -176,6 +186,8 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
             "certificates": {each.which: each.report() for each in certificates},
             "floating_addresses": floating.report(),
             "archive": archiver.report(),
+            "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
+            "federation": federation.report(),
         }
 
     admin = AdminServer(
@@ -194,6 +206,34 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     )
     api.add_route(original_probe.PATH, partial(original_probe.answer, node))
     follow_activation()
+    cloud = _build_controller(api, config, environment, metrics)
+    feed = Feed(lambda tables: setattr(store, "followed", tables))
+    feed.subscribe(cloud.changed, controller.FOLLOWED)
+    feed.subscribe(follow_activation, [attributes.TABLE])
+    federation = _build_federation(api, node, feed, environment, metrics)
+    observers.changed = feed.applied
+    sample_file = SampleFile(environment.var / "monitoring.db")
+    samples = SampleRelay(api.changes.services, node.samples, sample_file)
+    node.samples.deliver = samples.received
+    return Parts(
+        store,
+        node,
+        peers,
+        api,
+        admin,
+        hooks,
+        cloud,
+        samples,
+        Publisher(api.changes, feed),
+        archiver,
+        Console(api, feed, lambda: report() | node.roles.elections.report(time.monotonic())),
+        federation,
+    )
+
+
+def _build_controller(
+    api: ApiServer, config: Config, environment: Environment, metrics: telemetry.Metrics
+) -> Controller:
     own_files = (
         environment.var,
         environment.auth_file,
@@ -214,26 +254,26 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     controller.Metrics(
         metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values
     )
-    feed = Feed(lambda tables: setattr(store, "followed", tables))
-    feed.subscribe(cloud.changed, controller.FOLLOWED)
-    feed.subscribe(follow_activation, [attributes.TABLE])
-    observers.changed = feed.applied
-    sample_file = SampleFile(environment.var / "monitoring.db")
-    samples = SampleRelay(api.changes.services, node.samples, sample_file)
-    node.samples.deliver = samples.received
-    return Parts(
-        store,
-        node,
-        peers,
-        api,
-        admin,
-        hooks,
-        cloud,
-        samples,
-        Publisher(api.changes, feed),
-        archiver,
-        Console(api, feed, lambda: report() | node.roles.elections.report(time.monotonic())),
-    )
+    return cloud
+
+
+def _build_federation(
+    api: ApiServer, node: Node, feed: Feed, environment: Environment, metrics: telemetry.Metrics
+) -> Port:
+    def follow_services(changes: Sequence[RowChange]) -> None:
+        """A slave gets the password of OpenNebula's services from its master."""
+        if any(each.key == services.ATTRIBUTE for each in changes):
+            _provide_service_files(node, environment)
+
+    port = Port(api.changes, is_readable=lambda: node.database == "ok")
+    FederationMetrics(metrics.registry, port.report)
+    feed.subscribe(port.changed, FOLLOWED)
+    feed.subscribe(follow_services, [attributes.TABLE])
+    return port
+
+
+def _provide_service_files(node: Node, environment: Environment) -> None:
+    node.spawn(asyncio.to_thread(service_files.provide, environment.var, node.store))
 
 
 def _is_confirmed(node: Node) -> bool:

@@ -128,7 +128,6 @@ def check(config: Config, environment: Environment) -> None:
     Raises:
         OnedError: the first problem.
     """
-    stored_settings.check_zone_id(config)
     solo = config.federation.solo
     zone_uuid = None
     if config.api_tls is not None:
@@ -151,9 +150,13 @@ def check(config: Config, environment: Environment) -> None:
         return  # the server will retry
     if owner is not None:
         server_id(owner, config.federation.server_id, zone_uuid)
+        if config.federation.mode == "SLAVE" or config.federation.zone_id:  # Others fit every zone.
+            with frozen(path) as tables:
+                stored_settings.check_zone_id(config, tables)
     elif durability_note.read(path) is not None:
         refuse_to_lose(path, solo=solo)
     elif solo or environment.may_bootstrap:
+        stored_settings.check_zone_id(config)
         forced_bootstrap.read_credentials(environment.auth_file)
 
 

@@ -8,19 +8,19 @@ from pathlib import Path
 from oned.config import Config, Environment
 from oned.errors import ConfigError
 from oned.model.common import sealing
+from oned.model.federation import membership
 from oned.model.tables.entry import Reader
-from oned.model.zones import LOCAL_ZONE
+from oned.model.zones import Zone
 from oned.resources.datastores import Datastore
+from oned.resources.federation.settings import contradiction
 from oned.transactions.vault import Vault
 
 
-def check_zone_id(config: Config) -> None:
-    """Raise ``ConfigError`` unless oned.conf has the ID that every database gives its own zone."""
-    if (wanted := config.federation.zone_id) != LOCAL_ZONE:
-        raise ConfigError(
-            f"{config.path}: FEDERATION/ZONE_ID is {wanted}, but the zone in the database has the"
-            f" ID {LOCAL_ZONE}, and its ACL rules would not apply. Set ZONE_ID = {LOCAL_ZONE}"
-        )
+def check_zone_id(config: Config, reader: Reader | None = None) -> None:
+    """Raise ``ConfigError`` if oned.conf contradicts the zone in ``reader``, or a new one."""
+    own = membership.ALONE if reader is None else membership.read(reader)
+    if problem := contradiction(config, own.zone_id, own.role):
+        raise ConfigError(problem)
 
 
 def key_files(config: Config, environment: Environment) -> tuple[Path, Path]:
@@ -31,6 +31,7 @@ def key_files(config: Config, environment: Environment) -> tuple[Path, Path]:
 def warnings(reader: Reader, config: Config, environment: Environment) -> Iterator[str]:
     """Yield the settings that contradict the database, but let a server do most of its work."""
     yield from key_warnings(reader, config, environment)
+    yield from _master_warnings(reader, config)
     for (body,) in reader.rows("SELECT body FROM datastore_pool ORDER BY oid"):
         datastore = Datastore.parse(str(body))
         if Path(datastore.base_path).parent != config.datastore_location:
@@ -39,6 +40,13 @@ def warnings(reader: Reader, config: Config, environment: Environment) -> Iterat
                 f" stays in {datastore.base_path}. The setting applies only to new datastores"
             )
             break
+
+
+def _master_warnings(reader: Reader, config: Config) -> Iterator[str]:
+    given, epoch = config.federation.master_oned, membership.read(reader).epoch
+    master = Zone.load(reader, epoch.master.zone_id) if epoch and given else None
+    if master is not None and (endpoint := master.template.get("ENDPOINT")) != given:
+        yield f"FEDERATION/MASTER_ONED is {given}, but the master is zone {master.oid}, {endpoint}"
 
 
 def key_warnings(reader: Reader, config: Config, environment: Environment) -> Iterator[str]:

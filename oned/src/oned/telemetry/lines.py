@@ -47,7 +47,7 @@ class Lines:
     """
 
     def __init__(self, zone_id: int, *, ranked: bool = False) -> None:
-        self._zone_id = zone_id
+        self.zone_id = zone_id
         self._ranked = ranked
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> str:
@@ -59,7 +59,7 @@ class Lines:
             [str(event.pop("event", "")), *(f"{name}={_shown(v)}" for name, v in event.items())]
         )
         begin = f"<{rank}>" if self._ranked else f"{time.ctime()} "
-        begin += f"[Z{self._zone_id}][{module}][{letter}]: "
+        begin += f"[Z{self.zone_id}][{module}][{letter}]: "
         # Prefix every line, so that a client's text cannot forge a record.
         whole = "\n".join(begin + line for line in "\n".join([text, *more]).splitlines())
         return whole.replace("\0", "\\0").encode("utf-8", "backslashreplace").decode()

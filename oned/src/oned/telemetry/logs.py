@@ -79,6 +79,7 @@ class _Origin:
     """Adds the fields from ``identify`` to each record that does not have them."""
 
     tell: Callable[[], Mapping[str, object]] = staticmethod(dict)
+    lines: Lines | None = None
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
         for key, value in self.tell().items():
@@ -98,6 +99,12 @@ def identify(tell: Callable[[], Mapping[str, object]]) -> None:
     _origin.tell = tell
 
 
+def set_zone_id(zone_id: int) -> None:
+    """Set the ID in OpenNebula's lines, which only the database knows."""
+    if _origin.lines is not None:
+        _origin.lines.zone_id = zone_id
+
+
 def setup(level: int, stream: Stream | None = None, lines: Lines | None = None) -> None:
     """Send logs at the given ``DEBUG_LEVEL`` to ``stream``, by default standard error.
 
@@ -113,6 +120,7 @@ def setup(level: int, stream: Stream | None = None, lines: Lines | None = None) 
     """
     if not 0 <= level < len(LEVELS):
         raise ValueError(f"DEBUG_LEVEL is 0 to {len(LEVELS) - 1}, not {level}")
+    _origin.lines = lines
     target: Any = stream if stream is not None else sys.stderr
     shared: list[Processor] = [
         structlog.contextvars.merge_contextvars,

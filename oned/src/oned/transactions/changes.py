@@ -100,7 +100,7 @@ class Changes:
         self.forward: Forward | None = None
         self.federation_changed: Callable[[], None] = lambda: None
         self.outbox = Outbox(services)
-        self._effects = Effects(services.database, services.sources.now)
+        self.effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
         self._write_budget = WriteBudget()
         rate = services.config.xmlrpc.bulk_write_rate * 1024
@@ -162,7 +162,7 @@ class Changes:
                 self.outbox.publish(decision.event)
                 request = None
             effect = decision.call.effect
-            answer = None if effect is None else await self._effects.carry_out(effect)
+            answer = None if effect is None else await self.effects.carry_out(effect)
         except (Failure, TemplateError) as error:
             if request:
                 await self.report(request.failed(self.outbox.view(), error), caller)

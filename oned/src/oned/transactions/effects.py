@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from oned.model.calls.effects import (
     AllowRestart,
     Effect,
+    JoinFederation,
     SendSnapshot,
     StepDown,
     TransferLeadership,
@@ -27,8 +28,15 @@ class PassToNewLeader(Exception):
     """This server stepped down without running the call. Forward it to the next leader."""
 
 
+async def _join_without_port(_effect: JoinFederation) -> int:
+    raise action_error("This server has no port for federation")
+
+
 class Effects:
+    """``join`` is set by the federation's port."""
+
     def __init__(self, database: ReplicatedDatabase, now: Callable[[], float]) -> None:
+        self.join: Callable[[JoinFederation], Awaitable[int]] = _join_without_port
         self._now = now
         self._database = database
         self._restarts = Restarts()
@@ -51,6 +59,8 @@ class Effects:
                 raise PassToNewLeader
             case SendSnapshot(to):
                 await self._database.reset_server(to)
+            case JoinFederation():
+                return await self.join(effect)
             case AllowRestart(server, unwell):
                 term = self._database.status().term
                 reason = self._restarts.refusal(server, unwell, term, self._now())

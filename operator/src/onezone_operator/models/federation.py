@@ -42,6 +42,8 @@ class FederationStatus(Model):
     """The zone's ID."""
     role: str
     """master or slave."""
-    lag_seconds: int = 0
-    """How long ago a slave last had all of the master's changes, rounded up to a power of two; 0
-    below 64."""
+    lag: int = 0
+    """The master's changes that a slave knows it lacks, rounded up to a power of two; 0 below
+    64."""
+    silence_seconds: int = 0
+    """Time since a slave last heard from its master, rounded likewise."""

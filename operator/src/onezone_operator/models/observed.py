@@ -81,7 +81,8 @@ class ReportedFederation:
     """A zone's role in its federation. Only a slave's leader reports a lag."""
 
     role: str
-    lag_seconds: float = 0.0
+    lag: int = 0
+    silence_seconds: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)

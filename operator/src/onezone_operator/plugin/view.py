@@ -149,8 +149,12 @@ def _federation(status: FederationStatus | None) -> str | None:
     """Describe the zone's role, and a slave's lag."""
     if status is None:
         return None
-    lag = f", up to {status.lag_seconds} s behind its master" if status.lag_seconds else ""
-    return f"{status.role} with the ID {status.zone_id}{lag}"
+    parts = [f"{status.role} with the ID {status.zone_id}"]
+    if status.lag:
+        parts.append(f"up to {status.lag} changes behind")
+    if status.silence_seconds:
+        parts.append(f"cut off from its master for up to {status.silence_seconds} s")
+    return "; ".join(parts)
 
 
 def _refused(observed: ObservedZone, server: str) -> str | None:

@@ -97,7 +97,11 @@ def _parse_archive(data: Any) -> ReportedArchive:
 
 
 def _parse_federation(data: Any) -> ReportedFederation:
-    return ReportedFederation(_typed(data["role"], str), float(data.get("lag_seconds") or 0))
+    return ReportedFederation(
+        _typed(data["role"], str),
+        _typed(data.get("lag") or 0, int),
+        float(data.get("silence_seconds") or 0),
+    )
 
 
 def _parse_member(data: Any) -> Member:

@@ -26,7 +26,7 @@ from oned.config import Config, load_config, load_environment
 from oned.errors import OnedError
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User
-from oned.model.zones import LOCAL_ZONE
+from oned.model.federation import membership
 from oned.server import forced_bootstrap
 from oned.storage import backup
 from oned.storage.snapshot import Header
@@ -59,6 +59,7 @@ class Examined:
 
     header: Header
     users: int
+    zone_id: int = 0
 
 
 def examine(path: Path, directory: Path) -> Examined:
@@ -77,12 +78,12 @@ def examine(path: Path, directory: Path) -> Examined:
         expected = _restore(path, home)
         with _server(home) as client:
             calls = Session(lambda: client)
-            zone = calls.document("one.zone.info", LOCAL_ZONE, False)
+            zone = calls.document("one.zone.info", expected.zone_id, False)
             users = calls.document("one.userpool.info")
             # OpenNebula's API reports no log for a solo server, so ask the admin port.
             status = read_status(load_config(home / "oned.conf").admin.port) or {}
         answers = {
-            "zone": (zone.findtext("ID"), str(LOCAL_ZONE)),
+            "zone": (zone.findtext("ID"), str(expected.zone_id)),
             "users": (str(len(users.findall("USER"))), str(expected.users)),
             "entry": (str(status.get("applied")), str(expected.header.index)),
         }
@@ -108,7 +109,7 @@ def _restore(path: Path, home: Path) -> Examined:
         auth_file=home / "one_auth",
         ssh_directory=home / "ssh",
     )
-    users: list[int] = []
+    found: list[int] = []
 
     def finish(store: Store) -> None:
         administrator = User.load(store, ONEADMIN)
@@ -117,10 +118,10 @@ def _restore(path: Path, home: Path) -> Examined:
         oneadmin = (administrator.name, secrets.token_urlsafe(24))
         environment.auth_file.write_text(":".join(oneadmin) + "\n", encoding="utf-8")
         forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin, inactive=True)
-        users.append(len(store.rows("SELECT oid FROM user_pool")))
+        found.extend((len(store.rows("SELECT oid FROM user_pool")), membership.zone_id(store)))
 
     header = backup.restore(path, environment.var / "one.db", finish=finish)
-    return Examined(header, users[0])
+    return Examined(header, *found)
 
 
 @contextmanager

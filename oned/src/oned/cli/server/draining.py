@@ -34,9 +34,9 @@ def drain(config: Config, environment: Environment, seconds: float) -> bool:
             member["voter"] and member["id"] != status["server_id"] for member in status["members"]
         ):
             return True
-        client = _client(config, environment)
+        client, zone = _client(config, environment), status.get("zone_id") or LOCAL_ZONE
         try:
-            client.call("one.zone.restartserver", LOCAL_ZONE, status["server_id"])
+            client.call("one.zone.restartserver", zone, status["server_id"])
         except ClientError as error:
             if str(error) != reason:
                 reason = str(error)
@@ -44,7 +44,7 @@ def drain(config: Config, environment: Environment, seconds: float) -> bool:
         else:
             if status["state"] == "leader":
                 with suppress(ClientError):  # it also transfers leadership when it stops
-                    client.call("one.zone.transferleader", LOCAL_ZONE, BEST_SERVER)
+                    client.call("one.zone.transferleader", zone, BEST_SERVER)
             return True
         if time.monotonic() > deadline:
             return False

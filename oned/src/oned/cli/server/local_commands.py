@@ -13,12 +13,12 @@ from oned.cli.declare.program import Column
 from oned.cli.server.local_server import stop
 from oned.cli.server.local_zone import (
     GRACE_SECONDS,
-    ZONE_ID,
     Entry,
     LocalZone,
     Status,
     leads,
     members,
+    zone_id,
 )
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError
@@ -130,12 +130,12 @@ def _report(zone: LocalZone) -> None:
         f"The zone has {len(members(status))} servers; {leader} leads in term {status['term']}. "
         "To use it:\n"
         f"    {export_line(zone)}\n"
-        f"    onezone show {ZONE_ID}"
+        f"    onezone show {zone_id(status)}"
     )
 
 
 def down(directory: Path) -> None:
-    """Stop every server of a local zone; its data stays.
+    """Stop every server of a local zone, and of a demo's further zones; the data stays.
 
     Raises:
         CommandError: there is no zone.
@@ -152,6 +152,14 @@ def down(directory: Path) -> None:
             echo(f"{server.name}: {'killed' if server.name in killed else 'stopped'}")
         zone.entries = {name: replace(entry, pid=-1) for name, entry in zone.entries.items()}
         zone.save()
+    for other in further_zones(directory):
+        echo(f"{other.name}:")
+        down(other)
+
+
+def further_zones(directory: Path) -> list[Path]:
+    """The directories of the slaves that ``oned demo --zones`` has started."""
+    return sorted(path.parent for path in directory.glob("zone-*/zone.json"))
 
 
 def show(directory: Path) -> bool:

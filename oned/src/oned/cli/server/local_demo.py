@@ -7,35 +7,73 @@ import shutil
 import sys
 import sysconfig
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import urljoin
 
-from oned.cli.client import ClientError
+from oned.cli.client import Client, ClientError
 from oned.cli.server import local_commands
 from oned.cli.server.local_cloud import HOSTS, NAME, DemoCloud
-from oned.cli.server.local_zone import POLL_SECONDS, WAIT_SECONDS, LocalZone
+from oned.cli.server.local_zone import POLL_SECONDS, WAIT_SECONDS, ZONE_ID, LocalZone, zone_id
 from oned.cli.terminal import echo
+from oned.cli.toolkit import outages
 from oned.cli.toolkit.resource import CommandError
 
 
-def run(directory: Path) -> None:
-    """Start the servers that are down, and create what is missing of the cloud.
+def run(directory: Path, zones: int = 1) -> None:
+    """Start the servers that are down, and create what is missing of the cloud and its zones.
 
     Raises:
         OnedError: a server or a VM did not start.
     """
     with local_commands.opened(directory) as zone:
-        count = max(len(zone.servers), local_commands.DEFAULT_SERVERS)
-        zone.prepare(count, base_port=None, election_timeout_ms=None)
-        local_commands.start_all(zone)
+        count = _start(zone)
         echo("Setting up simulated hosts, a network, an image, a template and VMs")
         running = _populate(zone)
+        wanted = {directory / f"zone-{number}" for number in range(2, zones + 1)}
+        slaves = sorted({*wanted, *local_commands.further_zones(directory)})
+        for each in slaves:
+            _add_slave(zone, each)
         echo(
             f"\nThe cloud is up. Servers: {count}, simulated hosts: {len(HOSTS)},"
             f" running VMs: {running}.\n"
         )
-        for purpose, *commands in _next_steps(zone):
+        for purpose, *commands in _next_steps(zone, slaves):
             echo("\n    ".join([f"{purpose}:", *commands]))
+
+
+def _start(zone: LocalZone) -> int:
+    """Start a zone, and return the number of its servers."""
+    count = max(len(zone.servers), local_commands.DEFAULT_SERVERS)
+    zone.prepare(count, base_port=None, election_timeout_ms=None)
+    local_commands.start_all(zone)
+    return count
+
+
+def _add_slave(master: LocalZone, directory: Path) -> None:
+    """Start another zone with a cloud of its own, and let it join unless it has before."""
+    echo(f"\nStarting {directory.name}")
+    with local_commands.opened(directory) as zone:
+        if not zone.auth_file.exists():
+            shutil.copy(master.auth_file, zone.auth_file)
+        _start(zone)
+        if zone_id(zone.wait_for_leader()[1]) == ZONE_ID:
+            echo(f"{directory.name} joins the federation")
+            outages.through_outages(lambda: _join(master, zone))
+        _populate(zone)
+
+
+def _join(master: LocalZone, zone: LocalZone) -> None:
+    if zone_id(zone.wait_for_leader()[1]) != ZONE_ID:  # The answer of the last attempt was lost.
+        return
+    inviter, client = _leader(master), _leader(zone)
+    token = inviter.call("one.federation.invite", zone.directory.name, int(WAIT_SECONDS))
+    client.call("one.federation.join", token, inviter.session.partition(":")[2])
+    zone.wait(zone.wait_for_leader()[0], "a slave", lambda it: not it["federation"]["is_copying"])
+
+
+def _leader(zone: LocalZone) -> Client:
+    return zone.client(zone.servers[zone.wait_for_leader()[0]].endpoint)
 
 
 def _populate(zone: LocalZone) -> int:
@@ -63,7 +101,7 @@ def _incomplete(zone: LocalZone, reason: str) -> CommandError:
     )
 
 
-def _next_steps(zone: LocalZone) -> list[tuple[str, ...]]:
+def _next_steps(zone: LocalZone, slaves: Sequence[Path] = ()) -> list[tuple[str, ...]]:
     """What to try: each purpose, followed by commands that can be pasted as they are."""
     leader, _ = zone.wait_for_leader()
     list_vms = f"{_program('onevm')} list"
@@ -71,6 +109,15 @@ def _next_steps(zone: LocalZone) -> list[tuple[str, ...]]:
     where = "" if has_make else ", from a checkout of OneZone"
     console = urljoin(zone.servers[leader].shared_endpoint, "/console/")
     password = f"cut -d: -f2- {shlex.quote(str(zone.auth_file))}"
+    across_zones = [
+        (
+            "See the federation, create a user through a slave, and find it in the master",
+            f"{_program('onezone')} federation status",
+            f"{_program('oneuser')} create alice secret --zone {slave.name}",
+            f"{_program('oneuser')} list",
+        )
+        for slave in slaves[:1]
+    ]
     return [
         (f"Open {console} and log in as oneadmin, with this password", password),
         ("Connect this shell", local_commands.export_line(zone)),
@@ -79,6 +126,7 @@ def _next_steps(zone: LocalZone) -> list[tuple[str, ...]]:
             list_vms,
             f"{_program('onetemplate')} instantiate {NAME}",
         ),
+        *across_zones,
         (
             f"Kill the leader ({leader}); the VMs are still there",
             f"kill -9 {zone.entries[leader].pid}",

@@ -27,6 +27,7 @@ from typing import Any
 
 from oned.cli.toolkit.resource import CommandError
 from oned.config import Config, load_config
+from oned.constants import FEDERATION_PORT
 from oned.errors import OnedError
 from oned.net.pki import (
     API_CERTIFICATE,
@@ -50,6 +51,7 @@ _FREE_PORTS = (20_000, 32_000)
 """Below the kernel's ephemeral ports, so that no outgoing connection takes a stopped server's."""
 _SHARED_PORT = 4
 """The offset of the shared port from the zone's first port."""
+_FEDERATION_PORT = 5
 
 _ATTEMPTS = 200
 _ENDED = (b"Z", b"X")
@@ -63,12 +65,18 @@ _INHERITED_NOT = ("ONED_", "ONE_")
 
 @dataclass(frozen=True, slots=True)
 class Ports:
-    """Ports of one server, and the one that it shares with the others; 0 for none."""
+    """Ports of one server, and those that it shares with the others.
+
+    Attributes:
+        shared: for clients; 0 for none.
+        federation: only the leader listens there, so a zone needs only one.
+    """
 
     api: int
     peer: int
     admin: int
     shared: int = 0
+    federation: int = FEDERATION_PORT
 
 
 @dataclass(frozen=True, slots=True)
@@ -265,7 +273,8 @@ def _configuration(ports: Ports, peers: Path, election_timeout_ms: int | None) -
     template.set("PORT", str(ports.api))
     template.set("LISTEN_ADDRESS", ADDRESS)
     template.set("SHARED_PORT", str(ports.shared))
-    template.set("FEDERATION", Vector({"MODE": "STANDALONE", "SERVER_ID": "AUTO"}))
+    federation = {"MODE": "STANDALONE", "SERVER_ID": "AUTO", "PORT": str(ports.federation)}
+    template.set("FEDERATION", Vector(federation))
     template.set(
         "PEER",
         Vector({"LISTEN_ADDRESS": ADDRESS, "PORT": str(ports.peer), "DIRECTORY": str(peers)}),
@@ -285,8 +294,17 @@ def _configuration(ports: Ports, peers: Path, election_timeout_ms: int | None) -
     return template
 
 
-def choose_ports(number: int, *, base: int | None, taken: Iterable[int], shared: int = 0) -> Ports:
+def choose_ports(
+    number: int,
+    *,
+    base: int | None,
+    taken: Iterable[int],
+    shared: int = 0,
+    federation: int | None = None,
+) -> Ports:
     """Ports for server ``number``: derived from ``base``, else free ones of this machine.
+
+    ``federation`` is the port of the zone's other servers, if it has any.
 
     Raises:
         CommandError: a derived port is in use, or no free one was found.
@@ -294,9 +312,10 @@ def choose_ports(number: int, *, base: int | None, taken: Iterable[int], shared:
     if base is not None:
         first = base + number * PORTS_PER_SERVER
         api, peer, admin = map(_checked, (first, first + 2, first + 3))
+        spare = base + _FEDERATION_PORT
     else:
-        api, peer, admin = _free_ports(3, {*taken, shared})
-    return Ports(api, peer, admin, shared)
+        api, peer, admin, spare = _free_ports(4, {*taken, shared, federation or 0})
+    return Ports(api, peer, admin, shared, federation or spare)
 
 
 def choose_shared_port(*, base: int | None) -> int:

@@ -49,6 +49,7 @@ WAIT_SECONDS = 60.0
 POLL_SECONDS = 0.1
 GRACE_SECONDS = 10.0
 ZONE_ID = 0
+"""The ID of a zone that has not joined a federation."""
 
 Status = dict[str, Any]
 
@@ -61,6 +62,10 @@ def leads(status: Status) -> bool:
 def follows(status: Status) -> bool:
     """Whether a server holds the zone and knows who leads."""
     return bool(status.get("initialised")) and int(status.get("leader_id", -1)) >= 0
+
+
+def zone_id(status: Status) -> int:
+    return int(status.get("zone_id") or ZONE_ID)
 
 
 def members(status: Status) -> dict[str, Status]:
@@ -176,7 +181,7 @@ class LocalZone:
                 self.servers[name] = load_server(directory)
                 continue
             # An existing zone may have no shared port.
-            known = [server.config.shared_port for server in self.servers.values()]
+            first = next((server.config for server in self.servers.values()), None)
             taken = {
                 port
                 for server in self.servers.values()
@@ -189,7 +194,8 @@ class LocalZone:
                     number,
                     base=base_port,
                     taken=taken,
-                    shared=known[0] if known else choose_shared_port(base=base_port),
+                    shared=first.shared_port if first else choose_shared_port(base=base_port),
+                    federation=first.federation.port if first else None,
                 ),
                 election_timeout_ms=election_timeout_ms,
                 tls=tls,
@@ -292,7 +298,7 @@ class LocalZone:
                 return
             client = self.client(self.servers[leader].endpoint)
             try:
-                client.call("one.zone.addserver", ZONE_ID, template.to_text())
+                client.call("one.zone.addserver", zone_id(status), template.to_text())
             except ApiError:
                 # Another change may be under way, or the leader just left; the member list
                 # above tells whether it was done after all.

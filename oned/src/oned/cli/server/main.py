@@ -352,7 +352,14 @@ def rotate_authority(ca_directory: Path) -> None:
     show_default=True,
     help="Directory of the zone",
 )
-def demo(directory: Path) -> None:
+@click.option(
+    "--zones",
+    type=click.IntRange(1, 4),
+    default=1,
+    show_default=True,
+    help="Federate this many zones; the others are in zone-2, zone-3 … of the directory",
+)
+def demo(directory: Path, zones: int) -> None:
     """Start a cloud on this machine: three servers, simulated hosts and running VMs.
 
     It needs no root, and listens on free loopback ports. Run it again to restart stopped servers;
@@ -360,7 +367,7 @@ def demo(directory: Path) -> None:
     """
     from oned.cli.server import local_demo  # noqa: PLC0415
 
-    local_demo.run(directory)
+    local_demo.run(directory, zones)
 
 
 @oned.group("zone")

@@ -29,6 +29,7 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
         "--password", "secret", metavar="password", help="Password to authenticate with OpenNebula"
     )
     @click.option("--endpoint", metavar="endpoint", help="URL of the OpenNebula XML-RPC front-end")
+    @click.option("--zone", "in_zone", metavar="zone", help="Call this zone of the federation")
     @functools.wraps(function)
     def wrapper(
         *args: Any,
@@ -36,6 +37,7 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
         caller: str | None,
         secret: str | None,
         endpoint: str | None,
+        in_zone: str | None,
         **kwargs: Any,
     ) -> Any:
         # Imported late: it takes longer than printing the help.
@@ -45,11 +47,15 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
         def connect(name: str | None = caller, password: str | None = secret) -> Client:
             if name is not None and password is None:
                 password = ask_password()
-            return client_from_environment(
+            client = client_from_environment(
                 os.environ,
                 find_endpoint(os.environ, endpoint=endpoint),
                 find_session(os.environ, user=name, password=password),
             )
+            if in_zone is None:
+                return client
+            url = Session(lambda: client).zone_endpoint(in_zone)
+            return client_from_environment(os.environ, url, client.session)
 
         return function(Session(connect, verbose=verbose), *args, **kwargs)
 

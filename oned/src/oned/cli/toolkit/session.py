@@ -13,7 +13,7 @@ from lxml import etree
 from oned.cli.client import ApiError, Client, ClientError, NoAnswerError, UnreachableError
 from oned.cli.command import EXIT_ERROR
 from oned.cli.terminal import echo
-from oned.cli.toolkit.resource import CommandError, Resource
+from oned.cli.toolkit.resource import ZONE, CommandError, Resource
 
 RANGE = re.compile(r"(\d{1,18})\.\.(\d{1,18})")
 
@@ -92,6 +92,21 @@ class Session:
         if len(found) > 1:
             raise CommandError(f"There are multiple {resource.word}s with name {text}.")
         return int(found[0].findtext("ID") or -1)
+
+    def zone_id(self) -> int:
+        """The ID of the zone that answers. It needs the right to administer that zone."""
+        return int(self.document("one.zone.raftstatus").findtext("ZONE_ID") or 0)
+
+    def zone_endpoint(self, text: str) -> str:
+        """The URL of the zone with this ID or name.
+
+        Raises:
+            CommandError: it has none.
+        """
+        zone = self.document("one.zone.info", self.identify(ZONE, text))
+        if (endpoint := zone.findtext("TEMPLATE/ENDPOINT")) in (None, "", "-"):
+            raise CommandError(f"Zone {zone.findtext('NAME')} has no ENDPOINT.")
+        return str(endpoint)
 
     def identify_all(self, resource: Resource, text: str, *, many: bool = True) -> list[int]:
         """Ids that a list means: ids, ranges and names, separated by commas.

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Hashable
+from contextlib import suppress
 from datetime import datetime
 from functools import cached_property
+from urllib.parse import urljoin
 
 from oned.console import problems
 from oned.console.selection import Selection
 from oned.console.views.base import Json, View
 from oned.console.views.pools import POOLS
+from oned.model.calls.failures import Failure
+from oned.resources.federation import overview
 from oned.resources.zone.maintenance import SILENCE_SECONDS_MAX
 
 ELECTIONS_SHOWN = 12
@@ -43,8 +47,21 @@ class ZoneView(ServerView):
             "activation": services.phase.value,
             "activation_advice": own["activation_advice"],
             "is_disabled": services.zone_disabled,
+            "id": services.zone_id,
         }
+        if federation := zone["federation"]:
+            zone["zones"] = [self._member(each) for each in overview.zones(federation)]
         return zone | {"problems": [it._asdict() for it in problems.find(zone, services.now())]}
+
+    def _member(self, member: overview.ZoneLag) -> Json:
+        """Describe a zone of the federation, with the URL of its console."""
+        name, console = f"Zone {member.id}", None
+        with suppress(Failure, ValueError):
+            found = self.viewer.document("one.zone.info", member.id)
+            name, endpoint = found.findtext("NAME", name), found.findtext("TEMPLATE/ENDPOINT", "")
+            if endpoint.startswith(("http://", "https://")):
+                console = urljoin(endpoint, "/console/")
+        return member._asdict() | {"name": name, "console": console}
 
 
 def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
@@ -66,6 +83,7 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
         "term": term,
         "commit": max(report["commit"] for report in answers),
         "level": (leader or own)["level"],
+        "federation": (leader or own).get("federation"),
         "servers": servers,
         "elections": _elections(answers, {it["id"]: it["name"] for it in servers}, now),
     }

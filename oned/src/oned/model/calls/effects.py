@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from oned.model.federation.joining import Application, Token
+from oned.model.federation.membership import Credentials
 from oned.raft.types import ServerId
 
 
@@ -48,4 +50,13 @@ class AllowRestart:
     unwell: Mapping[ServerId, str]
 
 
-Effect: TypeAlias = TransferLeadership | StepDown | SendSnapshot | AllowRestart
+@dataclass(frozen=True, slots=True)
+class JoinFederation:
+    """Apply to the token's master, and become its slave. The answer is the zone's new ID."""
+
+    token: Token
+    application: Application
+    credentials: Credentials
+
+
+Effect: TypeAlias = TransferLeadership | StepDown | SendSnapshot | AllowRestart | JoinFederation

@@ -12,7 +12,7 @@ from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import Registry, integer, long, string
 from oned.model.common import verbs
 from oned.model.pools import xml
-from oned.model.zones import Zone
+from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import RaftStatus, Role
 from oned.resources.federation import status as federation
 
@@ -69,6 +69,7 @@ def _status(call: Call) -> str:
         phase,
         advice,
         fed_index=federation.sequence(call.reader),
+        zone_id=call.zone_id,
     )
 
 
@@ -79,6 +80,7 @@ def status_xml(
     advice: str = "",
     *,
     fed_index: int = -1,
+    zone_id: int = LOCAL_ZONE,
 ) -> str:
     """The answer of ``raftstatus``; a solo server reports neither an ID nor a log."""
     solo = status.role is Role.SOLO
@@ -93,6 +95,8 @@ def status_xml(
         "FEDLOG_INDEX": fed_index,
     }
     inner = "".join(f"<{name}>{value}</{name}>" for name, value in values.items())
+    if zone_id != LOCAL_ZONE:
+        inner += f"<ZONE_ID>{zone_id}</ZONE_ID>"
     if troubles:
         inner += f"<TROUBLE>{xml.escape('; '.join(troubles))}</TROUBLE>"
     if phase is not activation.Phase.ACTIVE:

@@ -30,5 +30,6 @@ def build_federation_status(zone: OneZone, diagnosis: Diagnosis) -> FederationSt
     return FederationStatus(
         zone_id=leader.zone_id,
         role=leader.federation.role,
-        lag_seconds=rounded_lag(int(leader.federation.lag_seconds)),
+        lag=rounded_lag(leader.federation.lag),
+        silence_seconds=rounded_lag(int(leader.federation.silence_seconds)),
     )

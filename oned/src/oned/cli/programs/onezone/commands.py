@@ -15,6 +15,7 @@ from oned.cli.client import Client, ClientError
 from oned.cli.command import argument
 from oned.cli.programs.onezone import PROGRAM, zone_advice
 from oned.cli.programs.onezone.activation import activate
+from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
@@ -245,6 +246,7 @@ def migrations(session: Session, zoneid: str) -> None:
 
 
 onezone.add_command(activate)
+onezone.add_command(federation)
 onezone.add_command(serversync)
 
 
@@ -254,10 +256,7 @@ onezone.add_command(serversync)
 @connected
 def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
     """Make a zone the target of the commands: write ~/.one/one_endpoint."""
-    zone = session.document("one.zone.info", session.identify(ZONE, zoneid))
-    endpoint = zone.findtext("TEMPLATE/ENDPOINT")
-    if not endpoint:
-        raise CommandError(f"Zone {zone.findtext('NAME')} has no ENDPOINT.")
+    endpoint = session.zone_endpoint(zoneid)
     if keep:
         escaped = re.sub(r'["$`\\]', r"\\\g<0>", endpoint)
         echo(f'export ONE_XMLRPC="{escaped}"')

@@ -66,7 +66,7 @@ def invite(zone: etree._Element, server: str) -> str:
     if config.federation.solo:
         raise CommandError(
             f"This server is alone (SERVER_ID = -1 in {path}): set SERVER_ID to its own id in"
-            " 'onezone show 0' and restart it first"
+            f" 'onezone show {zone.findtext('ID')}' and restart it first"
         )
     servers = _servers(zone)
     server = next((name for name, it in servers.items() if it.findtext("ID") == server), server)

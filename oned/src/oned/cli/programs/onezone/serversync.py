@@ -269,8 +269,8 @@ def _renew_database(session: Session) -> None:
         )
     with suppress(OnedError):  # the next call reports it
         session.client.wait_until_reachable(REACH_SECONDS)
-    zone = config.federation.zone_id
     try:
+        zone = session.zone_id()
         document = session.document("one.zone.info", zone)
         for server in document.iterfind("SERVER_POOL/SERVER"):
             if server.findtext("NAME") == environment.server_name:

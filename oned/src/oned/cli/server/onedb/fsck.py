@@ -34,7 +34,6 @@ from oned.model.calls.failures import Code
 from oned.model.federation import membership
 from oned.model.tables import levels, repairs
 from oned.model.tables.repairs import Outcome, Repair
-from oned.model.zones import LOCAL_ZONE
 from oned.printable import one_line
 from oned.raft.types import Role
 from oned.resources.federation import shared
@@ -171,12 +170,13 @@ def _leader(client: Client) -> Client:
 
     if leads(client):
         return client
-    zone = Session(lambda: client).document("one.zone.info", LOCAL_ZONE)
+    session = Session(lambda: client)
+    zone = session.document("one.zone.info", session.zone_id())
     for url in (each.text or "" for each in zone.iterfind("SERVER_POOL/SERVER/ENDPOINT")):
         with suppress(ClientError):
             if leads(client.at(url, timeout_seconds=_STATUS_SECONDS)):
                 return client.at(url, timeout_seconds=client.timeout_seconds)
-    raise ClientError("The leader cannot be reached at the ENDPOINT that 'onezone show 0' lists")
+    raise ClientError("The leader cannot be reached at the ENDPOINT that 'onezone show' lists")
 
 
 def _repair(client: Client, scratch: Path, location: str | None, *, force: bool) -> int:

@@ -16,8 +16,8 @@ export const zone = {
     const health = problems.some((it) => it.is_critical) ? ["bad", "Needs attention"] : problems.length ? ["warn", "Degraded"] : ["good", "Healthy"];
     return [
       heading("Zone", { beside: badge(...health) }),
-      activation(main.activation, main.activation_advice),
-      main.is_disabled && callout("warn", "This zone is disabled", h("p", "It refuses changes until you enable it:"), command("onezone enable 0")),
+      activation(main.activation, main.activation_advice, main.id),
+      main.is_disabled && callout("warn", "This zone is disabled", h("p", "It refuses changes until you enable it:"), command(`onezone enable ${main.id}`)),
       problems.length > 0 && h("ul.problems", problems.map(problem)),
       h("div.tiles",
         tile("Virtual machines", "vms", vms?.counts),
@@ -26,19 +26,20 @@ export const zone = {
         h("div.card.tile", muted("Level"), h("b", level.zone ?? "–"),
           h("small", level.held ? "held" : level.zone === level.known ? "the latest" : `this release supports ${level.known}`))),
       card("Servers", picture(page, main.servers)),
+      main.zones && card("Federation", zones(main.zones, main.id)),
       h("div.columns", card("Elections", elections(page, main.elections)), card("Certificates", certificates(page, main.servers))),
     ];
   },
 };
 
-function activation(phase, advice) {
+function activation(phase, advice, id) {
   if (phase === "asking") return callout("info", advice);
-  if (advice) return callout("warn", "This restored zone is not activated", h("p", advice), command("onezone activate 0"));
+  if (advice) return callout("warn", "This restored zone is not activated", h("p", advice), command(`onezone activate ${id}`));
   if (phase === "activating") return callout("info", "This imported zone is being activated");
   return phase === "inactive" &&
     callout("warn", "This zone was imported, and is not activated yet",
       h("p", "It contacts no host, and starts or changes no VM. Stop the old front-ends, check, and then activate it:"),
-      command("onezone activate 0 --check\nonezone activate 0"));
+      command(`onezone activate ${id} --check\nonezone activate ${id}`));
 }
 
 const problem = ({ is_critical, text, runbook }) =>
@@ -78,6 +79,17 @@ function server(page, it, leader) {
     h("footer",
       h("small", [it.version, it.is_self && "serves this page"].filter(Boolean).join(" · ")),
       canLead && actionButton(page.live, "Make leader", it.name, { action: "transfer", id: it.id }, { warning, style: "small", isDangerous: false })));
+}
+
+/** Only the master knows the lag of other zones. */
+function zones(members, own) {
+  return table({
+    Zone: (it) => [it.name, " ", muted(`· ${it.id}`)],
+    Role: (it) => badge(it.role === "master" ? "accent" : "plain", words(it.role)),
+    Lag: (it) => (it.lag === null ? "–" : count(it.lag)),
+    "Last contact": (it) => (it.contact === null ? "–" : `${duration(it.contact)} ago`),
+    Console: (it) => (it.id === own ? muted("This zone") : it.console && h("a", { href: it.console }, `Switch to ${it.name}`)),
+  }, members);
 }
 
 function elections(page, seen) {

@@ -1,0 +1,311 @@
+"""``onezone federation``: invite, join, inspect, leave, expel and promote zones."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeVar
+
+import click
+
+from oned import textfiles
+from oned.cli import credentials
+from oned.cli.client import ApiError
+from oned.cli.command import ResourceGroup, argument
+from oned.cli.declare.program import Column
+from oned.cli.declare.values import local_time, text
+from oned.cli.terminal import echo, has_terminal, read_stdin_line
+from oned.cli.toolkit import outages
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import ZONE, CommandError
+from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.tables import Table
+from oned.constants import FEDERATION_TOKEN_PREFIX, WRONG_MASTER_PASSWORD
+from oned.errors import PeerError
+from oned.model.calls.failures import Code
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+T = TypeVar("T")
+
+POLL_SECONDS = 0.1
+
+_INVITED = """\
+In the new zone, as oneadmin, within {minutes} minutes:
+  onezone federation join TOKEN
+The token works once:"""
+
+_FORCED = """\
+The old master's changes that have not reached this zone will be lost. If it returns, it becomes a
+slave, and lists them in 'onezone federation report'."""
+
+_ZONES = Table(
+    [
+        Column("ID", "", 4, text("ID")),
+        Column("NAME", "", 15, text("NAME"), left=True, adjusts=True),
+        Column("ROLE", "", 7, text("ROLE"), left=True),
+        Column("LAG", "", 8, lambda zone: zone.findtext("LAG") or "-", left=True),
+        Column("CONTACT", "", 12, lambda zone: _ago(zone.findtext("CONTACT")), left=True),
+        Column("ADDRESSES", "", 20, text("ADDRESSES"), left=True, adjusts=True),
+    ]
+)
+_LOST_WRITES = Table(
+    [
+        Column("TIME", "", 14, local_time("TIME"), left=True),
+        Column("UID", "", 5, text("UID")),
+        Column("METHOD", "", 20, text("METHOD"), left=True, adjusts=True),
+        Column("OBJECTS", "", 20, text("OBJECTS"), left=True, adjusts=True),
+    ]
+)
+_ORPHANS = Table(
+    [
+        Column("KIND", "", 16, text("KIND"), left=True, adjusts=True),
+        *(Column(name, "", 8, text(name), adjusts=True) for name in ("OID", "UID", "GID")),
+    ]
+)
+
+
+@click.group("federation", cls=ResourceGroup)
+def federation() -> None:
+    """Share users, groups, ACL rules, VDCs and marketplaces with other zones."""
+
+
+@federation.command("invite")
+@argument("name")
+@click.option(
+    "--minutes", type=click.IntRange(1, 7 * 24 * 60), default=60, help="Validity (default: 60)"
+)
+@connected
+def invite(session: Session, name: str, minutes: int) -> None:
+    """Print a token with which a zone joins under this name. This zone becomes the master.
+
+    An earlier token for the same name stops working.
+    """
+    token = session.call("one.federation.invite", name, 60 * minutes)
+    echo(_INVITED.format(minutes=minutes), err=True)
+    echo(token)
+
+
+@federation.command("join")
+@argument("token", required=False)
+@click.option(
+    "--master-auth",
+    metavar="file",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="The master's one_auth, if oneadmin's password differs there",
+)
+@click.option(
+    "--wait",
+    metavar="seconds",
+    type=click.IntRange(0),
+    default=600,
+    help="How long to follow the copy (default: 600)",
+)
+@connected
+def join(session: Session, token: str | None, master_auth: Path | None, wait: int) -> None:
+    """Make this zone a slave, with a token, a file that holds it, or standard input.
+
+    The master's users replace this zone's, so oneadmin gets the master's password. The command asks
+    for it if it differs, and writes it into this machine's one_auth. Repeat it after any failure.
+    """
+    token = _read_token(token)
+    before = session.client.session
+    password = _read_password(master_auth) if master_auth else before.partition(":")[2]
+    try:
+        zone = _Admin(session, password).do(lambda it: _join(it, token, password))
+    except ApiError as error:
+        is_password = WRONG_MASTER_PASSWORD in error.message or error.code == Code.AUTHENTICATION
+        if master_auth or not is_password or not has_terminal():
+            raise
+        password = click.prompt("oneadmin's password in the master", hide_input=True, err=True)
+        zone = _Admin(session, password).do(lambda it: _join(it, token, password))
+    echo(f"The master has admitted this zone with the ID {zone}.")
+    admin = _Admin(session, password)
+    if not _follow(lambda: admin.do(_status), _copying, wait):
+        raise CommandError("The zone goes on copying. Repeat this command to finish the join.")
+    if (after := f"oneadmin:{password}") != before:
+        _replace_credentials(before, after)
+    echo(f"Zone {zone} is a slave, and has the master's users.")
+
+
+class _Admin:
+    """oneadmin during a join: their password changes at some point of it."""
+
+    def __init__(self, session: Session, password: str) -> None:
+        self._session, self._joined = session, session.of("oneadmin", password)
+
+    def do(self, step: Callable[[Session], T]) -> T:
+        try:
+            return step(self._session)
+        except ApiError as error:
+            is_same = self._session.client.session == self._joined.client.session
+            if error.code != Code.AUTHENTICATION or is_same:
+                raise
+        self._session = self._joined
+        return step(self._session)
+
+
+def _join(session: Session, token: str, password: str) -> int:
+    return int(session.call("one.federation.join", token, password))
+
+
+def _read_token(given: str | None) -> str:
+    if given is not None and given.startswith(FEDERATION_TOKEN_PREFIX):
+        return given
+    if given is None or given == "-":
+        if sys.stdin.isatty():
+            return str(click.prompt("Token", hide_input=True, err=True))
+        return read_stdin_line()
+    try:
+        return textfiles.read_text(Path(given))
+    except OSError as error:  # It may be a damaged token, so it is not quoted.
+        raise CommandError(f"This is no token, and no file with one: {error.strerror}") from None
+
+
+def _read_password(path: Path) -> str:
+    user, _, password = credentials.find_session({"ONE_AUTH": str(path)}).partition(":")
+    if user != "oneadmin":
+        raise CommandError(f"{path} must hold oneadmin:PASSWORD")
+    return password
+
+
+def _replace_credentials(before: str, after: str) -> None:
+    from oned.net.pki import files  # noqa: PLC0415 (slow to load)
+
+    for path in credentials.files_with(os.environ, before):
+        try:
+            files.write(path.resolve(), f"{after}\n".encode(), files.PRIVATE)
+            echo(f"{path} has the master's password now.")
+        except PeerError as error:
+            echo(f"{error}. Put the master's password there.", err=True)
+    echo("Put that password into .one/one_auth on this zone's other servers too.")
+
+
+def _copying(status: _Element) -> str:
+    if status.findtext("ROLE") == "standalone":
+        raise CommandError("The zone has left the federation meanwhile.")
+    return (
+        _with_error("Copying the shared objects", status)
+        if status.findtext("COPYING") == "1"
+        else ""
+    )
+
+
+def _with_error(progress: str, status: _Element) -> str:
+    return f"{progress}: {error}" if (error := status.findtext("ERROR")) else progress
+
+
+def _status(session: Session) -> _Element:
+    return session.document("one.federation.status")
+
+
+def _follow(read: Callable[[], _Element], progress: Callable[[_Element], str], wait: float) -> bool:
+    """Print the progress until there is none. Return False if ``wait`` seconds pass first."""
+    deadline, shown = time.monotonic() + wait, ""
+    while line := progress(outages.through_outages(read)):
+        if line != shown:
+            echo(shown := line)
+        if time.monotonic() >= deadline:
+            return False
+        time.sleep(POLL_SECONDS)
+    return True
+
+
+@federation.command("status")
+@click.option("-x", "--xml", is_flag=True, help="Show it in XML")
+@connected
+def show_status(session: Session, xml: bool) -> None:
+    """Show this zone's role, and how far each zone is behind the master.
+
+    LAG counts the master's changes that a zone lacks. Only the master knows it of every zone.
+    """
+    if xml:
+        echo(session.call("one.federation.status"))
+        return
+    status = _status(session)
+    zone, role = status.findtext("ZONE_ID"), status.findtext("ROLE")
+    if role == "standalone":
+        echo(f"Zone {zone} is in no federation.")
+        return
+    epoch, index = status.findtext("EPOCH"), status.findtext("INDEX")
+    echo(
+        f"Zone {zone} is {'the' if role == 'master' else 'a'} {role}: epoch {epoch}, index {index}."
+    )
+    if status.findtext("COPYING") == "1":
+        echo("It is copying the shared objects.")
+    if error := status.findtext("ERROR"):
+        echo(f"Trouble: {error}")
+    if (lost := status.findtext("LOST_WRITES")) != "0":
+        echo(f"Changes that only this zone had: {lost}. See 'onezone federation report'.")
+    echo("\n" + _ZONES.render(status.findall("ZONE")))
+
+
+def _ago(seconds: str | None) -> str:
+    return f"{seconds} s ago" if seconds else "-"
+
+
+@federation.command("leave")
+@connected
+def leave(session: Session) -> None:
+    """Make this zone stand alone. It keeps its ID, and a copy of the shared objects.
+
+    A master can leave only as the last zone.
+    """
+    echo(f"Zone {session.call('one.federation.leave')} stands alone.")
+
+
+@federation.command("expel")
+@argument("zoneid")
+@connected
+def expel(session: Session, zoneid: str) -> None:
+    """Remove a zone from the federation: its certificate opens nothing any more.
+
+    It keeps what it has copied, including all password hashes and login tokens.
+    """
+    zone = session.call("one.federation.expel", session.identify(ZONE, zoneid))
+    echo(f"Zone {zone} is expelled. If it still runs, run 'onezone federation leave' there.")
+
+
+@federation.command("promote")
+@click.option("--force", is_flag=True, help="Do not ask the master, which is lost")
+@click.option("--yes", is_flag=True, help="Confirm --force without being asked")
+@connected
+def promote(session: Session, force: bool, yes: bool) -> None:
+    """Make this zone the master. It catches up first, and the master becomes a slave."""
+    if force and not yes:
+        echo(_FORCED, err=True)
+        if not (sys.stdin.isatty() and click.confirm("Promote this zone?", err=True)):
+            raise CommandError("Nothing was changed. Confirm on a terminal, or add --yes.")
+    zone = session.call("one.federation.promote", force)
+
+    def progress(status: _Element) -> str:
+        if status.findtext("ROLE") == "master":
+            return ""
+        if status.findtext("PROMOTING") == "0":
+            reason = status.findtext("PROMOTION_ERROR") or "the master did not hand over in time"
+            raise CommandError(f"Zone {zone} stays a slave: {reason}")
+        return _with_error("Waiting for the master to hand over", status)
+
+    if not _follow(lambda: _status(session), progress, outages.OUTAGE_SECONDS):
+        raise CommandError("The outcome is not known yet. See 'onezone federation status'.")
+    echo(f"Zone {zone} is the master.")
+
+
+@federation.command("report")
+@click.option("--dismiss", is_flag=True, help="Forget the lost changes after showing them")
+@connected
+def report(session: Session, dismiss: bool) -> None:
+    """List the changes that a forced promotion lost, and objects whose owner is gone."""
+    found = session.document("one.federation.report")
+    for tag, title, table in (
+        ("LOST_WRITE", "Changes that only this zone had", _LOST_WRITES),
+        ("ORPHAN", "Objects whose owner or group was deleted", _ORPHANS),
+    ):
+        rows = found.findall(tag)
+        echo(f"{title}:\n{table.render(rows)}" if rows else f"{title}: none")
+    if dismiss:
+        session.call("one.federation.dismiss")

@@ -1,0 +1,44 @@
+"""Federation metrics. Their names are a public interface: see ``docs/reference/metrics.md``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any
+
+from prometheus_client import CollectorRegistry, Gauge
+
+from oned.model.federation.membership import Role
+
+_GAUGES = {
+    "lag": (
+        "oned_federation_lag_changes",
+        "On a slave's leader: the master's changes that it knows of and has not applied. Else 0.",
+    ),
+    "silence_seconds": (
+        "oned_federation_silence_seconds",
+        "On a slave's leader: time since the master last answered it. Else 0.",
+    ),
+}
+
+
+class Metrics:
+    """``report`` returns the federation's section of ``/status``."""
+
+    def __init__(
+        self,
+        registry: CollectorRegistry,
+        report: Callable[[], Mapping[str, Any] | None] = lambda: None,
+    ) -> None:
+        def has(role: Role) -> float:
+            return float((report() or {}).get("role", Role.STANDALONE) == role)
+
+        def number(key: str) -> float:
+            return (report() or {}).get(key) or 0
+
+        text = "1 for the zone's role: standalone, master or slave."
+        roles = Gauge("oned_federation_role", text, ["role"], registry=registry)
+        for role in Role:
+            roles.labels(role).set_function(partial(has, role))
+        for key, (name, text) in _GAUGES.items():
+            Gauge(name, text, registry=registry).set_function(partial(number, key))

@@ -1,0 +1,197 @@
+"""Calls other zones. Only a zone's leader listens, so the address that answers is the leader's."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import ssl
+from collections.abc import Awaitable, Callable, Sequence
+from http import HTTPStatus
+from typing import Any, TypeVar
+
+import aiohttp
+import msgspec
+
+from oned.federation.port import wire
+from oned.model.federation.joining import Application, Token
+from oned.model.federation.membership import MemberZone
+from oned.model.federation.messages import MESSAGE_MAX, Admission, LinkError, Reply, Request
+from oned.printable import printable
+
+T = TypeVar("T")
+
+CONNECT_SECONDS = 3.0
+IDLE_SECONDS = 30.0
+CONNECTIONS_BY_ZONE = 80
+"""For the long poll, and for all calls that a slave forwards at a time."""
+
+_ERROR_BYTES = 4096
+_FOREIGN = "it has a foreign certificate"
+
+
+def open_session() -> aiohttp.ClientSession:
+    """Create a pool of connections. It uses no proxy, and sets no deadline for a reply."""
+    return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(
+            limit=0, limit_per_host=CONNECTIONS_BY_ZONE, keepalive_timeout=IDLE_SECONDS
+        ),
+        timeout=aiohttp.ClientTimeout(connect=CONNECT_SECONDS),
+        auto_decompress=False,
+    )
+
+
+class ZoneLink:
+    """The ``Link`` to one zone.
+
+    Args:
+        session: keeps the connections.
+        zone: its certificate and addresses.
+        chain: this zone's certificate and key.
+        fingerprint: of this zone's certificate.
+    """
+
+    def __init__(
+        self, session: aiohttp.ClientSession, zone: MemberZone, chain: bytes, fingerprint: str
+    ) -> None:
+        self._addresses = zone.addresses.split()
+        self._session, self._hello = session, wire.HELLO + fingerprint
+        self._anonymous = wire.client_context(None, zone.certificate)
+        self._mutual = wire.client_context(chain, zone.certificate)
+        self._leader: str | None = None
+        self._searching = asyncio.Lock()
+        self._failure: LinkError | None = None
+
+    async def call(self, request: Request) -> Reply:
+        body = msgspec.msgpack.encode(request)
+        if (known := self._leader) is not None:
+            try:
+                return await self._call(known, body)
+            except LinkError as error:
+                if error.may_have_run:
+                    raise
+        return await self._call(await self._find_leader(), body)
+
+    async def _call(self, address: str, body: bytes) -> Reply:
+        try:
+            answer = await _exchange(self._session, address, wire.CALL, self._mutual, body)
+            reply: Reply = _decode(answer, Reply)
+        except (LinkError, asyncio.CancelledError):  # cancelled at the caller's deadline
+            if self._leader == address:
+                self._leader = None
+            raise
+        return reply
+
+    async def _find_leader(self) -> str:
+        """Ask all addresses at once. Calls that arrive meanwhile share the result."""
+        earlier = self._failure
+        async with self._searching:
+            if self._leader is not None:
+                return self._leader
+            if self._failure is not None and self._failure is not earlier:
+                raise LinkError(str(self._failure), may_have_run=False)
+            try:
+                self._leader, _ = await _first(self._addresses, self._greet)
+            except LinkError as error:
+                self._failure = error
+                raise
+            return self._leader
+
+    async def _greet(self, address: str) -> None:
+        await _exchange(self._session, address, self._hello, self._anonymous, None)
+
+
+async def apply(session: aiohttp.ClientSession, token: Token, sent: Application) -> Admission:
+    """Ask the master of a token for admission.
+
+    Raises:
+        LinkError: it refuses, cannot be reached, or has another certificate than the token names.
+    """
+
+    async def fetch_certificate(address: str) -> str:
+        host, _, port = address.rpartition(":")
+        try:
+            _, writer = await asyncio.open_connection(
+                host.strip("[]"), int(port), ssl=wire.client_context(None, None)
+            )
+        except OSError as error:
+            raise LinkError(f"{address}: {_cause(error)}", may_have_run=False) from None
+        der = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
+        writer.transport.abort()
+        if wire.fingerprint(der) != token.fingerprint:
+            raise LinkError(f"{address}: {_FOREIGN}, not the token's", may_have_run=False)
+        return ssl.DER_cert_to_PEM_cert(der)
+
+    address, certificate = await _first(token.addresses, fetch_certificate)
+    context = wire.client_context(None, certificate)
+    answer = await _exchange(session, address, wire.JOIN, context, msgspec.msgpack.encode(sent))
+    admission: Admission = _decode(answer, Admission)
+    return admission
+
+
+async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -> tuple[str, T]:
+    """Return the first address for which ``ask`` succeeds, and its result."""
+    reasons = {address: f"{address}: no answer" for address in addresses}
+
+    async def attempt(address: str) -> tuple[str, T] | None:
+        try:
+            async with asyncio.timeout(CONNECT_SECONDS):
+                return address, await ask(address)
+        except LinkError as error:
+            reasons[address] = str(error)
+        except TimeoutError:
+            pass
+        return None
+
+    attempts = [asyncio.create_task(attempt(address)) for address in addresses]
+    try:
+        for next_done in asyncio.as_completed(attempts):
+            if (found := await next_done) is not None:
+                return found
+    finally:
+        for each in attempts:
+            each.cancel()
+    raise LinkError("; ".join(reasons.values()) or "it has no address", may_have_run=False)
+
+
+async def _exchange(
+    session: aiohttp.ClientSession,
+    address: str,
+    path: str,
+    context: ssl.SSLContext,
+    body: bytes | None,
+) -> bytearray:
+    """Send one request. aiohttp never repeats a POST."""
+    method, url = "GET" if body is None else "POST", f"https://{address}{path}"
+    try:
+        async with session.request(
+            method, url, data=body and io.BytesIO(body), ssl=context, allow_redirects=False
+        ) as response:
+            is_ok = response.status == HTTPStatus.OK
+            answer = await wire.read(response.content, MESSAGE_MAX if is_ok else _ERROR_BYTES)
+    except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
+        raise LinkError(f"{address}: {_cause(error)}", may_have_run=False) from None
+    except (aiohttp.ClientError, OSError):
+        raise LinkError(f"{address}: the connection was lost", may_have_run=True) from None
+    if is_ok and answer is not None:
+        return answer
+    text = "the answer is too long" if answer is None else answer.decode(errors="replace")
+    may_have_run = is_ok or response.status == wire.UNKNOWN_OUTCOME
+    raise LinkError(f"{address}: {printable(text)}", may_have_run=may_have_run)
+
+
+def _cause(error: Exception) -> str:
+    if isinstance(error, aiohttp.ClientConnectorCertificateError):
+        return _FOREIGN
+    cause = getattr(error, "os_error", error)
+    if isinstance(cause, ConnectionRefusedError):
+        return "no leader listens there"
+    if isinstance(cause, ssl.SSLError):
+        return "it is not a federation's port"
+    return getattr(cause, "strerror", None) or "no answer"
+
+
+def _decode(body: bytearray, kind: Any) -> Any:
+    try:
+        return msgspec.msgpack.decode(body, type=kind)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+        raise LinkError(f"the answer is not understood: {error}", may_have_run=True) from None

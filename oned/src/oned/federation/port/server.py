@@ -1,0 +1,162 @@
+"""Accepts other zones' requests. A client is the zone whose certificate it shows."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any
+
+import msgspec
+from aiohttp import web
+
+from oned.errors import OutcomeUnknown, ProposalError
+from oned.federation.port import wire
+from oned.model.calls.failures import Failure
+from oned.model.federation.joining import Application
+from oned.model.federation.membership import MemberZone
+from oned.model.federation.messages import MESSAGE_MAX, Admission, Leave, LinkError, Reply, Request
+from oned.net import tls
+from oned.net.listener import Listener
+
+CONNECTIONS, CONNECTIONS_BY_ADDRESS = 512, 256
+BACKLOG = 128
+
+READ_SECONDS = 20.0
+"""How long a request's body may take."""
+
+IDLE_SECONDS = 75.0
+"""Longer than a client keeps a connection, so that none is closed under a request."""
+
+GRACE_SECONDS = 1.0
+"""How long requests in progress may take once the port is closed."""
+
+NO_MEMBER = "this zone is not a member of its federation"
+
+
+class Server:
+    """The listening side.
+
+    Args:
+        handle: answers the request of the zone with this ID.
+        admit: answers a zone that wants to join.
+    """
+
+    def __init__(
+        self,
+        handle: Callable[[int, Request], Awaitable[Reply]],
+        admit: Callable[[Application], Awaitable[Admission]],
+    ) -> None:
+        self._handle, self._admit = handle, admit
+        self._context = tls.Renewable(ssl.PROTOCOL_TLS_SERVER)
+        self._zones: dict[str, int] = {}
+        self._senders: dict[asyncio.Transport, str] = {}
+        self._open: tuple[Listener, web.ServerRunner] | None = None
+
+    def trust(self, chain: bytes, members: Sequence[MemberZone]) -> None:
+        """Set this zone's certificate and its peers, and end the connections of all others."""
+        self._context.current = wire.server_context(chain, [it.certificate for it in members])
+        self._zones = {
+            wire.fingerprint(ssl.PEM_cert_to_DER_cert(it.certificate)): it.zone_id for it in members
+        }
+        for transport, fingerprint in list(self._senders.items()):
+            if fingerprint not in self._zones:
+                transport.abort()
+
+    async def start(self, host: str, port: int) -> None:
+        """Listen, unless it does already. Call ``trust`` first.
+
+        Raises:
+            OSError: the address cannot be bound.
+        """
+        if self._open is not None:
+            return
+        server = web.Server(
+            self._answer, access_log=None, keepalive_timeout=IDLE_SECONDS, auto_decompress=False
+        )
+        runner = web.ServerRunner(server, shutdown_timeout=GRACE_SECONDS)
+        await runner.setup()
+        listener = Listener(
+            server,
+            host,
+            port,
+            backlog=BACKLOG,
+            most=CONNECTIONS,
+            most_by_address=CONNECTIONS_BY_ADDRESS,
+            context=self._context,
+        )
+        await listener.start()
+        self._open = listener, runner
+
+    async def stop(self) -> None:
+        if self._open is not None:
+            (listener, runner), self._open = self._open, None
+            listener.stop()
+            await runner.cleanup()
+            self._senders.clear()
+
+    async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        try:
+            if (request.method, request.path) == ("POST", wire.CALL):
+                return await self._call(request)
+            if (request.method, request.path) == ("POST", wire.JOIN):
+                return _encoded(
+                    await self._admit(await _read(request, Application, wire.JOIN_BYTES))
+                )
+        except Failure as failure:
+            raise web.HTTPForbidden(text=failure.text) from None
+        except (LinkError, ProposalError) as error:
+            may_have_run = isinstance(error, OutcomeUnknown) or getattr(
+                error, "may_have_run", False
+            )
+            status = (
+                wire.UNKNOWN_OUTCOME if may_have_run else web.HTTPServiceUnavailable.status_code
+            )
+            return web.Response(status=status, text=str(error))
+        if request.method != "GET" or not request.path.startswith(wire.HELLO):
+            raise web.HTTPNotFound
+        if request.path.removeprefix(wire.HELLO) not in self._zones:
+            raise web.HTTPForbidden(text=NO_MEMBER)
+        return web.Response()
+
+    async def _call(self, request: web.BaseRequest) -> web.Response:
+        transport = request.transport
+        der = transport and transport.get_extra_info("ssl_object").getpeercert(binary_form=True)
+        fingerprint = wire.fingerprint(der) if der else ""
+        if transport is None or fingerprint not in self._zones:
+            raise web.HTTPForbidden(text=NO_MEMBER)
+        if self._open is None:
+            raise web.HTTPServiceUnavailable(text="its leader is changing")
+        if transport not in self._senders:
+            self._senders = {it: who for it, who in self._senders.items() if not it.is_closing()}
+            self._senders[transport] = fingerprint
+        listener = self._open[0]
+        listener.set_busy(request.protocol, is_busy=True)
+        try:
+            asked: Request = await _read(request, Request, MESSAGE_MAX)
+            if (zone_id := self._zones.get(fingerprint)) is None:
+                raise web.HTTPForbidden(text=NO_MEMBER)
+            if isinstance(asked, Leave):  # It has to get this one answer.
+                self._senders.pop(transport, None)
+            return _encoded(await self._handle(zone_id, asked))
+        except Failure as failure:  # Failures of a request are replies, so this is unexpected.
+            raise LinkError(failure.text, may_have_run=True) from None
+        finally:
+            listener.set_busy(request.protocol, is_busy=False)
+
+
+async def _read(request: web.BaseRequest, kind: Any, limit: int) -> Any:
+    try:
+        async with asyncio.timeout(READ_SECONDS):
+            body = await wire.read(request.content, limit)
+        if body is None:
+            raise web.HTTPRequestEntityTooLarge(limit, text=f"a request has {limit} bytes at most")
+        return msgspec.msgpack.decode(body, type=kind)
+    except (TimeoutError, ConnectionError):
+        raise web.HTTPRequestTimeout from None
+    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+        raise web.HTTPBadRequest(text=f"the request is not understood: {error}") from None
+
+
+def _encoded(reply: msgspec.Struct) -> web.Response:
+    return web.Response(body=msgspec.msgpack.encode(reply))

@@ -1,0 +1,181 @@
+"""Connects a ``Federation`` to the network. Only the leader of a federated zone listens."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Any
+
+import aiohttp
+import structlog
+
+from oned.errors import OnedError
+from oned.federation import Federation
+from oned.federation.port import client
+from oned.federation.port.server import Server
+from oned.model.activation import Phase
+from oned.model.calls.call import Call
+from oned.model.calls.effects import JoinFederation
+from oned.model.calls.failures import action_error
+from oned.model.federation import membership
+from oned.model.federation.joining import Application
+from oned.model.federation.membership import MEMBERS, Credentials, MemberZone
+from oned.model.federation.messages import Admission, Link, LinkError
+from oned.model.tables import attributes
+from oned.model.tables.row_changes import RowChange
+from oned.raft.types import Term
+from oned.resources.federation import admission, certificates, roles
+from oned.transactions.changes import Changes
+
+FOLLOWED = (attributes.TABLE, MEMBERS.name)
+"""The tables whose changes ``Port.changed`` must get."""
+
+RETRY_SECONDS = 0.2
+"""Between attempts to listen. On one machine, the former leader may still hold the port."""
+
+JOIN_SECONDS = 8.0
+"""For the exchange with the master. The operator waits ten seconds for a call."""
+
+_NO_KEY = "this server lacks the zone's one_key, which protects the key of its certificate"
+
+_log = structlog.get_logger()
+
+
+class Port:
+    """Call ``leading``, ``following`` and ``changed``, which it passes on to its ``Federation``.
+
+    ``is_readable`` says whether the database works: ``report`` must answer even if it does not.
+    """
+
+    def __init__(self, changes: Changes, *, is_readable: Callable[[], bool]) -> None:
+        self._is_readable = is_readable
+        self._changes, self._services = changes, changes.services
+        self._federation = Federation(changes, self._connect)
+        self._server = Server(self._federation.handle, self._admit)
+        self._session: aiohttp.ClientSession | None = None
+        self._links: dict[int, tuple[tuple[MemberZone, Credentials], Link]] = {}
+        self._is_leading = False
+        self._since = 0.0
+        self._seen: object = None
+        self._is_stale = asyncio.Event()
+        self._listening: asyncio.Task[None] | None = None
+        self._error = ""
+        changes.effects.join = self._join
+        changes.services.observed.federation = self.report
+
+    def leading(self, term: Term) -> None:
+        self._is_leading, self._since = True, self._services.sources.now()
+        self._federation.leading(term)
+        self._is_stale.set()
+        if self._listening is None:
+            self._listening = asyncio.create_task(self._keep_listening(), name="federation port")
+
+    def following(self, term: Term) -> None:
+        self._is_leading = False
+        self._federation.following(term)
+        self._is_stale.set()
+
+    def changed(self, changes: Sequence[RowChange]) -> None:
+        self._federation.changed()
+        seen = self._services.membership, self._services.phase
+        if seen != self._seen:
+            self._seen, self._since = seen, self._services.sources.now()
+            self._is_stale.set()
+        elif any(each.table == MEMBERS.name for each in changes):
+            self._is_stale.set()
+
+    def report(self) -> dict[str, Any] | None:
+        """The section ``federation`` of ``/status``; None if the zone stands alone."""
+        report: dict[str, Any] | None = self._federation.report() if self._is_readable() else None
+        if report is None:
+            return None
+        if "contact_seconds_ago" in report:  # This server leads a slave.
+            waited, seconds = (
+                self._services.sources.now() - self._since,
+                report["contact_seconds_ago"],
+            )
+            report["silence_seconds"] = waited if seconds is None else seconds
+        return report | {"error": self._error} if self._error else report
+
+    async def close(self) -> None:
+        if self._listening is not None:
+            self._listening.cancel()
+            await asyncio.wait([self._listening])
+        await self._federation.close()
+        await self._server.stop()
+        if self._session is not None:
+            await self._session.close()
+
+    async def _keep_listening(self) -> None:
+        while True:
+            self._is_stale.clear()
+            try:
+                error = await self._listen_if_needed()
+            except OnedError as failed:  # The database cannot be read.
+                error = str(failed)
+            if error and error != self._error:
+                _log.warning("other zones cannot call this one", error=error)
+            self._error = error
+            with suppress(TimeoutError):
+                async with asyncio.timeout(RETRY_SECONDS if error else None):
+                    await self._is_stale.wait()
+
+    async def _listen_if_needed(self) -> str:
+        """Open or close the port, and update whom it trusts. Return why it cannot be opened."""
+        services = self._services
+        own = services.membership if self._is_leading else membership.ALONE
+        if own.epoch is None or own.credentials is None or services.phase is not Phase.ACTIVE:
+            await self._server.stop()
+            return ""
+        if (chain := certificates.chain(own.credentials, services.vault.cipher())) is None:
+            return _NO_KEY
+        self._server.trust(chain, membership.members(services.database.reader))
+        settings = services.config.federation
+        host = settings.listen_address or services.config.listen_address
+        try:
+            await self._server.start(host, settings.port)
+        except OSError as error:
+            return f"cannot listen on FEDERATION/PORT {settings.port} of {host}: {error.strerror}"
+        return ""
+
+    def _connect(self, zone: MemberZone) -> Link:
+        own = self._services.membership.credentials
+        assert own is not None
+        known = self._links.get(zone.slot)
+        if known is None or known[0] != (zone, own):
+            if (chain := certificates.chain(own, self._services.vault.cipher())) is None:
+                raise LinkError(_NO_KEY, may_have_run=False)
+            fingerprint = certificates.fingerprint(own.certificate)
+            link = client.ZoneLink(self._connections(), zone, chain, fingerprint)
+            known = self._links[zone.slot] = (zone, own), link
+        return known[1]
+
+    def _connections(self) -> aiohttp.ClientSession:
+        if self._session is None:
+            self._session = client.open_session()
+        return self._session
+
+    async def _admit(self, application: Application) -> Admission:
+        answers: list[Admission] = []
+
+        def admit(call: Call) -> None:
+            answers.append(admission.admit(call, application))
+
+        await self._changes.decide(admit)
+        _log.info("a zone is admitted", zone_id=answers[-1].zone_id, name=answers[-1].name)
+        return answers[-1]
+
+    async def _join(self, effect: JoinFederation) -> int:
+        """Apply to the master, and store its answer. A repetition gets the same answer."""
+        try:
+            async with asyncio.timeout(JOIN_SECONDS):
+                admitted = await client.apply(self._connections(), effect.token, effect.application)
+        except TimeoutError:
+            raise action_error("The master does not answer. Repeat the join") from None
+        except LinkError as error:
+            advice = ". Repeat the join" if error.may_have_run else ""
+            raise action_error(f"The master has not admitted this zone: {error}{advice}") from None
+        await self._changes.decide(roles.join, admitted, effect.credentials)
+        _log.info("joined a federation", zone_id=admitted.zone_id)
+        return admitted.zone_id

@@ -1,0 +1,68 @@
+"""What both ends of the port agree on. Bodies are MessagePack, and errors are plain text."""
+
+from __future__ import annotations
+
+import hashlib
+import ssl
+from collections.abc import Iterable
+
+from aiohttp import StreamReader
+
+from oned.net import tls
+
+HELLO = "/1/hello/"
+"""GET, followed by a fingerprint: does this server lead, and is that zone a member?
+
+It needs no certificate, since a handshake with an unknown one fails without saying why.
+"""
+
+CALL = "/1/call"
+"""POST, with a member's certificate: a ``Request`` and its ``Reply``."""
+
+JOIN = "/1/join"
+"""POST, without a certificate: an ``Application`` and its ``Admission``."""
+
+JOIN_BYTES = 16 * 1024
+
+UNKNOWN_OUTCOME = 500
+"""Every other status but 200 means that the request did not run."""
+
+
+def fingerprint(der: bytes) -> str:
+    return hashlib.sha256(der).hexdigest()
+
+
+async def read(stream: StreamReader, limit: int) -> bytearray | None:
+    """Read a whole body; None if it has more than ``limit`` bytes."""
+    body = bytearray()
+    async for chunk in stream.iter_any():
+        body += chunk
+        if len(body) > limit:
+            return None
+    return body
+
+
+def server_context(chain: bytes, trusted: Iterable[str]) -> ssl.SSLContext:
+    """Accept clients with one of the ``trusted`` certificates, and those that show none."""
+    context = _context(ssl.PROTOCOL_TLS_SERVER, chain, trusted)
+    context.verify_mode = ssl.CERT_OPTIONAL
+    context.num_tickets = 0  # A resumed session would skip the check.
+    return context
+
+
+def client_context(chain: bytes | None, trusted: str | None) -> ssl.SSLContext:
+    """Accept only a server with the ``trusted`` certificate. With None, the caller must check."""
+    context = _context(ssl.PROTOCOL_TLS_CLIENT, chain, [trusted] if trusted else [])
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_REQUIRED if trusted else ssl.CERT_NONE
+    return context
+
+
+def _context(protocol: int, chain: bytes | None, trusted: Iterable[str]) -> ssl.SSLContext:
+    context = ssl.SSLContext(protocol)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    if bundle := "".join(trusted):
+        context.load_verify_locations(cadata=bundle)
+    if chain is not None:
+        tls.load_chain_from_memory(context, chain)
+    return context

@@ -1,0 +1,138 @@
+"""The API methods of federation, which only the group oneadmin may call."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error, unauthorized
+from oned.model.calls.registry import Registry, Where, boolean, integer, string
+from oned.model.federation import membership
+from oned.model.federation.joining import Token
+from oned.model.federation.membership import Role
+from oned.model.pools import xml
+from oned.model.zones import Zone
+from oned.resources.federation import admission, overview, promotion, roles, settings, status
+
+TOKEN_SECONDS_MAX = 7 * 86400
+
+_RIGHTS = ("group oneadmin",)
+
+
+def register(registry: Registry) -> None:
+    with registry.since(membership.LEVEL):
+        for name, handler, parameters, summary in (
+            (
+                *("invite", _invite, (string("name"), integer("seconds"))),
+                "Make a token with which a zone joins; this zone becomes the master",
+            ),
+            (
+                *("join", _join, (string("token", secret=True), string("password", secret=True))),
+                "Make this zone a slave, given oneadmin's password in the master; answers its ID",
+            ),
+            ("leave", _leave, (), "Make this zone stand alone"),
+            ("expel", _expel, (integer("zone_id"),), "In the master: remove a zone"),
+            ("promote", _promote, (boolean("force"),), "Ask for the master's role, or take it"),
+            ("dismiss", status.dismiss_lost_writes, (), "Forget the reported lost changes"),
+        ):
+            registry.write(
+                f"one.federation.{name}",
+                _for_admins(handler),
+                *parameters,
+                when_disabled=True,
+                rights=_RIGHTS,
+                summary=f"{summary} (not in OpenNebula)",
+            )
+        for name, read, summary in (
+            ("status", _status, "The zone's role, and the lag of each zone"),
+            ("report", _report, "Changes that a forced promotion lost, and objects without owner"),
+        ):
+            registry.read(
+                f"one.federation.{name}",
+                _for_admins(read),
+                where=Where.LEADER,
+                rights=_RIGHTS,
+                summary=f"{summary}, as XML (not in OpenNebula)",
+            )
+
+
+def _for_admins(handler: Callable[..., Any]) -> Callable[..., Any]:
+    def checked(call: Call, *arguments: object) -> Any:
+        if not call.caller.is_admin:
+            raise unauthorized(call.caller.uid, f"Only the {_RIGHTS[0]} may manage the federation")
+        return handler(call, *arguments)
+
+    return checked
+
+
+def _invite(call: Call, name: str, seconds: int) -> str:
+    if not 0 < seconds <= TOKEN_SECONDS_MAX:
+        raise action_error(f"A token is valid for 1 to {TOKEN_SECONDS_MAX} seconds")
+    return str(admission.invite(call, name, seconds))
+
+
+def _join(call: Call, text: str, password: str) -> int:
+    try:
+        token = Token.parse(text)
+    except ValueError:
+        raise action_error(
+            "This is no token: copy the whole line that 'onezone federation invite' printed"
+        ) from None
+    call.effect = admission.apply(call, token, password)
+    return call.zone_id
+
+
+def _leave(call: Call) -> int:
+    roles.leave(call)
+    _check_settings(call, Role.STANDALONE)
+    return call.zone_id
+
+
+def _expel(call: Call, zone_id: int) -> int:
+    roles.expel(call, zone_id)
+    return zone_id
+
+
+def _promote(call: Call, force: bool) -> int:
+    if call.membership.role is not Role.MASTER:  # The call may be a repetition.
+        promotion.promote(call, force=force)
+        _check_settings(call, Role.MASTER)
+    return call.zone_id
+
+
+def _check_settings(call: Call, role: Role) -> None:
+    """Refuse a role with which this server would not start again."""
+    if problem := settings.contradiction(call.config, call.zone_id, role):
+        raise action_error(f"Edit oned.conf on all servers, and restart them first. {problem}")
+
+
+def _status(call: Call) -> str:
+    own, live = status.read(call.reader, call.now), call.reader.observed.federation() or {}
+    fields = {
+        "role": own.role,
+        "zone_id": own.zone_id,
+        "master_id": own.master_id,
+        "epoch": own.epoch,
+        "index": own.sequence,
+        "copying": int(own.is_copying),
+        "promoting": int(own.is_promoting),
+        "promotion_error": own.promotion_error,
+        "lost_writes": own.lost_writes,
+        "error": xml.printable(live.get("error") or ""),
+    }
+    addresses = {each.zone_id: each.addresses for each in own.members}
+    zones = []
+    for each in overview.zones(live) if live else ():
+        zone = call.peek(Zone, each.id)
+        known = {name: value for name, value in each._asdict().items() if value is not None}
+        named = {"name": zone.name if zone else "", "addresses": addresses.get(each.id, "")}
+        zones.append(xml.record("ZONE", known | named))
+    end = "</FEDERATION>"
+    return xml.record("FEDERATION", fields).removesuffix(end) + "".join(zones) + end
+
+
+def _report(call: Call) -> str:
+    lost = (xml.record("LOST_WRITE", it._asdict()) for it in status.lost_writes(call.reader))
+    orphans = (xml.record("ORPHAN", it._asdict()) for it in status.orphans(call.reader))
+    return f"<REPORT>{''.join(lost)}{''.join(orphans)}</REPORT>"

@@ -1,0 +1,44 @@
+"""What the FEDERATION vector of oned.conf means for a zone."""
+
+from __future__ import annotations
+
+from urllib.parse import urlsplit
+
+from oned.config import Config
+from oned.config.kinds import HostPorts, is_host
+from oned.model.calls.call import Call
+from oned.model.federation.membership import Role
+from oned.model.zones import LOCAL_ZONE, Zone
+
+
+def addresses(call: Call) -> tuple[str, ...]:
+    """Where other zones reach this one: as configured, or else at the hosts of its servers."""
+    settings, zone = call.config.federation, call.view(Zone, call.zone_id)
+    if settings.addresses:
+        return settings.addresses
+    urls = [server["ENDPOINT"] for server in zone.servers.values()]
+    hosts = filter(is_host, map(_host, urls or [zone.template.get("ENDPOINT")]))
+    found = (f"[{host}]" if ":" in host else host for host in dict.fromkeys(hosts))
+    return tuple(f"{host}:{settings.port}" for host in found)[: HostPorts.MOST]
+
+
+def _host(url: str) -> str:
+    try:
+        return urlsplit(url).hostname or ""
+    except ValueError:
+        return ""
+
+
+def contradiction(config: Config, zone_id: int, role: Role) -> str:
+    """Say how oned.conf contradicts a zone with this ID and role; empty if it fits.
+
+    The values that earlier releases accepted fit every zone, so that no file has to be edited.
+    """
+    mode, wanted = config.federation.mode, config.federation.zone_id
+    if (mode != "SLAVE" and wanted == LOCAL_ZONE) or (mode, wanted) == (role.upper(), zone_id):
+        return ""
+    return (
+        f"{config.path}: FEDERATION has MODE = {mode} and ZONE_ID = {wanted}, which contradicts a"
+        f" {role} zone with the ID {zone_id}. Set ZONE_ID = {LOCAL_ZONE} and MODE = STANDALONE,"
+        " which fit every zone: 'onezone federation' changes its role and ID"
+    )

@@ -1,0 +1,121 @@
+"""Two zones of one real server each, from the refusals of a join to an expulsion."""
+
+from __future__ import annotations
+
+import re
+import socket
+import time
+import urllib.request
+from dataclasses import replace
+
+import pytest
+
+from oned.cli.client import ApiError, Client
+from oned.config import load_config
+from oned.model.federation.joining import Token
+from tests.oned.processes.federated import Zone, until
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
+
+
+@pytest.fixture
+def zones(tmp_path):
+    made = Zone(tmp_path / "west", 1), Zone(tmp_path / "east", 1)
+    try:
+        for zone in made:
+            zone.up()
+        yield made
+    finally:
+        for zone in made:
+            if (zone.directory / "zone.json").exists():
+                zone.down()
+
+
+def conf(zone: Zone):
+    return zone.directory / "server-0" / "oned.conf"
+
+
+def listens(zone: Zone) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", load_config(conf(zone)).federation.port)) == 0
+
+
+def refusal(zone: Zone, method: str, *parameters) -> str:
+    with pytest.raises(ApiError) as caught:
+        zone.call(method, *parameters)
+    return str(caught.value)
+
+
+def check(zone: Zone, vector: str, code: int) -> str:
+    """Run ``oned check`` on the zone's database, with another FEDERATION vector."""
+    path = conf(zone).with_name("other.conf")
+    path.write_text(f"FEDERATION = [ SERVER_ID = AUTO, {vector} ]\n{conf(zone).read_text()}")
+    variables = {"ONED_VAR": str(path.with_name("var")), "ONED_SERVER_NAME": "server-0"}
+    return zone.run("oned", "check", "-c", path, code=code, **variables)
+
+
+def expect_refused_joins(master: Zone, slave: Zone) -> None:
+    assert not listens(master)
+    password = master.session.partition(":")[2]
+    expired, token = (
+        Token.parse(master.call("federation.invite", *it)) for it in (("old", 1), ("east", 600))
+    )
+    until(lambda: listens(master))
+    time.sleep(2)
+    before = [zone.status(zone.leader())["log_index"] for zone in (master, slave)]
+    for given, said in (
+        ((str(token)[:-9], password), "This is no token"),
+        ((str(replace(token, secret="0" * 32)), password), "does not know this token"),
+        ((str(expired), password), "expired"),
+        ((str(replace(token, fingerprint="0" * 64)), password), "a foreign certificate"),
+        ((str(token), "wrong"), "oneadmin has another password in the master"),
+    ):
+        assert said in refusal(slave, "federation.join", *given)
+    assert [zone.status(zone.leader())["log_index"] for zone in (master, slave)] == before
+
+    user = slave.call("user.allocate", "own", "secret", "")
+    assert "own" in refusal(slave, "federation.join", str(token), password)
+    with pytest.raises(ApiError, match="Only the group oneadmin"):
+        Client(slave.leader()["endpoint"], "own:secret").call("one.federation.invite", "x", 60)
+    slave.call("user.delete", user)
+    assert "contradicts a standalone zone" in check(slave, "MODE = SLAVE, ZONE_ID = 100", 1)
+    assert (slave.role(), listens(slave)) == ("standalone", False)
+
+
+def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
+    master, slave = zones
+    master.call("user.allocate", "alice", "secret", "")
+    expect_refused_joins(master, slave)
+
+    token = master.run("onezone", "federation", "invite", "east").strip()
+    join = ("onezone", "federation", "join", "--master-auth", master.directory / "one_auth")
+    own = slave.session
+    # The second time as if the command had died before it wrote the file.
+    for argument in ("-", token):
+        (slave.directory / "one_auth").write_text(own)
+        assert "Zone 100 is a slave" in slave.run(*join, argument, stdin=token)
+        assert slave.session == master.session
+    assert slave.users() == ["alice", "oneadmin", "serveradmin"]
+    files = [zone.directory / "server-0/var/.one/sunstone_auth" for zone in zones]
+    until(lambda: files[0].read_text() == files[1].read_text())
+    for fitting in ("MODE = SLAVE, ZONE_ID = 100", "MODE = MASTER, ZONE_ID = 0"):
+        check(slave, fitting, 0)
+    assert "contradicts a slave zone with the ID 100" in check(slave, "MODE=SLAVE, ZONE_ID=7", 1)
+
+    master.run("oneuser", "create", "bob", "secret", "--zone", "east")
+    assert master.users() == slave.users() == ["alice", "bob", "oneadmin", "serveradmin"]
+    (index,) = master.texts("FEDLOG_INDEX", "zone.raftstatus")
+    assert len(re.findall(rf"/RPC2 +{index} +on", master.run("onezone", "list"))) == 2
+    assert re.search(r"100 east +slave", master.run("onezone", "federation", "status"))
+    with urllib.request.urlopen(slave.leader()["admin_endpoint"] + "/metrics") as answer:
+        assert b'oned_federation_role{role="slave"} 1.0' in answer.read()
+
+    assert "--yes" in slave.run("onezone", "federation", "promote", "--force", code=255)
+    assert "Zone 100 is the master" in slave.run("onezone", "federation", "promote")
+    until(lambda: master.role() == "slave")
+    slave.run("onezone", "federation", "expel", "0")
+    until(lambda: "not a member" in "".join(master.texts("ERROR", "federation.status")))
+    assert "Zone 0 stands alone" in master.run("onezone", "federation", "leave")
+    master.call("user.allocate", "carol", "secret", "")
+    until(lambda: not listens(master))
+    assert "carol" not in slave.users()
