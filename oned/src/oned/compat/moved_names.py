@@ -20,6 +20,7 @@ NAMES = {
     "oned.agent.storage:PooledStore": "oned.agent.storage:VmStorage",
     "oned.agent.storage:image_content": "oned.compat.storage:image_content",
     "oned.agent.system:MB": "oned.agent.protocol.disks:MB",
+    "oned.api.channels.onegate.messages:Refusal": "oned.api.channels.http_access:Refusal",
     "oned.api.dispatcher:CALLS_EACH": "oned.api.steps.authenticate:CALLS_EACH",
     "oned.api.dispatcher:Flow": "oned.api.dispatcher:Dispatcher",
     "oned.api.dispatcher:LEADERLESS_SECONDS": "oned.api.freshness:LEADERLESS_SECONDS",

@@ -15,7 +15,6 @@ Secrets are compared in constant time, and never stored: the caches use a keyed 
 from __future__ import annotations
 
 import base64
-import binascii
 import hashlib
 import hmac
 import math
@@ -26,6 +25,7 @@ from dataclasses import dataclass, field
 
 import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.padding import PKCS7
 
 from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account_name
 from oned.api.logins.throttle import FREE, Guesses
@@ -50,7 +50,7 @@ USERS_MAX = 4096
 
 _SESSION_LENGTH_MAX = 4096
 _SHA1_LENGTH = 40
-_BLOCK_BITS = 128
+_PADDING = PKCS7(algorithms.AES.block_size)
 _EGID = re.compile("-1|[0-9]{1,10}")
 
 
@@ -377,17 +377,11 @@ def open_cipher_token(stored: str, token: str, prefix: str) -> int | None:
     The AES key is the first 32 characters of the service's ``stored`` password, and the
     initialisation vector its first 16. The plaintext is ``prefix:<expiration>``.
     """
-    key = stored.encode()
     try:
-        sealed = base64.b64decode(token, validate=False)
-        cipher = Cipher(algorithms.AES(key[:32]), modes.CBC(key[:16]))
-        decryptor = cipher.decryptor()
-        padded = decryptor.update(sealed) + decryptor.finalize()
-        count = padded[-1]
-        if not 1 <= count <= _BLOCK_BITS // 8 or padded[-count:] != bytes([count]) * count:
-            return None
-        text = padded[:-count].decode()
-    except (ValueError, binascii.Error, IndexError):
+        decryptor, unpadder = _cipher(stored).decryptor(), _PADDING.unpadder()
+        padded = decryptor.update(base64.b64decode(token)) + decryptor.finalize()
+        text = (unpadder.update(padded) + unpadder.finalize()).decode()
+    except ValueError:
         return None
     start, _, expiration = text.rpartition(":")
     if not hmac.compare_digest(start.encode(), prefix.encode()) or not expiration.isdecimal():
@@ -397,9 +391,11 @@ def open_cipher_token(stored: str, token: str, prefix: str) -> int | None:
 
 def seal_cipher_token(stored: str, prefix: str, expires: int) -> str:
     """Create a token as a service does: see ``open_cipher_token``."""
+    encryptor, padder = _cipher(stored).encryptor(), _PADDING.padder()
+    padded = padder.update(f"{prefix}:{expires}".encode()) + padder.finalize()
+    return base64.b64encode(encryptor.update(padded) + encryptor.finalize()).decode()
+
+
+def _cipher(stored: str) -> Cipher[modes.CBC]:
     key = stored.encode()
-    plain = f"{prefix}:{expires}".encode()
-    count = _BLOCK_BITS // 8 - len(plain) % (_BLOCK_BITS // 8)
-    encryptor = Cipher(algorithms.AES(key[:32]), modes.CBC(key[:16])).encryptor()
-    sealed = encryptor.update(plain + bytes([count]) * count) + encryptor.finalize()
-    return base64.b64encode(sealed).decode()
+    return Cipher(algorithms.AES(key[:32]), modes.CBC(key[:16]))

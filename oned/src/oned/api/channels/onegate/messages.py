@@ -16,11 +16,3 @@ class Request(Struct, frozen=True):
 class Reply(Struct, frozen=True):
     status: int
     text: str = ""
-
-
-class Refusal(Exception):
-    """Ends a request with an HTTP error."""
-
-    def __init__(self, status: int, text: str) -> None:
-        super().__init__(text)
-        self.reply = Reply(status, text)

@@ -8,8 +8,9 @@ from dataclasses import replace
 
 import msgspec
 
+from oned.api.channels.http_access import Refusal
 from oned.api.channels.onegate import updates
-from oned.api.channels.onegate.messages import Refusal, Reply, Request
+from oned.api.channels.onegate.messages import Reply, Request
 from oned.api.channels.onegate.views import Json, Views
 from oned.api.dispatcher import Dispatcher
 from oned.api.freshness import REMOVED, Tables
@@ -62,7 +63,7 @@ class Routes:
                 else Reply(503, failures.NO_LEADER)
             )
         except Refusal as refusal:
-            return refusal.reply
+            return Reply(refusal.status, str(refusal))
         except Failure as failure:
             return Reply(_STATUS.get(failure.code, 500), failure.text)
         except TemplateError as error:

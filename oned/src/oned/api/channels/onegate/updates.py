@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from oned.api.channels.onegate.messages import Refusal
+from oned.api.channels.http_access import Refusal
 from oned.config import Config
 from oned.errors import TemplateError
 from oned.resources.vms import attributes

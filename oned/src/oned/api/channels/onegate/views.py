@@ -8,7 +8,7 @@ from typing import Any, TypeAlias, cast
 
 from lxml import etree
 
-from oned.api.channels.onegate.messages import Refusal
+from oned.api.channels.http_access import Refusal
 from oned.api.services import Services
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
