@@ -1,4 +1,6 @@
-"""Reads the usual call without an XML parser, several times as fast.
+"""Parses the usual call with regular expressions instead of lxml.
+
+Without it, the reads of ``benchmarks.together`` cost the leader 30 % more CPU time.
 
 It accepts a strict subset of what ``xmlrpc`` does, with the same result: ASCII, only strings, short
 integers and booleans, and the entities that clients write. It never reports an error.

@@ -1,4 +1,7 @@
-"""Reads the usual body of a simple kind with one regular expression instead of an XML parser."""
+"""Reads the usual body of a simple kind with one regular expression instead of an XML parser.
+
+Without it, the writes of 64 clients in ``benchmarks.together`` cost the leader 15 % more CPU time.
+"""
 
 from __future__ import annotations
 
