@@ -1,6 +1,6 @@
 """The backend for Ceph: disks and images are RBD images, which all hosts reach.
 
-``facet`` has its primitives, and ``linux`` implements them. Nothing outside imports this folder.
+``facet`` has its primitives, and ``linux`` implements them.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Images and disks as RBD images in a Ceph pool, under OpenNebula's names.
 
-A VM's other files are in a directory on its host. Nothing outside imports this folder.
+A VM's other files are in a directory on its host.
 """
 
 from __future__ import annotations
