@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import AGENT, ATTEMPT, CONTROLLER, DISKS, FENCE, JOURNAL, MACHINES
+from proof.mutants.faults import AGENT, ATTEMPT, CONTROLLER, DISKS, JOURNAL, LEADER_TOKEN, MACHINES
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 
 MUTANTS = (
     Mutant(
         "lower-term-accepted",
         "A host rejects a leader of a lower term.",
-        (Edit(FENCE, 'term < stored["term"]', "term < 0"),),
+        (Edit(LEADER_TOKEN, 'term < stored["term"]', "term < 0"),),
         runs=CLOUD,
     ),
     Mutant(
@@ -21,7 +21,7 @@ MUTANTS = (
     Mutant(
         "restored-zone-rejected",
         "A host accepts a restored zone, whose term may be lower.",
-        (Edit(FENCE, 'history == stored["history"] and term', "term"),),
+        (Edit(LEADER_TOKEN, 'history == stored["history"] and term', "term"),),
         runs=CLOUD,
     ),
     Mutant(
@@ -29,7 +29,7 @@ MUTANTS = (
         "A host that obeys a restored zone rejects the former one.",
         (
             Edit(
-                FENCE,
+                LEADER_TOKEN,
                 'raise Stale("The zone was restored, and the host obeys the restored zone")',
                 "pass",
             ),
@@ -39,7 +39,7 @@ MUTANTS = (
     Mutant(
         "token-checked-only-on-arrival",
         "A host checks the token again just before it starts a domain.",
-        (Edit(ATTEMPT, "        await self.fence.check()\n", ""),),
+        (Edit(ATTEMPT, "        await self.leader.check()\n", ""),),
         runs="resume/leader-killed",
     ),
     Mutant(
@@ -57,7 +57,7 @@ MUTANTS = (
     Mutant(
         "each-term-has-its-own-lock",
         "A new leader's agent waits for what an older term still runs.",
-        (Edit(JOURNAL, "{self._locks}.work", "{self._locks}.{self._fence.token}"),),
+        (Edit(JOURNAL, "{self._locks}.work", "{self._locks}.{self._leader.token}"),),
         runs="resume/leader-killed",
     ),
     Mutant(

@@ -12,7 +12,7 @@ from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncer
 from oned.agent.execution import journal
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.execution.journal import Journal
-from oned.agent.execution.leader_token import Fence
+from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import Mounts
 from oned.agent.facets.devices import DEVICES
 from oned.agent.guests import machines
@@ -39,21 +39,21 @@ class Agent:
 
     def __init__(self, system: System, token: Token) -> None:
         self._system = system
-        self._fence = Fence(system, journal.directory(system), token)
+        self._leader = LeaderToken(system, journal.directory(system), token)
         self._mounts = Mounts(system)
 
     async def accept(self) -> None:
         """Store the leader's token. Call this first."""
         for name in ("orders", "locks"):
             await self._system.make_directory(f"{journal.directory(self._system)}/{name}")
-        await self._fence.accept()
+        await self._leader.accept()
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
         """Carry out an order, wait for the agent that does, or repeat its result.
 
         Cancelling this is like a crash: let it finish when the connection is lost.
         """
-        record = Journal(self._system, self._fence, order)
+        record = Journal(self._system, self._leader, order)
         await record.receive()
         deadline, shown = clock() + order["timeout_seconds"] + _GRACE_SECONDS, ""
         while (result := await record.result()) is None:
@@ -68,7 +68,7 @@ class Agent:
             if clock() > deadline:
                 raise Unavailable("Earlier work does not end. To find it, run on the host: lslocks")
             await asyncio.sleep(POLL_SECONDS)
-            await self._fence.check()
+            await self._leader.check()
         return result
 
     async def _attempt(
@@ -78,7 +78,7 @@ class Agent:
         if entry["result"] is not None:
             return entry["result"]
         attempt = Attempt(
-            self._system, self._mounts, self._fence, record, order, entry, lock, progress
+            self._system, self._mounts, self._leader, record, order, entry, lock, progress
         )
         machine = cast("Machine | None", order["work"].get("machine"))
         try:
@@ -93,12 +93,12 @@ class Agent:
         return result
 
     async def ask(self, query: Query) -> Result:
-        await self._fence.check()
+        await self._leader.check()
         try:
             if query["query"] == "command":
                 return await guest_commands.status(self._mounts, query)
             if query["query"] == "enforce":
-                return await firewall.enforce(self._system, self._fence, query)
+                return await firewall.enforce(self._system, self._leader, query)
             if query["query"] == "footprints":
                 xml = self._system.facet(DEVICES).domain_xml
                 found = {it: footprints.parse(await xml(it)) for it in query["uuids"]}
@@ -115,7 +115,7 @@ class Agent:
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
         """A report at once, at each interval, and when the domains change."""
-        return Reporter(self._mounts, self._fence, datastores).stream(hypervisor, interval_seconds)
+        return Reporter(self._mounts, self._leader, datastores).stream(hypervisor, interval_seconds)
 
 
 async def _outcome(attempt: Attempt) -> Result:

@@ -10,7 +10,7 @@ from posixpath import basename
 from oned.agent import storage
 from oned.agent.errors import Failed, Stalled, Unavailable
 from oned.agent.execution.attempt import clock
-from oned.agent.execution.leader_token import Fence
+from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.guests import halts
 from oned.agent.guests.watch import DomainWatch
@@ -29,19 +29,19 @@ async def measure(mounts: Mounts, query: Measure) -> Result:
 
 
 class Reporter:
-    def __init__(self, mounts: Mounts, fence: Fence, datastores: str) -> None:
+    def __init__(self, mounts: Mounts, leader: LeaderToken, datastores: str) -> None:
         self._system = mounts.system
         self._mounts = mounts
-        self._fence = fence
+        self._leader = leader
         self._datastores = datastores
-        self._resumer = halts.Resumer(mounts, fence, datastores)
+        self._resumer = halts.Resumer(mounts, leader, datastores)
 
     async def stream(
         self, hypervisor: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
         watch = DomainWatch(self._system)
         while True:
-            await self._fence.check()
+            await self._leader.check()
             due = clock() + interval_seconds
             host = await self._describe(hypervisor)
             await watch.may_have_changed()

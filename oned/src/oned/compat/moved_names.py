@@ -7,6 +7,7 @@ NAMES = {
     "oned.agent.actions.checkpoint:Verb": "oned.agent.protocol.guests:CheckpointVerb",
     "oned.agent.actions.system_snapshots:Verb": "oned.agent.protocol.system_snapshots:Verb",
     "oned.agent.backups.tracking:TrackedRbd": "oned.agent.storage.ceph.backups:TrackedRbd",
+    "oned.agent.execution.leader_token:Fence": "oned.agent.execution.leader_token:LeaderToken",
     "oned.agent.facets.tpms:TPM_STATE": "oned.agent.protocol.devices:TPM_STATE",
     "oned.agent.facets.tpms:tpm_socket": "oned.agent.protocol.devices:tpm_socket",
     "oned.agent.formats.iso:DEPTH_MAX": "oned.agent.protocol.context_cd:DEPTH_MAX",

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from oned.agent.errors import Failed, Superseded
 from oned.agent.execution.journal import Entry, Journal
-from oned.agent.execution.leader_token import Fence
+from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import Mounts
 from oned.agent.protocol import Order
 from oned.agent.system import Lock, System
@@ -35,7 +35,7 @@ class Attempt:
 
     system: System
     mounts: Mounts
-    fence: Fence
+    leader: LeaderToken
     journal: Journal
     order: Order
     entry: Entry
@@ -69,7 +69,7 @@ class Attempt:
         for guard in list(self.guards.values()):
             await guard()
         await self._check_sequence()
-        await self.fence.check()
+        await self.leader.check()
 
     async def pause(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

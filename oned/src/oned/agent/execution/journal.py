@@ -14,7 +14,7 @@ from urllib.parse import quote
 
 from oned.agent import files
 from oned.agent.errors import AgentError, Failed
-from oned.agent.execution.leader_token import Fence
+from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.protocol import Order, Result
 from oned.agent.system import Lock, System
 
@@ -72,9 +72,9 @@ def cancelled() -> Result:
 class Journal:
     """One order's view of its subject's file. Only the last order in the file may act."""
 
-    def __init__(self, system: System, fence: Fence, order: Order) -> None:
+    def __init__(self, system: System, leader: LeaderToken, order: Order) -> None:
         self._system = system
-        self._fence = fence
+        self._leader = leader
         self._order = order
         self._path = f"{directory(system)}/orders/{quote(name_of(order), safe='')}.json"
         self._locks = lock_path(system, name_of(order))
@@ -86,13 +86,13 @@ class Journal:
     async def receive(self) -> None:
         """Record the order, unless it is a repetition or comes after a later one."""
         async with self._edit() as entries:
-            await self._fence.check()
+            await self._leader.check()
             if self._is_sequence_used(entries):
                 return
             if entry := self._find(entries):
                 # It was open in the backup from which the zone was restored.
                 entries.remove(entry)
-                entry["history"] = self._fence.token["history"]
+                entry["history"] = self._leader.token["history"]
                 if entry["result"] and entry["result"]["outcome"] == "cancelled":
                     entry["result"] = None
             else:
@@ -156,7 +156,7 @@ class Journal:
         return Entry(
             id=self._order["id"],
             action=self._order["work"]["action"],
-            history=self._fence.token["history"],
+            history=self._leader.token["history"],
             sequence=self._order["sequence"],
             state="received",
             first=first,
@@ -169,12 +169,12 @@ class Journal:
     def _advance(self, entry: Entry, state: State) -> None:
         entry["state"] = state
         now = round(self._system.now(), 3)
-        entry["events"].append(Event(state=state, term=self._fence.token["term"], time=now))
+        entry["events"].append(Event(state=state, term=self._leader.token["term"], time=now))
         del entry["events"][1:-_KEPT_EVENTS]
 
     def _is_sequence_used(self, entries: list[Entry]) -> bool:
         """Each history counts for itself: a restored zone repeats sequence numbers."""
-        history, sequence = self._fence.token["history"], self._order["sequence"]
+        history, sequence = self._leader.token["history"], self._order["sequence"]
         return any(one["history"] == history and one["sequence"] >= sequence for one in entries)
 
     def _find(self, entries: list[Entry]) -> Entry | None:

@@ -14,7 +14,7 @@ class _Stored(Token):
     retired: list[str]
 
 
-class Fence:
+class LeaderToken:
     """Compares one leader's token with the highest that the host has seen."""
 
     def __init__(self, system: System, directory: str, token: Token) -> None:

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution.attempt import Attempt, clock
-from oned.agent.execution.leader_token import Fence
+from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import Mounts
 from oned.agent.protocol import HALTED, Machine, Report
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR
@@ -47,9 +47,9 @@ async def wake(attempt: Attempt, machine: Machine) -> None:
 class Resumer:
     """Resumes guests after a full disk. That starts no domain, so it needs no order or lock."""
 
-    def __init__(self, mounts: Mounts, fence: Fence, datastores: str) -> None:
+    def __init__(self, mounts: Mounts, leader: LeaderToken, datastores: str) -> None:
         self._mounts = mounts
-        self._fence = fence
+        self._leader = leader
         self._datastores = datastores
         self._backoffs: dict[str, tuple[float, float]] = {}
         """By UUID: when the next attempt is due, and the pause before it."""
@@ -64,7 +64,7 @@ class Resumer:
                 continue
             pause = min(max(2 * pause, first), longest)
             self._backoffs[uuid] = clock() + pause, pause
-            await self._fence.check()
+            await self._leader.check()
             with suppress(Failed, Unavailable):  # The reports continue to show it as paused.
                 await self._mounts.system.resume_domain(uuid, IO_ERROR)
             return

@@ -10,7 +10,7 @@ from typing import TypedDict
 from oned.agent import files
 from oned.agent.errors import AgentError
 from oned.agent.execution import journal
-from oned.agent.execution.leader_token import Fence
+from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.facets.packet_filter import PACKET_FILTER
 from oned.agent.protocol import Nic, Result, Token
 from oned.agent.protocol.rulesets import Enforce, Ruleset
@@ -29,17 +29,17 @@ class _Record(TypedDict):
     zones: dict[str, int]
 
 
-async def enforce(system: System, fence: Fence, query: Enforce) -> Result:
+async def enforce(system: System, leader: LeaderToken, query: Enforce) -> Result:
     """Store a rule set and load it. If loading fails, the former rules stay in force."""
     async with files.locked(system, _path(system, "lock")) as lock:
-        await fence.check()
+        await leader.check()
         old, ruleset = await _read(system), query["ruleset"]
-        if old and old["token"] == fence.token and old["serial"] > query["serial"]:
+        if old and old["token"] == leader.token and old["serial"] > query["serial"]:
             return {"outcome": "cancelled"}
         if old:
             ruleset = _with_strays(system, ruleset, old["ruleset"])
         zones = _zones(ruleset, old["zones"] if old else _zones_in_use(system, query))
-        new = _Record(token=fence.token, serial=query["serial"], ruleset=ruleset, zones=zones)
+        new = _Record(token=leader.token, serial=query["serial"], ruleset=ruleset, zones=zones)
         if new != old:
             await _write(system, new)
         await system.facet(PACKET_FILTER).load(ruleset, zones, lock)

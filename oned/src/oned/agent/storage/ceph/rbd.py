@@ -35,7 +35,7 @@ class RbdImage:
         self.cluster = attempt.system.facet(CEPH)(cluster_of(location), attempt.lock)
         self._attempt = attempt
         subject = location.get("owner", attempt.order["subject"])
-        self._zone = attempt.fence.token["history"].partition(".")[0]
+        self._zone = attempt.leader.token["history"].partition(".")[0]
         self._owner = f"{self._zone} {subject}"
         self._partial = f"{self.name}.part-{subject}"
         self._reverting = f"{_REVERTING}{self.name}"  # with the name, since copies inherit keys

@@ -31,7 +31,7 @@ class RbdVolume(Volume):
         self._name, self._cluster = self._image.name, self._image.cluster
         self._is_link = disk.get("kind") == "link"
         # A restored zone repeats epochs, and a persistent image passes from VM to VM.
-        history = sha256(attempt.fence.token["history"].encode()).hexdigest()[:12]
+        history = sha256(attempt.leader.token["history"].encode()).hexdigest()[:12]
         self._prefix = f"{_EPOCH}{attempt.order['subject']}.{history}."
 
     async def create(self) -> None:

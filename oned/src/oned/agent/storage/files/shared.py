@@ -24,7 +24,9 @@ class SharedStore(LocalStore):
     def __init__(self, attempt: Attempt, machine: Machine) -> None:
         self._epoch = machine["epoch"]
         # Each history counts for itself, because a restored zone repeats epochs.
-        self._prefix = f".epoch-{sha256(attempt.fence.token['history'].encode()).hexdigest()[:12]}-"
+        self._prefix = (
+            f".epoch-{sha256(attempt.leader.token['history'].encode()).hexdigest()[:12]}-"
+        )
         self._datastore = dirname(machine["directory"])
         super().__init__(attempt, machine)
         attempt.guards[self._directory] = lambda: self._check_epoch(self._directory)
