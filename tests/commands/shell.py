@@ -25,7 +25,7 @@ COMMON = {
     "onedb": ("--verbose",),
     "oned": (),
 }
-"""By program: the options that are added to the first run of each command."""
+"""By program: the options that are added to the first run of each command, except ``--zone``."""
 
 _BUSY = {
     "vmpool.info": "VM[STATE=1 or STATE=10 or STATE=3 and LCM_STATE!=3]",
@@ -97,7 +97,7 @@ class Shell(ExitStack):
         self._seen.add(path)
         known = set().union(*script.options(command))
         values = {"--user": "oneadmin", "--password": "$PASSWORD", "--endpoint": "$ONE_XMLRPC"}
-        known.discard("--zone")  # It costs a call, and scripts/federation.txt has its run.
+        known.discard("--zone")  # It would override --endpoint. federation.txt has its run.
         added = [it for it in COMMON.get(path.split()[0], COMMON["*"]) if it in known]
         options = " ".join(f"{it}={values[it]}" if it in values else it for it in added)
         return text.replace(path, f"{path} {os.path.expandvars(options)}", 1)

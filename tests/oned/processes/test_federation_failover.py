@@ -73,6 +73,19 @@ def test_each_acknowledged_user_exists_once_in_both_zones(zones):
     assert acknowledged.items() <= set(found)
 
 
+def test_commands_know_the_id_of_a_slave(zones, tmp_path):
+    master, slave = zones
+    leader = slave.leader()
+    own = slave.directory / leader["name"]
+    server = {"ONED_VAR": str(own / "var"), "ONED_SERVER_NAME": leader["name"]}
+    follower = next(it["endpoint"] for it in slave.listed() if it != leader)
+    assert master.run("onezone", "show", "zone-2").count(" follower ") == 2
+    slave.run("onedb", "fsck", "--repair", "--endpoint", follower, "--backup", tmp_path / "a.bck")
+    slave.run("onedb", "verify", tmp_path / "a.bck", "--start", "--scratch", tmp_path)
+    slave.run("oned", "drain", "--config", own / "oned.conf", "--timeout", 20, **server)
+    assert slave.leader()["name"] != leader["name"]
+
+
 def test_a_slave_runs_vms_without_its_master_and_takes_over_by_force(zones):
     master, slave = zones
     slave.down()

@@ -112,7 +112,7 @@ class Port:
             self._is_stale.clear()
             try:
                 error = await self._listen_if_needed()
-            except OnedError as failed:  # The database cannot be read.
+            except (OnedError, OSError, ValueError) as failed:  # of the database, or a certificate
                 error = str(failed)
             if error and error != self._error:
                 _log.warning("other zones cannot call this one", error=error)

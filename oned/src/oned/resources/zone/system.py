@@ -9,6 +9,7 @@ from oned.constants import OPENNEBULA_VERSION
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, Where
+from oned.model.zones import Zone
 from oned.template import Attribute, Template, Value, Vector
 
 _MASKS = dict.fromkeys(("BACKEND", "SERVER", "USER", "PASSWD", "DB_NAME"), "***") | {"PORT": "0"}
@@ -39,6 +40,12 @@ def _config(call: Call) -> str:
     for attribute in driver_defaults():
         if attribute.name not in call.config.attributes:
             template.add(attribute.name, attribute.value)
+    if (own := call.membership).epoch or own.zone_id:
+        # Clients take the zone's ID and role from here, whatever oned.conf says.
+        stored = {"MODE": own.role.upper(), "ZONE_ID": str(own.zone_id)}
+        if own.epoch and own.is_slave and (master := call.peek(Zone, own.epoch.master.zone_id)):
+            stored["MASTER_ONED"] = master.template.get("ENDPOINT")
+        template.set("FEDERATION", Vector({**(template.vector("FEDERATION") or {}), **stored}))
     if call.caller.gid != ONEADMIN:
         template = Template.stored(Attribute(name, _masked(name, it)) for name, it, _ in template)
     return template.to_xml("OPENNEBULA_CONFIGURATION")

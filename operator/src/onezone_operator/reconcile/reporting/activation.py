@@ -16,6 +16,5 @@ def advice(diagnosis: Diagnosis) -> str:
     """Say why the leader's zone is inactive, and what activates it."""
     leader = diagnosis.leader
     if leader is None or not leader.activation_advice:
-        own = f"activate {leader.zone_id if leader else 0}"
-        return f"The imported zone is {ADVICE.replace('activate 0', own)}"
+        return f"The imported zone is {ADVICE}"
     return leader.activation_advice.replace("'onezone ", f"'kubectl exec {leader.name} -- onezone ")

@@ -70,8 +70,12 @@ def _add_zone_status(session: Session, zones: Sequence[_Element]) -> None:
 def _add_server_status(session: Session, zones: Sequence[_Element]) -> None:
     """Add to each zone the status of its servers."""
     for zone in zones:
-        add_status(session.client, zone.findall("SERVER_POOL/SERVER"))
         status = raft_status(session.client, session.client.endpoint)
+        own = status.get("ZONE_ID", "0")
+        if status.get("FEDLOG_INDEX", "-1") != "-1" and zone.findtext("ID") != own:
+            echo(f"This is another zone of the federation. Commands go to zone {own}.", err=True)
+            status = _fetch_servers(session.client, zone)
+        add_status(session.client, zone.findall("SERVER_POOL/SERVER"))
         if advice := status.get("ACTIVATION_ADVICE"):
             _add(zone, "ACTIVATION_ADVICE", advice)
         elif phase := status.get("ACTIVATION"):
@@ -296,6 +300,21 @@ def raft_status(client: Client, endpoint: str) -> dict[str, str]:
     except ClientError:
         return {}
     return {str(item.tag): item.text or "" for item in answer}
+
+
+def _fetch_servers(client: Client, zone: _Element) -> dict[str, str]:
+    """Fill in another zone's servers and state, which only it knows. Return its Raft status."""
+    endpoint = zone.findtext("TEMPLATE/ENDPOINT") or ""
+    try:
+        other = client.at(endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
+        found = Session(lambda: other).document("one.zone.info", int(zone.findtext("ID", "")))
+    except ClientError as error:
+        echo(f"Its servers and state are unknown: {error}", err=True)
+        return {}
+    for name in ("STATE", "SERVER_POOL"):
+        if (old := zone.find(name)) is not None and (new := found.find(name)) is not None:
+            zone.replace(old, new)
+    return raft_status(client, endpoint)
 
 
 def _statuses(client: Client, endpoints: Sequence[str]) -> list[dict[str, str]]:
