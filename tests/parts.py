@@ -108,6 +108,8 @@ SYSTEM = (
         (
             "tests/oned/api/test_rights_do_not_grow.py",
             "tests/oned/storage/test_damage.py",
+            "tests/oned/federation/test_faults.py",
+            "tests/oned/federation/test_scopes.py::test_no_local_method_writes_a_shared_row",
             *_files("tests/oned/node", "own_writes snapshot_streams"),
             "tests/oned/resources/zone/test_fsck.py",
             "tests/oned/resources/vms/lifecycle/test_interruptions.py",
