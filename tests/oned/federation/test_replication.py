@@ -12,7 +12,6 @@ from oned import fsck
 from oned.api.ldap_logins import DirectoryLogins
 from oned.model.accounts import services
 from oned.model.calls.failures import Failure
-from oned.model.common.usage_rows import USAGE
 from oned.model.federation import log
 from oned.model.federation.log import Record, SharedRow
 from oned.model.federation.messages import Batch, Failed, Forward, Pull
@@ -104,12 +103,12 @@ async def test_a_partition_costs_only_shared_writes(world):
         await add_user(slave, "bob")
     assert world.sources.now() - started < 0.2
     assert await slave("vm.allocate", "CPU=1 MEMORY=1", True, session=ALICE) == 0
-    assert USAGE.count(slave.database, "user_quotas", 2) > 0
+    assert slave.rows("SELECT user_oid FROM user_quotas") == [(2,)]
     await master("user.delete", 2)
     await world.settle()
     assert slave.names() == FIRST_USERS
     assert status.orphans(slave.database) == [("virtual machine", 0, 2, 1)]
-    assert USAGE.count(slave.database, "user_quotas", 2) == 0
+    assert slave.rows("SELECT user_oid FROM user_quotas") == []
     assert await add_user(slave, "bob") == 3
 
 
@@ -135,7 +134,6 @@ async def test_the_id_of_a_local_object_means_nothing_in_another_zone(world):
     for zone in (master, slave):
         await zone("host.allocate", "kvm", "dummy", "dummy", -1)
         await zone("acl.addrule", f"{USER_1:x}", f"{HOST:x}", USE)
-    await master("acl.addrule", f"{USER_1:x}", f"{HOST:x}", USE, "400000000")
     vdc = await slave("vdc.allocate", "NAME=v")
     await slave("vdc.addgroup", vdc, 1)
     for zone_id, host in ((0, 0), (100, 0), (100, 7)):
@@ -146,15 +144,14 @@ async def test_the_id_of_a_local_object_means_nothing_in_another_zone(world):
         zones = slave.rows("SELECT zone FROM acl WHERE resource = ? ORDER BY zone", HOST)
         return [zone - ZONE for (zone,) in zones], await slave.read("HOSTS", "vdc.info", vdc)
 
-    everywhere = 0x4_0000_0000 - ZONE
-    assert await named() == ([0, 0, 100, 100, everywhere], "0010001007")
+    assert await named() == ([0, 0, 100, 100], "0010001007")
     await master("host.delete", 0)
-    assert await named() == ([100, 100, everywhere], "10001007")
+    assert await named() == ([100, 100], "10001007")
     world.isolate(slave)
     await slave("host.delete", 0)
     slave.fail_over()
     assert slave.status.cleanups == 1
-    assert await named() == ([everywhere], "1007")
+    assert await named() == ([], "1007")
 
 
 @scenario
@@ -436,3 +433,27 @@ async def test_a_zone_leaves_with_a_copy_and_an_expelled_one_gets_nothing(world)
     await master("zone.delete", 101)
     await master.decide(roles.leave)
     assert master.federation.report() is None
+
+
+@scenario
+async def test_zones_follow_each_other_to_new_addresses(world):
+    master, slave = await world.federate(2)
+    for zone, address in ((master, "north:2638"), (slave, "south:2638")):
+        zone.addresses = (address,)
+        await asyncio.sleep(10)
+        await world.settle()
+    slave.fail_over()
+    assert [each.addresses for each in slave.status.members] == ["north:2638", "south:2638"]
+    assert await add_user(slave, "alice") == 2
+
+
+@scenario
+async def test_a_zone_with_half_a_snapshot_is_not_promoted(world, small_batches):
+    master, slave = world.add(), world.add()
+    await slave.join(master)
+    while "OpenNebula" not in slave.names("zone_pool"):
+        await world.step()
+    world.isolate(slave)
+    with pytest.raises(Failure, match="only a part of the master's snapshot"):
+        await slave.decide(promotion.promote, force=True)
+    await world.settle()

@@ -136,7 +136,9 @@ class Zone:
         )
         self.dispatcher = Dispatcher(self.services, _methods(), Forwarder())
         self.changes = self.dispatcher.changes
-        self.federation = Federation(self.changes, lambda zone: _Link(self, zone))
+        self.federation = Federation(
+            self.changes, lambda zone: _Link(self, zone), lambda _call: self.addresses
+        )
         self.federation.leading(self.database.term)
 
     def fail_over(self, meanwhile=lambda: None):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
@@ -10,14 +11,15 @@ import msgspec
 import structlog
 
 from oned.controller.tasks import Tasks
-from oned.errors import OnedError
+from oned.errors import OnedError, StorageError
 from oned.federation.forwarding import Forwarding
 from oned.federation.master import Master
 from oned.federation.peers import Peers
 from oned.federation.slave import Slave
 from oned.model.activation import Phase
+from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, internal_error
-from oned.model.federation.membership import ALONE, Epoch, Membership, MemberZone
+from oned.model.federation.membership import ALONE, MEMBERS, Epoch, Membership, MemberZone
 from oned.model.federation.messages import (
     Cleanup,
     Connect,
@@ -44,9 +46,21 @@ _log = structlog.get_logger()
 
 
 class Federation:
-    """One for each server. Call ``leading``, ``following`` and ``changed``."""
+    """One for each server. Call ``leading``, ``following`` and ``changed``.
 
-    def __init__(self, changes: Changes, connect: Connect) -> None:
+    Args:
+        changes: of this server.
+        connect: makes the links to other zones.
+        addresses: returns where they reach this zone; nothing keeps the stored addresses.
+    """
+
+    def __init__(
+        self,
+        changes: Changes,
+        connect: Connect,
+        addresses: Callable[[Call], tuple[str, ...]] = lambda _call: (),
+    ) -> None:
+        self._addresses = addresses
         self._changes, self._services = changes, changes.services
         self._peers = peers = Peers(changes, connect)
         self._master, self._slave = Master(peers), Slave(peers)
@@ -85,9 +99,13 @@ class Federation:
 
     def report(self) -> dict[str, object] | None:
         """Describe the federation; None if the zone stands alone. Only a leader knows the lag."""
+        with suppress(StorageError):  # The server's own report names that.
+            if self._services.membership.epoch:
+                return self._report()
+        return None
+
+    def _report(self) -> dict[str, object]:
         services, slave, now = self._services, self._slave, self._services.sources.now()
-        if services.membership.epoch is None:
-            return None
         stored = status.read(services.database.reader, services.now())
         found: dict[str, object] = msgspec.to_builtins(stored)
         found["members"] = [each.zone_id for each in stored.members]
@@ -134,14 +152,20 @@ class Federation:
 
     async def _probe_all(self, epoch: Epoch) -> None:
         while True:
-            if not self._slave.is_in_step:
-                await asyncio.gather(*[self._probe(zone, epoch) for zone in self._peers.others()])
+            services, addresses = self._services, self._changes.read(self._addresses)
+            stored = MEMBERS.get(services.database.reader, services.zone_id)
+            has_moved = bool(addresses and stored and stored.addresses != " ".join(addresses))
+            if has_moved or not self._slave.is_in_step:
+                probe = Probe(epoch=epoch, addresses=addresses)
+                await asyncio.gather(*[self._probe(zone, probe) for zone in self._peers.others()])
+            if has_moved and not services.membership.is_slave:
+                await self._changes.decide(roles.note_addresses, services.zone_id, addresses)
             await asyncio.sleep(PROBE_SECONDS)
 
-    async def _probe(self, zone: MemberZone, epoch: Epoch) -> None:
+    async def _probe(self, zone: MemberZone, probe: Probe) -> None:
         # Zones need not reach each other, apart from a slave its master.
         with suppress(OnedError, Failure):
-            reply = await self._peers.call(zone, Probe(epoch=epoch), PROBE_SECONDS)
+            reply = await self._peers.call(zone, probe, PROBE_SECONDS)
             await self._peers.observe(reply.epoch)
 
     async def _clean_up(self) -> None:

@@ -99,6 +99,10 @@ class Master:
         await self._peers.observe(request.epoch)
         if isinstance(request, Pull) and self._is_master(request):
             await self._prepare(zone_id, request)
+        elif isinstance(request, Probe) and request.addresses:
+            self._peers.heard_from(zone_id, roles.joined_addresses(request.addresses).split())
+            if self._is_master(request):
+                await self._changes.decide(roles.note_addresses, zone_id, request.addresses)
         epoch = self._epoch_for(zone_id)
         if isinstance(request, Probe) or not self._is_master(request):
             return OtherEpoch(epoch=epoch)

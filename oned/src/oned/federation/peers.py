@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 import structlog
 
 from oned.model.federation import membership
-from oned.model.federation.membership import Epoch, MemberZone
+from oned.model.federation.membership import MEMBERS, Epoch, MemberZone
 from oned.model.federation.messages import CALL_SECONDS, Connect, LinkError, Reply, Request
 from oned.resources.federation import promotion
 from oned.transactions.changes import Changes
@@ -21,6 +21,7 @@ class Peers:
     def __init__(self, changes: Changes, connect: Connect) -> None:
         self.changes, self.services, self._connect = changes, changes.services, connect
         self._changed = asyncio.Event()
+        self._heard: dict[int, Sequence[str]] = {}
 
     def wake(self) -> None:
         """Have ``wait_until`` check its conditions again."""
@@ -45,9 +46,20 @@ class Peers:
         """
         try:
             async with asyncio.timeout(seconds):
-                return await self._connect(zone).call(request)
+                return await self._connect(self._located(zone)).call(request)
         except TimeoutError:
             raise LinkError(f"no answer in {seconds:g} s", may_have_run=True) from None
+
+    def heard_from(self, zone_id: int, addresses: Sequence[str]) -> None:
+        """Note a zone's addresses. A slave cannot pull them from a master that has moved."""
+        self._heard[zone_id] = addresses
+
+    def _located(self, zone: MemberZone) -> MemberZone:
+        """Return a zone with its present addresses. An epoch has those of its beginning."""
+        stored = MEMBERS.get(self.services.database.reader, zone.zone_id)
+        known = stored if stored and stored.certificate == zone.certificate else zone
+        addresses = dict.fromkeys((*known.addresses.split(), *self._heard.get(zone.zone_id, ())))
+        return known._replace(addresses=" ".join(addresses))
 
     def others(self) -> list[MemberZone]:
         known = membership.members(self.services.database.reader)

@@ -113,10 +113,12 @@ class Replica(Struct, frozen=True):
     Attributes:
         branch: None until the first page of a new slave's snapshot.
         scan: None unless a snapshot is due or under way.
+        is_partial: some pages have been copied, so the rows are not those of one moment.
     """
 
     branch: Branch | None = None
     scan: Scan | None = None
+    is_partial: bool = False
 
     def row(self) -> attributes.Attribute:
         return attributes.Attribute(REPLICA, msgspec.json.encode(self).decode())

@@ -52,7 +52,9 @@ class _Message(Struct, frozen=True, kw_only=True, tag=True):
 
 
 class Probe(_Message, frozen=True, kw_only=True):
-    """Ask any zone for its epoch."""
+    """Ask any zone for its epoch, and tell it where the sender is reached."""
+
+    addresses: tuple[str, ...] = ()
 
 
 class Pull(_Message, frozen=True, kw_only=True):

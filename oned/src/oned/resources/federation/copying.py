@@ -74,7 +74,9 @@ def store(call: Call, asked: Pull, batch: Batch) -> None:
         pages = [
             replace(it, rows=tuple(_row(row, reseal) for row in it.rows)) for it in batch.pages
         ]
-        draft.put(attributes.ROWS, Replica(batch.branch, _scanned(call, scan, pages, wanted)).row())
+        rest = _scanned(call, scan, pages, wanted)
+        is_partial = rest is not None and (bool(pages) or log.replica(call.reader).is_partial)
+        draft.put(attributes.ROWS, Replica(batch.branch, rest, is_partial).row())
     draft.commit(*_statements(call, wanted), *log.append(call.reader, records))
 
 
@@ -199,13 +201,13 @@ def rewind(call: Call, asked: Pull, answer: UnknownCursor) -> None:
     if not _is_current(call, asked) or asked.cursor is None:
         return
     call.replicates = True
-    branch = log.replica(call.reader).branch
+    copy = log.replica(call.reader)
     dropped = log.newest(call.reader, most=REWOUND_MAX, characters=_REWOUND_CHARACTERS)
     with Draft(call) as draft:
-        if branch:
+        if branch := copy.branch:
             status.report(
                 draft, branch, dropped, branch.in_common(answer.branch, asked.cursor.sequence)
             )
         for record in dropped:
             draft.clear(log.LOG, record.sequence)
-        draft.put(attributes.ROWS, Replica(branch, Scan()).row())
+        draft.put(attributes.ROWS, replace(copy, scan=Scan()).row())

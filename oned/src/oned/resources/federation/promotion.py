@@ -36,9 +36,7 @@ until one has used up a block.
 """
 
 _ANCESTORS_MAX = 32
-_ORDERS_OF_APPS = rows.search(
-    orders.TABLE, "SELECT 1 FROM open_orders WHERE json_extract(body, '$.kind') = ? LIMIT 1"
-)
+_ORDERS = rows.loose(orders.TABLE, "SELECT 1 FROM open_orders WHERE name BETWEEN ? AND ? LIMIT 1")
 
 
 def require_slave(call: Call) -> Epoch:
@@ -83,10 +81,12 @@ def hand_over(call: Call, epoch: Epoch, zone_id: int, cursor: Position | None) -
     """Make the slave the master and this zone its slave, if it has every record."""
     if call.membership.epoch != epoch or call.membership.role is not Role.MASTER:
         return
-    if call.reader.rows(*_ORDERS_OF_APPS(App.KIND.root)):
+    head = log.head(call.reader)  # An order of an app comes and goes with a record.
+    first, last = (orders.name(App.KIND.root, oid) for oid in (0, 10**10 - 1))
+    if call.reader.rows(*_ORDERS(first, last)):
         raise action_error("the master is publishing or deleting a marketplace app, try again")
     successor = MEMBERS.get(call.reader, zone_id)
-    if successor and successor.certificate and cursor and cursor == log.head(call.reader):
+    if successor and successor.certificate and cursor and cursor == head:
         new = replace(
             epoch,
             number=epoch.number + 1,
@@ -140,15 +140,14 @@ def after_restore(reader: Reader, fresh: str, used_ids: Mapping[str, int]) -> li
         return []
     if not own.is_slave:
         return _branch_off(reader, own.epoch, fresh, used_ids)
-    copy = log.replica(reader)
-    return [*attributes.put(*replace(copy, scan=copy.scan or Scan()).row())]
+    return [*attributes.put(*replace(log.replica(reader), scan=Scan()).row())]
 
 
 def _can_lead(reader: Reader) -> bool:
     """Whether the shared rows are those of one moment."""
     copy, own = log.replica(reader), MEMBERS.get(reader, membership.zone_id(reader))
     is_member = own is not None and bool(own.certificate)
-    return is_member and bool(copy.branch and log.head(reader)) and copy.scan in (None, Scan())
+    return is_member and bool(copy.branch and log.head(reader)) and not copy.is_partial
 
 
 def _branch_off(

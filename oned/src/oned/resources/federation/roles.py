@@ -61,8 +61,8 @@ def _begin(draft: Draft, credentials: Credentials, addresses: Sequence[str]) -> 
     """Commit ``draft`` with the first epoch."""
     call = draft.call
     _require_ready(call)
-    own = MemberZone(call.zone_id, 0, credentials.certificate, _joined(addresses))
-    digits = call.fresh
+    own = MemberZone(call.zone_id, 0, credentials.certificate, joined_addresses(addresses))
+    digits = _hash(f"federation {call.fresh}")  # The call may use its digits for a secret too.
     uuid = "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:32]))
     branch = Branch(digits[32:48])
     epoch = Epoch(federation=uuid, number=1, promotions=0, master=own, branch=branch.id)
@@ -100,7 +100,8 @@ def _require_master(call: Call) -> Epoch:
     return epoch
 
 
-def _joined(addresses: Sequence[str]) -> str:
+def joined_addresses(addresses: Sequence[str]) -> str:
+    """Check a zone's addresses, and return them as they are stored."""
     if not 0 < len(addresses) <= ADDRESSES_MAX:
         raise action_error(f"A zone has 1 to {ADDRESSES_MAX} addresses")
     for address in addresses:
@@ -182,7 +183,7 @@ def admit(call: Call, applicant: Applicant) -> Admission:
             zone.template.set("ENDPOINT", applicant.endpoint)
         else:
             zone = call.load(Zone, oid)
-        addresses = _joined(applicant.addresses)
+        addresses = joined_addresses(applicant.addresses)
         draft.put(
             MEMBERS, MemberZone(zone.oid, slot, applicant.certificate, addresses, applicant.level)
         )
@@ -272,11 +273,12 @@ def join(call: Call, admission: Admission, credentials: Credentials) -> None:
     zone.oid, zone.name = admission.zone_id, admission.name
     zone.template.set("ENDPOINT", admission.endpoint)
     _store(draft, Membership(zone_id=zone.oid, epoch=epoch, credentials=credentials))
-    draft.put(attributes.ROWS, Replica(scan=Scan()).row())
+    draft.put(attributes.ROWS, Replica(scan=Scan(), is_partial=True).row())
     draft.commit(removal, zone.insert())
     call.warn(
         "The master's users, groups and VDCs replace this zone's. From now on, oneadmin and"
-        " serveradmin have the passwords that they have in the master zone."
+        " serveradmin have the passwords that they have in the master zone, and their running VMs"
+        " need a restart to get valid OneGate tokens."
     )
 
 
@@ -292,7 +294,7 @@ def leave(call: Call) -> None:
             )
     else:
         require_slave(call)
-    if log.replica(call.reader).scan:
+    if log.replica(call.reader).is_partial:
         call.warn("The copy of the shared objects is incomplete. Run: onedb fsck")
     call.replicates = True
     with Draft(call) as draft:
@@ -323,3 +325,12 @@ def expel(call: Call, zone_id: int) -> None:
         raise action_error(f"Zone {zone_id} is not in the federation")
     with Draft(call) as draft:
         draft.put(MEMBERS, MemberZone(zone_id, -1, "", ""))
+
+
+def note_addresses(call: Call, zone_id: int, addresses: Sequence[str]) -> None:
+    """Store where a member zone is reached now."""
+    _require_master(call)
+    member, joined = MEMBERS.get(call.reader, zone_id), joined_addresses(addresses)
+    if member and member.certificate and member.addresses != joined:
+        with Draft(call) as draft:
+            draft.put(MEMBERS, member._replace(addresses=joined))

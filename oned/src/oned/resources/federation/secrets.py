@@ -10,10 +10,14 @@ import re
 from collections.abc import Callable, Iterable
 
 from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
 from oned.model.common import sealing
 from oned.model.federation.messages import Secrets
 from oned.model.tables.entry import Row
-from oned.resources.federation.shared import Part
+from oned.resources.federation.shared import PARTS, Part
+
+SENT_BACK_MAX = 256
+"""Encrypted values in a call that a slave forwards."""
 
 _SEALED = re.compile(r"[A-Za-z0-9+/]{22,}={0,2}")
 
@@ -35,14 +39,23 @@ def in_rows(call: Call, rows: Iterable[tuple[Part, Row]]) -> Secrets:
 
 def in_texts(call: Call, texts: Iterable[str]) -> Secrets:
     """Decrypt the values that a client sends back as it was shown them."""
-    return _opened(call, [value for text in texts for value in _SEALED.findall(text)])
+    kinds = [part.model.KIND for part in PARTS if part.model]
+    paths = [path for kind in kinds for path in sealing.encrypted_paths(call, kind)]
+    names = "|".join(re.escape(path.rpartition("/")[2]) for path in paths)
+    sent = re.compile(rf'(?i:{names})(?:\s*=\s*"?|>(?:<!\[CDATA\[)?)({_SEALED.pattern})')
+    values = [value for text in texts for value in sent.findall(text)] if names else []
+    if len(values) > SENT_BACK_MAX:
+        raise internal_error(f"A template has {SENT_BACK_MAX} encrypted attributes at most")
+    return _opened(call, values)
 
 
 def _opened(call: Call, values: list[str]) -> Secrets:
     if not values:
         return {}
     cipher = sealing.zones_key(call)
-    return {value: clear for value in values if (clear := cipher.open(value)) is not None}
+    return {
+        value: clear for value in dict.fromkeys(values) if (clear := cipher.open(value)) is not None
+    }
 
 
 def resealing(call: Call, secrets: Secrets) -> Callable[[str], str]:

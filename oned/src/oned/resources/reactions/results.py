@@ -58,7 +58,8 @@ def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
 def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
     """Owner and datastore of an order's image: a hanging datastore must not hold up another."""
     if row.kind == App.KIND.root:
-        app = call.load(App, row.oid)
+        if (app := App.load(call.reader, row.oid)) is None:  # lost in a forced promotion
+            return -1, -1
         return app.uid, call.load(images.Image, app.origin_id).datastore_id
     image = call.load(images.Image, row.oid)
     return image.uid, image.datastore_id
