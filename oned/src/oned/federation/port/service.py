@@ -25,7 +25,7 @@ from oned.model.federation.messages import Admission, Link, LinkError
 from oned.model.tables import attributes
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
-from oned.resources.federation import admission, certificates, roles
+from oned.resources.federation import admission, certificates, roles, settings
 from oned.transactions.changes import Changes
 
 FOLLOWED = (attributes.TABLE, MEMBERS.name)
@@ -51,7 +51,7 @@ class Port:
     def __init__(self, changes: Changes, *, is_readable: Callable[[], bool]) -> None:
         self._is_readable = is_readable
         self._changes, self._services = changes, changes.services
-        self._federation = Federation(changes, self._connect)
+        self._federation = Federation(changes, self._connect, settings.addresses)
         self._server = Server(self._federation.handle, self._admit)
         self._session: aiohttp.ClientSession | None = None
         self._links: dict[int, tuple[tuple[MemberZone, Credentials], Link]] = {}
@@ -131,12 +131,12 @@ class Port:
         if (chain := certificates.chain(own.credentials, services.vault.cipher())) is None:
             return _NO_KEY
         self._server.trust(chain, membership.members(services.database.reader))
-        settings = services.config.federation
-        host = settings.listen_address or services.config.listen_address
+        own = services.config.federation
+        host = own.listen_address or services.config.listen_address
         try:
-            await self._server.start(host, settings.port)
+            await self._server.start(host, own.port)
         except OSError as error:
-            return f"cannot listen on FEDERATION/PORT {settings.port} of {host}: {error.strerror}"
+            return f"cannot listen on FEDERATION/PORT {own.port} of {host}: {error.strerror}"
         return ""
 
     def _connect(self, zone: MemberZone) -> Link:

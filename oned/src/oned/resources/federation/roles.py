@@ -139,14 +139,12 @@ def invite(
     if fault := names.check_name(name):
         raise action_error(fault)
     _registered(call, name)
-    draft, others = Draft(call), 0
-    for each in INVITATIONS.find(call.reader):
-        if each.expires <= call.now:
-            draft.delete(INVITATIONS, each.name)
-        elif each.name != name:
-            others += 1
-    if others >= INVITATIONS_MAX:
-        raise action_error(f"{INVITATIONS_MAX} tokens are unused. Wait until one of them expires")
+    draft, others = Draft(call), [it for it in INVITATIONS.find(call.reader) if it.name != name]
+    if len(others) >= INVITATIONS_MAX:  # Until then, an expired token is refused as such.
+        oldest = min(others, key=lambda each: each.expires)
+        if oldest.expires > call.now:
+            raise action_error(f"{INVITATIONS_MAX} tokens are unused. Wait until one expires")
+        draft.delete(INVITATIONS, oldest.name)
     draft.put(INVITATIONS, Invitation(name, _hash(secret), expires))
     if first and not call.membership.epoch:
         _begin(draft, *first)
