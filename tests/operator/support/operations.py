@@ -259,7 +259,7 @@ OPERATIONS = (
     Operation("shrink 5 to 3", 5, _declare(replicas=3)),
     Operation("roll the image", 3, _declare(image="oned:2")),
     Operation("hold the level", 1, _hold_level, is_done=lambda world: world.is_level_held),
-    Operation("join a federation", 1, join, is_done=lambda world: world.zone_id == 100),
+    Operation("join a federation", 3, join, is_done=lambda world: world.zone_id == 100),
     Operation("roll a secret of spec.config", 3, _configure_with_a_secret),
     Operation("roll resources", 3, _declare(resources={"requests": {"cpu": "1"}})),
     Operation("roll the configuration", 3, _declare(logLevel="debug")),
