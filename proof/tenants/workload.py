@@ -33,7 +33,7 @@ _OWNED = {
     "marketapp": ObjectType.MARKETPLACEAPP,
     "backupjob": ObjectType.BACKUPJOB,
 }
-_NOT_FOR_ONEADMIN = ("zone.", "acl.", "userquota.", "groupquota.")
+_NOT_FOR_ONEADMIN = ("zone.", "federation.", "acl.", "userquota.", "groupquota.")
 """These would change what tenants may do. Tenants try them, and must be refused."""
 _FREQUENT = ("allocate", "instantiate", "reserve", "attachnic", "detachnic", "unlock")
 _USER, _GROUP, _ALL = 1 << 32, 2 << 32, 4 << 32

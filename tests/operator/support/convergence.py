@@ -181,6 +181,8 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
     configured = secrets if world.zone().spec.config else set()
     if world.zone().status.import_:
         configured.add(("Secret", "onezone-old"))
+    if world.zone().spec.federation:
+        configured.add(("Secret", "onezone-token"))
     optional = configured | _https_objects(world) | _policies(world) | _console(world)
     assert objects == _objects(names, pods) | optional
     assert set(world.disks) == names
