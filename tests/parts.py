@@ -176,6 +176,8 @@ SLOW = (
         (
             *_files("tests/oned/processes", "copied_zone quorum_recovered silent_corruption"),
             "tests/oned/processes/test_federation_failover.py",
+            "tests/oned/processes/test_standby_zone.py",
+            "tests/cloud/test_takeover.py",
             "tests/cloud/test_faults.py::*[disconnected]",
             "tests/cloud/test_faults.py::*[paused]",
         ),
@@ -292,7 +294,7 @@ SLOW = (
         _files(
             "tests/e2e",
             """backup_to_a_volume backup_to_s3 former_release import operator_upgrade tasks
-            point_in_time restored_copy volumes_grow""",
+            point_in_time restored_copy standby_promoted volumes_grow""",
         ),
         "MariaDB",
         "S3 server",

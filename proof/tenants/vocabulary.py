@@ -114,6 +114,7 @@ VALUES: dict[str, Sequence[object]] = {
     "zone.purge data": ("done",),
     "repairs": ("[]",),
     "zone.activate options": ("",),
+    "zone.promote mode": ("drill",),
     "login_id": ("170000000{n}-000000000000000{n}",),
     "action": _ACTIONS.split(),
     "increment_id": (-1, -1, 0),

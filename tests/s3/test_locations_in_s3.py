@@ -53,6 +53,13 @@ def test_what_is_stored_comes_back(s3, bucket, tmp_path, size):
     assert s3.unfinished(bucket.removeprefix("s3://")) == []
 
 
+def test_a_listing_can_begin_after_a_name(s3, bucket, tmp_path):
+    (source := tmp_path / "file").write_bytes(b"content")
+    for name in ("log/1-a", "log/2-a", "log/3-a", "logs/4-a"):
+        place(s3, f"{bucket}/zone/{name}").put(source, replace=False)
+    assert place(s3, f"{bucket}/zone").below("log").files_after("2") == ["2-a", "3-a"]
+
+
 def test_https_with_an_authority_of_its_own(secure_s3, tmp_path):
     source, back = tmp_path / "zone.bck", tmp_path / "back.bck"
     source.write_bytes(b"content")

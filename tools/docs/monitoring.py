@@ -16,7 +16,7 @@ from oned import controller, node
 from oned.api.metrics import Metrics as ApiMetrics
 from oned.federation.metrics import Metrics as FederationMetrics
 from oned.leader_hooks.metrics import Metrics as HookMetrics
-from oned.server import archiver
+from oned.server import archiver, standby
 from oned.telemetry.metrics import Metrics
 from tools import commands
 
@@ -53,6 +53,7 @@ def registries() -> dict[str, CollectorRegistry]:
     controller.Metrics(server)
     archiver.Metrics(server)
     FederationMetrics(server)
+    standby.Metrics(server)
     return {"oned": server, "onezone-operator": REGISTRY}
 
 

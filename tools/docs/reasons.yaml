@@ -186,6 +186,12 @@ reasons:
   NoStorage:
     means: The backup has no storage.
     do: Set `spec.storage` of the backup, or `spec.backup.storage` of the zone.
+  HandoverAwaited:
+    means: '`spec.standby.promote` is `Planned`, and the primary has not handed over.'
+    do: 'Run `onezone handover 0` on the primary: see [Keep a standby zone](../how-to/standby.md).'
+  StandbyFailing:
+    means: The standby cannot read or apply its primary's archive.
+    do: 'Follow the message: see [When a standby stops](../explanation/standby.md#when-a-standby-stops).'
   NotActivated:
     means: The imported or restored zone contacts no host, and runs no hook or scheduled action.
     do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/move-from-opennebula.md#on-kubernetes) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
@@ -349,6 +355,7 @@ events:
   Hibernated: All servers have stopped.
   LeaderElected: Another server leads, or the same one in a new term.
   LevelHoldChanged: The zone's level is held, or released.
+  StandbyPromoted: A standby has taken over its primary's hosts.
   PodReplaced: A pod was replaced, for an update or a repair.
   PodsResized: The number of pods changed.
   QuorumLost: 'No majority of servers: nothing can be written.'

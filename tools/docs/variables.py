@@ -33,6 +33,7 @@ SECTIONS = {
                 "a unique `id`; the `server` to rebuild from (if empty, every database is moved "
                 "aside); and `source`, a backup's location or null. With `time`, `index` or "
                 "`latest`, and perhaps `history`, the source is an archive of the log. "
+                "With `standby`, the zone goes on to follow that archive. "
                 "With `inactive`, the zone leaves its hosts alone until it is activated. "
                 "`ONED_FOUNDING` is an alias."
             ),

@@ -43,6 +43,25 @@ spec:
             - message: 'tls.enabled cannot be changed once the zone exists: its servers are registered
                 with http or https URLs'
               rule: self.tls.enabled == oldSelf.tls.enabled
+            - message: 'standby cannot be added to an existing zone: create a new OneZone'
+              rule: '!has(self.standby) || has(oldSelf.standby)'
+            - message: spec takes only one of standby and bootstrap
+              rule: '!has(self.standby) || !has(self.bootstrap)'
+            - message: spec takes only one of standby and federation
+              rule: '!has(self.standby) || !has(self.federation)'
+            - message: the buckets of standby and archive need the same endpoint, region and Secrets
+              rule: '!has(self.standby) || !has(self.standby.storage.s3) || !has(self.archive) || !has(self.archive.storage.s3)
+                || (has(self.standby.storage.s3.endpoint) ? has(self.archive.storage.s3.endpoint) && self.standby.storage.s3.endpoint
+                == self.archive.storage.s3.endpoint : !has(self.archive.storage.s3.endpoint)) && (has(self.standby.storage.s3.region)
+                ? has(self.archive.storage.s3.region) && self.standby.storage.s3.region == self.archive.storage.s3.region
+                : !has(self.archive.storage.s3.region)) && (has(self.standby.storage.s3.credentialsSecretRef)
+                ? has(self.archive.storage.s3.credentialsSecretRef) && self.standby.storage.s3.credentialsSecretRef.name
+                == self.archive.storage.s3.credentialsSecretRef.name : !has(self.archive.storage.s3.credentialsSecretRef))
+                && (has(self.standby.storage.s3.caSecretRef) ? has(self.archive.storage.s3.caSecretRef)
+                && self.standby.storage.s3.caSecretRef.name == self.archive.storage.s3.caSecretRef.name
+                : !has(self.archive.storage.s3.caSecretRef)) && (has(self.standby.storage.s3.caSecretRef)
+                ? has(self.archive.storage.s3.caSecretRef) && self.standby.storage.s3.caSecretRef.key
+                == self.archive.storage.s3.caSecretRef.key : !has(self.archive.storage.s3.caSecretRef))'
             properties:
               replicas:
                 default: 3
@@ -1846,6 +1865,124 @@ spec:
                     maximum: 100000000
                     minimum: 0
                     type: integer
+              standby:
+                description: Create the zone as a standby of another one. Remove it after the promotion,
+                  which restarts the servers one by one.
+                required:
+                - zoneName
+                - storage
+                type: object
+                x-kubernetes-validations:
+                - message: standby.storage.volume.path cannot contain ..
+                  rule: '!has(self.storage.volume) || !self.storage.volume.path.contains(''..'')'
+                properties:
+                  zoneName:
+                    description: Name of the primary's OneZone, which may be in another cluster.
+                    maxLength: 63
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  storage:
+                    description: The primary's spec.archive.storage, as this cluster reaches it. It is
+                      only read. All servers mount a PVC, so it must be ReadWriteMany or ReadOnlyMany
+                      unless the zone has one server.
+                    type: object
+                    x-kubernetes-validations:
+                    - message: storage needs one of volume and s3
+                      rule: has(self.volume) != has(self.s3)
+                    properties:
+                      volume:
+                        description: PersistentVolumeClaim (PVC) to store backups in.
+                        required:
+                        - claimName
+                        type: object
+                        properties:
+                          claimName:
+                            description: Name of the PVC. The operator never creates or deletes it.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          path:
+                            default: ''
+                            description: Folder in the PVC; each zone gets a subfolder.
+                            maxLength: 256
+                            pattern: ^[A-Za-z0-9._~/-]*$
+                            type: string
+                      s3:
+                        description: S3 bucket to store backups in.
+                        required:
+                        - bucket
+                        - credentialsSecretRef
+                        type: object
+                        properties:
+                          bucket:
+                            description: Name of the bucket, which must exist.
+                            maxLength: 63
+                            minLength: 3
+                            pattern: ^[a-z0-9.-]+$
+                            type: string
+                          prefix:
+                            default: ''
+                            description: Prefix of the object names; each zone gets a subfolder.
+                            maxLength: 256
+                            pattern: ^[A-Za-z0-9._~/-]*$
+                            type: string
+                          endpoint:
+                            maxLength: 512
+                            pattern: ^https?://.+$
+                            type: string
+                            description: URL of the store; Amazon's when absent.
+                          region:
+                            maxLength: 63
+                            type: string
+                            description: Region of the bucket.
+                          credentialsSecretRef:
+                            description: Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                            required:
+                            - name
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                          caSecretRef:
+                            description: CA certificate of the store; the CAs of the image when absent.
+                            required:
+                            - name
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              key:
+                                default: ca.crt
+                                description: Key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                  history:
+                    maxLength: 40
+                    pattern: ^[0-9a-z]{1,8}(-[0-9a-f]{8}){2}(\.[0-9]+)?$
+                    type: string
+                    description: The history to start from; needed only if the archive holds several zones.
+                  intervalSeconds:
+                    default: 5
+                    description: Time between two looks for new entries.
+                    maximum: 3600
+                    minimum: 1
+                    type: integer
+                  promote:
+                    enum:
+                    - Planned
+                    - Disaster
+                    - Force
+                    type: string
+                    description: Take over the hosts, for good. Planned waits for "onezone handover" on
+                      the primary, and loses nothing. Disaster is retried until the primary shows no sign
+                      of life, and loses the changes that were not archived. Force does not wait.
               bootstrap:
                 description: What a new zone starts from; empty when absent. Only the fields of import
                   can be changed later.
@@ -2477,6 +2614,28 @@ spec:
                   failures:
                     description: Scheduled backups that failed since the last successful one.
                     type: integer
+              standby:
+                description: How far a standby has followed its primary; absent in any other zone, and
+                  without a leader.
+                required:
+                - history
+                - lagSeconds
+                - handedOver
+                type: object
+                properties:
+                  history:
+                    description: The primary's history in the archive.
+                    type: string
+                  lagSeconds:
+                    description: 'Age of the primary''s state that the zone has: 0 below 64, else rounded
+                      up to a power of two.'
+                    type: integer
+                  handedOver:
+                    description: The primary has handed over, and the zone has its last change.
+                    type: boolean
+                  error:
+                    type: string
+                    description: Why the zone cannot follow the archive.
               import:
                 description: The progress of spec.bootstrap.import, and the result of its dry run.
                 required:

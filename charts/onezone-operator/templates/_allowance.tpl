@@ -63,7 +63,7 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 - [databases, {{ printf (ternary "[%s]:%d" "%s:%d" (contains ":" .host)) .host (int .port) | toJson }}]
 {{- end }}
 {{- end }}
-{{- range list $spec.backup $spec.archive ($spec.bootstrap).import ($spec.bootstrap).restore | compact }}
+{{- range list $spec.backup $spec.archive $spec.standby ($spec.bootstrap).import ($spec.bootstrap).restore | compact }}
 {{- $store := regexReplaceAll "/+$" (((.storage).s3).endpoint | default "https://s3.amazonaws.com") "" }}
 {{- with (.storage).volume }}
 - [persistentVolumeClaims, {{ toJson .claimName }}]

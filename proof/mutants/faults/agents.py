@@ -30,7 +30,7 @@ MUTANTS = (
         (
             Edit(
                 LEADER_TOKEN,
-                'raise Stale("The zone was restored, and the host obeys the restored zone")',
+                """raise Stale(f"{SUCCEEDED}, history {stored['history']} at {successor}")""",
                 "pass",
             ),
         ),

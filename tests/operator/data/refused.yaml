@@ -162,3 +162,15 @@
       import: {file: one.db, storage: {volume: {claimName: old}}, oneKeySecretRef: {name: old}}
   message: only one of restore and import
   model: false
+- title: a standby that is also restored
+  spec:
+    standby: {zoneName: primary, storage: {volume: {claimName: archive}}}
+    bootstrap: {restore: {backupRef: {name: nightly}}}
+  message: spec takes only one of standby and bootstrap
+  model: false
+- title: a standby whose own archive is in another store
+  spec:
+    standby: {zoneName: primary, storage: {s3: {bucket: first, credentialsSecretRef: {name: s3}}}}
+    archive: {storage: {s3: {bucket: second, endpoint: "https://other", credentialsSecretRef: {name: s3}}}}
+  message: need the same endpoint, region and Secrets
+  model: false

@@ -293,7 +293,8 @@ def _check_status(world: World) -> None:
         assert status.condition("Degraded").reason == "ServersFenced"
         assert (conditions["Quorate"], status.leader) == ("True", world.leader)
         return
-    assert conditions.pop("Activated", None) == ("True" if zone.spec.bootstrap else None)
+    is_restored = zone.spec.bootstrap or zone.spec.standby
+    assert conditions.pop("Activated", None) == ("True" if is_restored else None)
     assert conditions == {
         "Ready": "True",
         "Quorate": "True",

@@ -70,6 +70,12 @@ def join(world: World, token: str = TOKEN) -> None:
     world.declare(federation={"tokenSecretRef": {"name": "onezone-token"}})
 
 
+def _promote(world: World) -> None:
+    world.is_standby = True
+    storage = {"volume": {"claimName": "archive"}}
+    world.declare(standby={"zoneName": "primary", "storage": storage, "promote": "Planned"})
+
+
 EXPOSED = {"ingress": {"host": "cloud.example"}}
 HTTPS = {"tls": {"enabled": True, "authorityOverlapSeconds": 3}}
 
@@ -260,6 +266,7 @@ OPERATIONS = (
     Operation("roll the image", 3, _declare(image="oned:2")),
     Operation("hold the level", 1, _hold_level, is_done=lambda world: world.is_level_held),
     Operation("join a federation", 3, join, is_done=lambda world: world.zone_id == 100),
+    Operation("promote a standby", 3, _promote, is_done=lambda world: not world.is_standby),
     Operation("roll a secret of spec.config", 3, _configure_with_a_secret),
     Operation("roll resources", 3, _declare(resources={"requests": {"cpu": "1"}})),
     Operation("roll the configuration", 3, _declare(logLevel="debug")),

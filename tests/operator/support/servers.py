@@ -15,6 +15,7 @@ from onezone_operator.models.observed import (
     ReportedCertificate,
     ReportedFederation,
     ReportedLevel,
+    ReportedStandby,
     ServerReport,
 )
 from onezone_operator.models.quantity import amount
@@ -73,6 +74,8 @@ class Servers(Cluster):
     is_level_held: bool = False
     zone_id: int = 0
     """100 once the zone has joined a federation."""
+    is_standby: bool = False
+    """Its primary has handed over, and it is not promoted yet."""
     _unsettled: int = 0
     _leading_pod: str = ""
     _ids: int = 0
@@ -309,6 +312,12 @@ class Servers(Cluster):
         self.zone_id = 100
         self._end()
 
+    async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
+        self._begin(f"promote the standby: {mode}", writes=True)
+        self._check_call(address, session)
+        self.is_standby = False
+        self._end()
+
     def _refuse(self, reason: str) -> None:
         """Refuse a late call. Any other call is a bug, since the operator should have checked."""
         if self.is_late:
@@ -430,6 +439,7 @@ class Servers(Cluster):
             level=self._level_of(name),
             zone_id=self.zone_id,
             federation=ReportedFederation("slave") if self.zone_id else None,
+            standby=ReportedStandby("history", 1, True) if self.is_standby and is_leader else None,
             members=tuple(self._member(each, is_leader) for each in self.members) if knows else (),
         )
 

@@ -1,4 +1,4 @@
-"""ARCHIVE in oned.conf: where the log is archived, and for how long."""
+"""ARCHIVE and STANDBY in oned.conf: where the log is archived, and which archive is followed."""
 
 from __future__ import annotations
 
@@ -44,3 +44,16 @@ class ArchiveSettings:
     base_interval_seconds: int = single("BASE_INTERVAL", types.Integer(1), 86_400)
     retention_seconds: int = single("RETENTION", types.Integer(1), 7 * 86_400)
     backlog: int = single("BACKLOG", types.Integer(0), 500_000)
+
+
+@dataclass(frozen=True, slots=True)
+class StandbySettings:
+    """STANDBY.
+
+    Attributes:
+        location: the primary's archive.
+        interval_seconds: between two looks for new entries.
+    """
+
+    location: str = single("LOCATION", Location(), "")
+    interval_seconds: int = single("INTERVAL", types.Integer(1, 3600), 5)

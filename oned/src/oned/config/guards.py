@@ -23,8 +23,9 @@ LIST_NAMES = tuple(
     resource + suffix for resource in RESOURCES for suffix in (RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)
 )
 _SETTINGS = re.compile(
-    r"(API_TLS|ARCHIVE)(/\w+)?|DB(/BACKEND)?|(\w+/|ONEGATE_)?LISTEN_ADDRESS|DEFAULT_UMASK"
-    rf"|ENABLE_OTHER_PERMISSIONS|DEFAULT_VDC_\w+|\w*({RESTRICTED_SUFFIX}|{ENCRYPTED_SUFFIX})"
+    r"(API_TLS|ARCHIVE|STANDBY)(/\w+)?|DB(/BACKEND)?|(\w+/|ONEGATE_)?LISTEN_ADDRESS"
+    r"|DEFAULT_UMASK|ENABLE_OTHER_PERMISSIONS"
+    rf"|DEFAULT_VDC_\w+|\w*({RESTRICTED_SUFFIX}|{ENCRYPTED_SUFFIX})"
 )
 OPERATIONS = (
     *("backup", "delete", "deploy", "disk-attach", "disk-resize", "disk-saveas", "disk-snapshot"),

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from oned.config import kinds, publisher, restricted
-from oned.config.archive import ArchiveSettings
+from oned.config.archive import ArchiveSettings, StandbySettings
 from oned.config.cloud import (
     DocumentQuotaSettings,
     GroupRightsSettings,
@@ -367,6 +367,7 @@ class Config:
     federation: FederationSettings = section("FEDERATION", FederationSettings)
     raft: RaftSettings = section("RAFT", RaftSettings)
     archive: ArchiveSettings | None = optional("ARCHIVE", ArchiveSettings, "LOCATION")
+    standby: StandbySettings | None = optional("STANDBY", StandbySettings, "LOCATION")
     leader_hook: HookSettings | None = _hook("RAFT_LEADER_HOOK")
     follower_hook: HookSettings | None = _hook("RAFT_FOLLOWER_HOOK")
     events: EventSettings = section("HM_MAD", EventSettings)

@@ -11,11 +11,12 @@ from typing import Any, TypeAlias, cast
 
 import structlog
 
-from oned.agent.protocol import Query, Result, Token
-from oned.controller.drivers.interface import Connection, Driver, Unreachable
+from oned.agent.protocol import SUCCEEDED, Query, Result, Token
+from oned.controller.drivers.interface import Connection, Driver, TokenRejected, Unreachable
 from oned.errors import OnedError
 from oned.model import activation
 from oned.model.activation import Phase
+from oned.model.pools import xml
 from oned.resources.zone.activation import batches
 from oned.resources.zone.restores import copies, original
 from oned.transactions.changes import Changes
@@ -28,6 +29,8 @@ Probe: TypeAlias = Callable[[str], Awaitable[original.Answer | None]]
 
 SURVEY_SECONDS = 25
 """Shorter than the timeout of the command line."""
+
+_TEXT_MAX = 400
 
 _log = structlog.get_logger()
 
@@ -75,7 +78,8 @@ async def settle_copy(changes: Changes) -> None:
 class AskingFirst:
     """A ``Driver`` for a copied zone, which first asks each host whether the original controls it.
 
-    Otherwise the copy would take over a host that merely answered the survey late.
+    Otherwise the copy would take over a host that merely answered the survey late. It also makes
+    any zone inactive if a host says that a restored zone or a standby has taken its place.
     """
 
     def __init__(self, driver: Driver, shell: Shell, changes: Changes) -> None:
@@ -87,7 +91,14 @@ class AskingFirst:
     async def connect(self, host: str, token: Token) -> Connection:
         if self._changes.read(copies.is_unasked, host):
             await self._ask(host)
-        return await self._driver.connect(host, token)
+        try:
+            return await self._driver.connect(host, token)
+        except TokenRejected as error:
+            _, found, successor = str(error).partition(SUCCEEDED)
+            if found:
+                sign = f"host {host} {activation.SUCCESSOR}{successor[:_TEXT_MAX]}"
+                await self._changes.decide(copies.note_answer, host, [xml.printable(sign)])
+            raise
 
     async def _ask(self, host: str) -> None:
         try:

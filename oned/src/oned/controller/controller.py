@@ -211,8 +211,10 @@ class Controller:
         execute: Execute = no_commands,
         shell: activator.Shell = activator.no_shell,
         probe: activator.Probe = activator.no_probe,
+        *,
+        endpoint: str = "",
     ) -> None:
-        self._shell, self._probe = shell, probe
+        self._shell, self._probe, self._endpoint = shell, probe, endpoint
         self._changes = changes
         self._services = changes.services
         self._drivers = {
@@ -277,11 +279,14 @@ class Controller:
         if self._term is None or levels.of(reader) < Level.VMS:
             return
         if self._services.phase is not Phase.ACTIVE:
-            DataMigrator(self._changes, self._tasks).resume()
+            if not self._services.is_read_only:  # a standby gets them from its primary
+                DataMigrator(self._changes, self._tasks).resume()
             if self._services.phase is Phase.ACTIVATING and "activation" not in self._tasks:
                 self._tasks.start("activation", partial(activator.run, self._changes))
             return
         token = Token(history=zone_history.read(reader), term=self._term)
+        if self._endpoint and zone_history.was_rebuilt(token["history"]):
+            token["endpoint"] = self._endpoint
         links = Links(self._drivers, token, self._tasks)
         self._leadership = _Leadership(self._changes, links, self._tasks, self._execute)
         self._tasks.start("load", self._leadership.load)

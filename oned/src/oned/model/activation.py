@@ -10,6 +10,7 @@ from enum import StrEnum
 
 import msgspec
 
+from oned.model import standby
 from oned.model.calls.failures import Failure, action_error
 from oned.model.federation import membership
 from oned.model.tables import attributes
@@ -20,6 +21,9 @@ NAME = "ONED_IMPORT"
 
 COPY = "ONED_COPY"
 """The same for a zone that was restored or copied."""
+
+SUCCESSOR = "obeys the zone that has taken over"
+"""Part of the reason of a zone that a host has refused for good."""
 
 SURVEY = "survey"
 """The one query that an inactive zone sends. It only reads, and needs no agent on the host."""
@@ -93,6 +97,11 @@ def inactive_copy(reader: Reader) -> Copy | None:
     return found if found and found.phase is not Phase.ACTIVE else None
 
 
+def may_archive(reader: Reader) -> bool:
+    """A copy has its original's settings, and must not write to that archive."""
+    return inactive_copy(reader) is None or standby.has_handed_over(reader)
+
+
 def phase(reader: Reader) -> Phase:
     found = inactive_copy(reader) or read(reader)
     return found.phase if found else Phase.ACTIVE
@@ -102,6 +111,10 @@ def advice(reader: Reader) -> str:
     """Say why a copy is not active, and what activates it; empty in any other zone."""
     if (copy := inactive_copy(reader)) is None:
         return ""
+    if text := standby.advice(reader):
+        return text
+    if SUCCESSOR in copy.reason:
+        return f"This zone is inactive: {copy.reason}. Stop it, or make it a standby of that zone"
     if copy.phase is Phase.ASKING:
         return "This copy of a zone is asking whether its original is alive"
     return (

@@ -29,3 +29,5 @@ class Observed:
     """Unlike the rest, these are on every server and outlast a term."""
     federation: Callable[[], Mapping[str, Any] | None] = lambda: None
     """Returns the section ``federation`` of ``/status``, which has the zones' lag."""
+    standby: Callable[[], str] = str
+    """Describes the lag on a standby's leader; empty on any other server."""

@@ -9,6 +9,7 @@ from typing import Any
 import structlog
 
 from oned.errors import ProposalError
+from oned.model import standby
 from oned.model.tables import levels
 from oned.node.connections import Connections
 from oned.node.pending_proposals import PendingProposals, Propose
@@ -69,7 +70,8 @@ class Levels:
         if store.state.level >= latest or self._replica.core.change_pending:
             return False
         is_due = asyncio.get_running_loop().time() >= self._retry_at
-        return is_due and not (self._held() or self.lagging(latest))
+        # A standby's level rises with its primary's entry.
+        return is_due and not (self._held() or self.lagging(latest) or standby.is_read_only(store))
 
     def report(self, *, serves: bool) -> dict[str, Any]:
         """Return the level's section of ``/status``: see docs/reference/admin-api.md."""

@@ -35,7 +35,7 @@ from oned.node import Metrics, Node, Observers, Settings
 from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
-from oned.server import database, original_probe, service_files, stored_settings
+from oned.server import database, original_probe, service_files, standby, stored_settings
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.storage.sample_file import SampleFile
@@ -62,6 +62,7 @@ class Parts:
     archiver: Archiver
     console: Console
     federation: Port
+    follower: standby.Follower
 
     async def start(self) -> None:
         await self.admin.start()
@@ -71,6 +72,7 @@ class Parts:
         self.samples.start()
         self.events.start()
         self.archiver.start()
+        self.follower.start()
 
     async def stop(self) -> None:
         """Transfer leadership first, so that clients find the new leader while this one answers."""
@@ -81,6 +83,7 @@ class Parts:
         await self.federation.close()
         await self.events.stop()
         await self.samples.close()
+        await self.follower.close()
         await self.archiver.close()
         await self.node.stop()
         await self.cloud.close()
@@ -188,6 +191,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
             "archive": archiver.report(),
             "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
             "federation": federation.report(),
+            "standby": follower.report(),
         }
 
     admin = AdminServer(
@@ -207,6 +211,8 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     api.add_route(original_probe.PATH, partial(original_probe.answer, node))
     follow_activation()
     cloud = _build_controller(api, config, environment, metrics)
+    follower = standby.Follower(node, api.changes, archiver)
+    standby.Metrics(metrics.registry, follower.report)
     feed = Feed(lambda tables: setattr(store, "followed", tables))
     feed.subscribe(cloud.changed, controller.FOLLOWED)
     feed.subscribe(follow_activation, [attributes.TABLE])
@@ -228,6 +234,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         archiver,
         Console(api, feed, lambda: report() | node.roles.elections.report(time.monotonic())),
         federation,
+        follower,
     )
 
 
@@ -250,6 +257,7 @@ def _build_controller(
         commands.execute,
         ssh.run_script,
         original_probe.ask,
+        endpoint=environment.server_endpoint,
     )
     controller.Metrics(
         metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values

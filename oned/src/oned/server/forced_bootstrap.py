@@ -57,6 +57,7 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         drop: reserved; databases are never dropped, they are put aside.
         time: with this, ``index`` or ``latest``, the source is an archive: see ``Target``.
         inactive: the zone stays inactive even if its original is gone.
+        standby: the zone follows the archive from the target on, until it is promoted.
     """
 
     id: str
@@ -68,6 +69,7 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     latest: bool = False
     history: str | None = None
     inactive: bool = False
+    standby: bool = False
 
     def target(self) -> Target | None:
         """The point in the archive. Raises ``ConfigError`` if it is ambiguous."""
@@ -76,6 +78,8 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         )
         if target is not None and self.source is None:
             raise ConfigError("a time, an index or latest needs an archive as the source")
+        if target is None and self.standby:
+            raise ConfigError("a standby needs an archive as the source, and latest")
         return target
 
 
@@ -300,6 +304,7 @@ def _begin_with_backup(
     environment.var.mkdir(parents=True, exist_ok=True)
     # After an interrupted attempt, the original database is already aside.
     aside = backup.aside(database, request.id)
+    inactive = request.inactive or request.standby
     with tempfile.TemporaryDirectory(prefix=".founding-", dir=environment.var) as directory:
         if target := request.target():
             source = restoring.from_archive(request.source, target, Path(directory))
@@ -310,13 +315,14 @@ def _begin_with_backup(
             source,
             database,
             rebuild=lambda store, also: rebuild(
-                store, config, environment, oneadmin=oneadmin, also=also, inactive=request.inactive
+                store, config, environment, oneadmin=oneadmin, also=also, inactive=inactive
             ),
             config=config,
             former=aside if aside.exists() else database,
             replace=True,
             name=request.id,
             environment=environment,
+            as_standby=request.standby,
         )
 
 

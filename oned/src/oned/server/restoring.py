@@ -13,15 +13,17 @@ from typing import TypeAlias, cast
 from oned.agent.protocol import Query, Result
 from oned.clock_and_rng import SYSTEM
 from oned.config import Config, Environment
-from oned.errors import StorageError
+from oned.errors import ConfigError, StorageError
+from oned.model import activation, standby
 from oned.model.access.callers import SERVER
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call, Servers
 from oned.model.calls.draft import Draft
 from oned.model.federation import membership
 from oned.model.observed import Observed
-from oned.model.tables import orders, zone_history
+from oned.model.tables import attributes, levels, orders, zone_history
 from oned.model.tables.entry import Change
+from oned.model.tables.levels import Level
 from oned.resources.zone.restores import precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.precautions import Findings
@@ -105,6 +107,7 @@ def restore(
     replace: bool,
     name: str = "",
     environment: Environment | None = None,
+    as_standby: bool = False,
 ) -> Outcome:
     """Create ``database``: see ``backup.restore``.
 
@@ -117,7 +120,10 @@ def restore(
         replace: move an existing database aside.
         name: the suffix for that database.
         environment: of the server whose ``one_key`` is checked.
+        as_standby: the zone goes on to follow the archive. ``rebuild`` must keep it inactive.
     """
+    if as_standby and config.standby is None:
+        raise ConfigError(f"{config.path}: a standby needs STANDBY = [ LOCATION = ... ]")
     outcome, scratch = Outcome(), source.snapshot.parent
 
     def finish(store: Store) -> None:
@@ -128,7 +134,13 @@ def restore(
         outcome.index = store.state.applied
         if environment is not None:
             outcome.warnings += stored_settings.key_warnings(store, config, environment)
-        if rebuild is not None:
+        if rebuild is None:
+            return
+        if as_standby:
+            rebuild(store, _standby_change(source, store, outcome))
+        elif standby.read(store) is not None:  # it stays one, and takes precautions when promoted
+            rebuild(store, Change())
+        else:
             call = _call(store, config)
             future = _future(source, store, former, outcome.warnings)
             outcome.findings = precautions.take(Draft(call), future)
@@ -138,6 +150,22 @@ def restore(
         source.snapshot, database, finish=finish, replace=replace, name=name
     )
     return outcome
+
+
+def _standby_change(source: Source, restored: Store, outcome: Outcome) -> Change:
+    assert source.route is not None, "only an archive can be followed"
+    if levels.of(restored) < Level.SAFEGUARDS:
+        raise StorageError(
+            f"a standby needs a primary of zone level {Level.SAFEGUARDS.value}: see 'onezone level'"
+        )
+    if activation.is_inactive_import(restored):
+        raise StorageError("the primary was imported and is not active: activate it first")
+    if membership.read(restored).epoch is not None:
+        raise StorageError("the primary is in a federation, and such a zone has no standby")
+    index, term = restored.last()
+    time_us = max(outcome.time_us, source.route.base.time_us)
+    position = standby.Standby(history=outcome.history, index=index, term=term, time_us=time_us)
+    return Change(attributes.put(*position.row()))
 
 
 def _future(source: Source, restored: Store, former: Path, warnings: list[str]) -> Future:

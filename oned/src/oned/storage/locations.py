@@ -82,6 +82,10 @@ class Place(Protocol):
         """The names of all files in this folder; none if it does not exist."""
         ...
 
+    def files_after(self, name: str) -> list[str]:
+        """Like ``files``, for the names that sort after ``name``, in a folder without folders."""
+        ...
+
     def folders(self) -> list[str]:
         """The names of the folders in this folder."""
         ...
@@ -163,6 +167,9 @@ class Directory:
 
     def files(self) -> list[str]:
         return self._names(are_folders=False) if self.path.is_dir() else []
+
+    def files_after(self, name: str) -> list[str]:
+        return [each for each in self.files() if each > name]
 
     def folders(self) -> list[str]:
         return self._names(are_folders=True)
@@ -247,6 +254,13 @@ class Bucket:
 
     def files(self) -> list[str]:
         return [PurePosixPath(each["path"]).name for each in self._listing()["objects"]]
+
+    def files_after(self, name: str) -> list[str]:
+        import obstore  # noqa: PLC0415
+
+        with self._translated("list"):
+            found = obstore.list(self._store(), self.key, offset=f"{self.key}/{name}").collect()
+        return [PurePosixPath(each["path"]).name for each in found]
 
     def folders(self) -> list[str]:
         return [PurePosixPath(each).name for each in self._listing()["common_prefixes"]]

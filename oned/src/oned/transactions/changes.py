@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from oned.agent.protocol import Query, Result
 from oned.errors import Busy, NotLeader, ProposalError, TemplateError
-from oned.model import activation, zones
+from oned.model import activation, standby, zones
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
 from oned.model.calls.call import Call
@@ -61,6 +61,9 @@ _MEMBERSHIP = Key(attributes.TABLE, "name", membership.NAME)
 _OF_FEDERATION = (_MEMBERSHIP, Key(LOG.name), Key(CLEANUPS.name))
 
 Forward = Callable[[Method, list[Any], Callable[[], Caller]], Awaitable[bytes | None]]
+
+_HARMLESS = (activation.SURVEY, standby.ARCHIVE_QUERY)
+"""The queries of a zone that is not active."""
 
 
 class Decision(Struct, frozen=True):
@@ -281,8 +284,7 @@ class Changes:
         call = long_work.join(services.call(method.name, caller, facts))
         try:
             facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone, _MEMBERSHIP)
-            if services.zone_disabled and not method.when_disabled:
-                raise internal_error(ZONE_DISABLED)
+            _check_zone(services, method)
             result = method.handler(call, *arguments)
             call.warn(*templates.notes(arguments))
             _check_orders(call, services.phase)
@@ -296,10 +298,7 @@ class Changes:
         except Contended as contended:
             return contended.key
         except NeedsHostQuery as needed:
-            if (
-                services.phase is activation.Phase.ACTIVE
-                or needed.query["query"] == activation.SURVEY
-            ):
+            if services.phase is activation.Phase.ACTIVE or needed.query["query"] in _HARMLESS:
                 return needed
             return Decision(call.again(), term, error=activation.refusal(services.database.reader))
         except (Bulky, Unfinished) as reason:
@@ -351,6 +350,14 @@ def _add_record(call: Call) -> int:
     added = shared.record(call)
     call.changes += tuple(added)
     return sum(characters(each.parameters) for each in added)
+
+
+def _check_zone(services: TransactionServices, method: Method) -> None:
+    """Refuse a method that a disabled or read-only zone does not run."""
+    if services.zone_disabled and not method.when_disabled:
+        raise internal_error(ZONE_DISABLED)
+    if services.is_read_only and method.name not in standby.ALLOWED:
+        raise activation.refusal(services.database.reader)
 
 
 def _check_orders(call: Call, phase: activation.Phase) -> None:

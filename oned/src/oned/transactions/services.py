@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 
 from oned.clock_and_rng import Sources
 from oned.config import Config
-from oned.model import activation, zones
+from oned.model import activation, standby, zones
 from oned.model.access import rules
 from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
@@ -83,6 +83,7 @@ class TransactionServices:
         self._follow_zone(zones.LOCAL_ZONE)
         self._level = Followed(database, attributes.TABLE, levels.of)
         self._phase = Followed(database, attributes.TABLE, activation.phase)
+        self._read_only = Followed(database, attributes.TABLE, standby.is_read_only)
 
     def _follow_zone(self, zone_id: int) -> None:
         self._followed_zone = zone_id
@@ -125,6 +126,11 @@ class TransactionServices:
     def phase(self) -> activation.Phase:
         """ACTIVE, unless the zone was imported or copied, and may not contact its hosts yet."""
         return self._phase.value
+
+    @property
+    def is_read_only(self) -> bool:
+        """Whether the zone is a standby, or has handed over to one."""
+        return self.phase is activation.Phase.INACTIVE and self._read_only.value
 
     def check_level(self, method: Method) -> None:
         """Refuse a call that not all servers of the zone could carry out yet.

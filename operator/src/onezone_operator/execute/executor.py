@@ -69,6 +69,7 @@ from onezone_operator.reconcile.steps import (
     IssueCertificates,
     JoinFederation,
     PromoteAuthority,
+    PromoteStandby,
     RecordBootstrap,
     RecreateStatefulSet,
     RegisterMember,
@@ -390,6 +391,11 @@ class Executor:
             raise Invalid(f"the key {naming.TOKEN_KEY} of Secret {step.secret} holds no token")
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.join_federation(address, session, token=token)
+
+    @_do.register
+    async def _promote_standby(self, step: PromoteStandby) -> None:
+        address, session, _ = await self._confirm_leader(step.leader)
+        await self.zone_api.promote_standby(address, session, mode=step.mode)
 
     @_do.register
     async def _delete_volume(self, step: DeleteVolume) -> None:

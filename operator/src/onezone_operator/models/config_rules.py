@@ -38,6 +38,7 @@ _OWNED = {
     "RAFT/LOG_RETENTION": "use spec.raft.logRetention",
     "RAFT/XMLRPC_TIMEOUT_MS": "use spec.raft.rpcTimeoutMs",
     "RETENTION": "use spec.retention",
+    "STANDBY": "use spec.standby",
 }
 
 _GUARDED = (

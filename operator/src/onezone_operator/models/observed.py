@@ -86,6 +86,16 @@ class ReportedFederation:
 
 
 @dataclass(frozen=True, slots=True)
+class ReportedStandby:
+    """How far a standby has followed its primary. ``error`` is empty while it follows."""
+
+    history: str
+    lag_seconds: int
+    is_handed_over: bool
+    error: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class ServerReport:
     """A server's ``/status``."""
 
@@ -120,6 +130,8 @@ class ServerReport:
     """The zone's ID in the API. It is 0 unless the zone has joined a federation."""
     federation: ReportedFederation | None = None
     """None while the zone stands alone."""
+    standby: ReportedStandby | None = None
+    """Only the leader of a standby reports this."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,6 +25,7 @@ from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Resources, Scheduling
+from onezone_operator.models.standby import SPEC_RULES, Standby
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.models.storage import Database, DataRetention, Storage
 from onezone_operator.models.tls import Tls
@@ -63,6 +64,7 @@ class OneZoneSpec(Model):
                     "its servers are registered with http or https URLs"
                 ),
             ),
+            *SPEC_RULES,
         )
     )
 
@@ -140,6 +142,10 @@ class OneZoneSpec(Model):
 
     archive: Archive | None = None
     """Archive the log continuously, for a restore to a point in time."""
+
+    standby: Standby | None = None
+    """Create the zone as a standby of another one. Remove it after the promotion, which restarts
+    the servers one by one."""
 
     bootstrap: Bootstrap | None = None
     """What a new zone starts from; empty when absent. Only the fields of import can be changed
@@ -238,7 +244,9 @@ class OneZone(Model):
 
     @property
     def restore(self) -> RestoreSource | None:
-        """spec.bootstrap.restore, if there is one."""
+        """spec.bootstrap.restore, or the end of the archive that spec.standby names."""
+        if self.spec.standby is not None:
+            return self.spec.standby.source
         return self.spec.bootstrap.restore if self.spec.bootstrap else None
 
     @property

@@ -10,6 +10,7 @@ from onezone_operator.models.base import ATOMIC, Model, Moment, Name, map_list
 from onezone_operator.models.bootstrap import ImportStatus
 from onezone_operator.models.console import ConsoleStatus
 from onezone_operator.models.federation import FederationStatus
+from onezone_operator.models.standby import StandbyStatus
 
 
 class Condition(Model):
@@ -165,6 +166,9 @@ class OneZoneStatus(Model):
     """The zone's role and lag; absent while it stands alone."""
     backup: BackupStatus | None = None
     """The zone's backups; absent while there are none and none are configured."""
+    standby: StandbyStatus | None = None
+    """How far a standby has followed its primary; absent in any other zone, and without a
+    leader."""
     import_: Annotated[ImportStatus | None, Field(alias="import")] = None
     """The progress of spec.bootstrap.import, and the result of its dry run."""
     certificates: Annotated[list[CertificateStatus], Field(json_schema_extra=map_list("name"))] = (

@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any
 
 from onezone_operator.models.federation import FederationStatus
-from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.observed import ObservedZone, ReportedStandby
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import LevelStatus
 from onezone_operator.reconcile import Health, Step, build_status, plan
@@ -77,6 +77,7 @@ class ZoneView:
     level: str | None
     servers: tuple[ServerView, ...]
     federation: str | None = None
+    standby: str | None = None
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
@@ -89,6 +90,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
     # The allowlist is a setting of the operator, which the plugin cannot read.
     by_operator = facts.unread or zone.status.plan.waiting_for == NOT_ALLOWED
     shown = zone.status.plan if by_operator else status.plan
+    leader = observed.reports.get(status.leader or "")
     servers = []
     for server in status.servers:
         report, pod = observed.reports.get(server.name), observed.pod(server.name)
@@ -128,6 +130,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         level=_level(status.level),
         servers=tuple(servers),
         federation=_federation(status.federation),
+        standby=_standby(leader.standby if leader else None),
     )
 
 
@@ -155,6 +158,13 @@ def _federation(status: FederationStatus | None) -> str | None:
     if status.silence_seconds:
         parts.append(f"cut off from its master for up to {status.silence_seconds} s")
     return "; ".join(parts)
+
+
+def _standby(found: ReportedStandby | None) -> str | None:
+    if found is None:
+        return None
+    state = found.error or ("it has handed over" if found.is_handed_over else "")
+    return f"{found.lag_seconds} s behind its primary" + (f": {state}" if state else "")
 
 
 def _refused(observed: ObservedZone, server: str) -> str | None:
@@ -209,6 +219,8 @@ def render_table(view: ZoneView) -> str:
         head.insert(-1, ("Level", view.level))
     if view.federation is not None:
         head.insert(-1, ("Role", view.federation))
+    if view.standby is not None:
+        head.insert(-1, ("Standby", view.standby))
     rows = [
         (
             server.name,

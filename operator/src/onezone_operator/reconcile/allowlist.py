@@ -103,8 +103,8 @@ def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
         yield Use("spec.scheduling.tolerations", toleration.key or "*", "taints")
     if spec.backup is not None and spec.backup.storage is not None:
         yield from _storage_uses("spec.backup.storage", spec.backup.storage)
-    if spec.archive is not None:
-        yield from _storage_uses("spec.archive.storage", spec.archive.storage)
+    for field, part in (("archive", spec.archive), ("standby", spec.standby)):
+        yield from _storage_uses(f"spec.{field}.storage", part.storage) if part else ()
     if spec.bootstrap is not None and spec.bootstrap.import_ is not None:
         yield from _import_uses(spec.bootstrap.import_)
     restore = spec.bootstrap.restore if spec.bootstrap is not None else None

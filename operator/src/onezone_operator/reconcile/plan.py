@@ -71,6 +71,7 @@ from onezone_operator.reconcile.servers.volumes import (
     plan_volumes,
     releases_volumes,
 )
+from onezone_operator.reconcile.standby import explain_standby, plan_promotion
 from onezone_operator.reconcile.steps import ApplyObjects, Nothing, Rest, Step, Wait
 from onezone_operator.reconcile.tasks import plan_finished_tasks, plan_task
 from onezone_operator.resources.children import Shape, build_children
@@ -154,6 +155,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
         or _plan_without_quorum(zone, observed, diagnosis, shape)
         or plan_route(zone, observed, diagnosis, now)
         or plan_level(zone, diagnosis)
+        or plan_promotion(zone, diagnosis)
         or (None if isinstance(volumes, Rest) else volumes)
         or plan_task(zone, observed, diagnosis, now)
         or plan_backups(zone, observed, diagnosis, now)
@@ -342,9 +344,8 @@ def _plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) ->
             "StatefulSetNotObserved",
             "Waiting for the StatefulSet's controller to observe the last change",
         )
-    fences = explain_fences(zone, observed, diagnosis)
-    if fences is not None:
-        return fences
+    if wait := explain_fences(zone, observed, diagnosis) or explain_standby(zone, diagnosis):
+        return wait
     servers = len(diagnosis.members)
     note = f". {advice(diagnosis)}" if is_inactive(diagnosis) else ""
     return Nothing("AsDesired", f"{servers} of {zone.spec.replicas} servers, all healthy{note}")

@@ -394,6 +394,20 @@ class JoinFederation(Step):
 
 
 @dataclass(frozen=True, slots=True)
+class PromoteStandby(Step):
+    """Let a standby take over its primary's hosts."""
+
+    event = "StandbyPromoted"
+
+    leader: str
+    mode: str
+
+    @property
+    def sentence(self) -> str:
+        return f"Promoting the standby ({self.mode}), as spec.standby.promote says"
+
+
+@dataclass(frozen=True, slots=True)
 class DeleteVolume(Step):
     """Delete the PVC of a removed member, and the pod that mounts it."""
 

@@ -47,11 +47,12 @@ def build_archive_access(zone: OneZone) -> Access:
 
 
 def share_claim(restore: Access, archive: Access) -> Access:
-    """Let a restore use the archive's volume: a pod that names one PVC twice may never start."""
+    """Let a restore use an archive's volume: a pod that names one PVC twice may never start."""
     claims = [
         [volume.get("persistentVolumeClaim") for volume in each.volumes]
         for each in (restore, archive)
     ]
     if claims[0] != claims[1] or not any(claims[0]):
         return restore
-    return Access(mounts=tuple(mount | {"name": _VOLUME} for mount in restore.mounts))
+    name = archive.volumes[0]["name"]
+    return Access(mounts=tuple(mount | {"name": name} for mount in restore.mounts))

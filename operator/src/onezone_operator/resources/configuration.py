@@ -13,6 +13,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.zone_config import Setting, parse_settings
 from onezone_operator.resources.archive import render_archive
 from onezone_operator.resources.metadata import build_metadata, digest
+from onezone_operator.resources.standby import render_standby
 
 _LOG_LEVELS = {"error": 0, "warning": 1, "info": 2, "debug": 3}
 _IDENTITY = 'MODE = "STANDALONE", ZONE_ID = 0, SERVER_ID = "AUTO", MASTER_ONED = ""'
@@ -90,6 +91,7 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_onegate(zone)}\
 {_retention(zone)}\
 {render_archive(zone)}\
+{render_standby(zone)}\
 {events if zone.spec.events.enabled else ""}\
 RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader {route} {naming.API_PORT}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {naming.API_PORT}" ]

@@ -24,6 +24,7 @@ from onezone_operator.resources.importing import (
 )
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.services import service_account_name
+from onezone_operator.resources.standby import build_standby_access
 from onezone_operator.resources.storages import Access, build_access_to
 from onezone_operator.resources.tls import api_secret_name
 
@@ -46,9 +47,9 @@ def build_pod_template(
     storage is mounted only during a restore, because a ReadWriteOnce PVC would tie all servers to
     one node. The same goes for the source of an import, which ``import_digest`` approves.
     """
-    archive = build_archive_access(zone)
+    archive, standby = build_archive_access(zone), build_standby_access(zone)
     access = share_claim(build_access_to(restore_storage, read_only=True), archive)
-    access += build_outbound_access(zone.spec.outbound)
+    access = share_claim(access, standby) + build_outbound_access(zone.spec.outbound)
     assert zone.spec.image is not None, "the default image is filled in before planning"
     scheduling = zone.spec.scheduling
     spec: dict[str, Any] = {
@@ -57,7 +58,7 @@ def build_pod_template(
         "terminationGracePeriodSeconds": GRACE_SECONDS,
         "initContainers": [_preparation(zone, access)],
         "containers": [_container(zone)],
-        "volumes": [*_volumes(zone), *archive.volumes, *access.volumes],
+        "volumes": [*_volumes(zone), *archive.volumes, *standby.volumes, *access.volumes],
     }
     if import_digest and (source := zone.pending_import) is not None:
         spec["initContainers"][0]["volumeMounts"].append(SCRATCH_MOUNT)
@@ -96,6 +97,7 @@ def _spread(zone: OneZone) -> dict[str, Any]:
 
 def _container(zone: OneZone) -> dict[str, Any]:
     access = build_outbound_access(zone.spec.outbound) + build_archive_access(zone)
+    access += build_standby_access(zone)
     onegate = {"name": "onegate", "containerPort": naming.ONEGATE_PORT, "protocol": "TCP"}
     events = {"name": "events", "containerPort": naming.EVENTS_PORT, "protocol": "TCP"}
     return {

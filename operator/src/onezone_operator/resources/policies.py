@@ -74,7 +74,7 @@ def build_policies(
             # A copy asks its original's servers, and again when it is activated. Only the backup
             # knows their addresses.
             *([_rule((naming.API_PORT,))] if is_rebuilt or restore_storage else []),
-            *_to_stores([zone.spec.archive.storage] if zone.spec.archive else []),
+            *_to_stores([it.storage for it in (zone.spec.archive, zone.spec.standby) if it]),
             *_to_import(zone),
             *_from_hooks(zone),
             *_to_marketplaces(zone),

@@ -27,6 +27,9 @@ from onezone_operator.zone.interface import ApiAddress
 _ANSWER_MAX = 1024 * 1024
 """Largest response, in bytes. The status of nine servers has a few thousand."""
 
+_PROMOTION = aiohttp.ClientTimeout(total=60)
+"""A standby first waits for its archive, its primary and the hosts."""
+
 
 class ZoneClient:
     """Connections to the servers of all zones. Use as an async context manager.
@@ -100,6 +103,9 @@ class ZoneClient:
         password = session.partition(":")[2]
         await self._call(address, "one.federation.join", session, token, password)
 
+    async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
+        await self._call(address, "one.zone.promote", session, address.zone_id, mode)
+
     async def _read_report(self, address: str) -> ServerReport:
         url = f"http://{_host(address)}:{naming.ADMIN_PORT}/status"
         body = await self._request("GET", url, deadline=self._status_timeout)
@@ -116,7 +122,7 @@ class ZoneClient:
         body = await self._request(
             "POST",
             url,
-            deadline=self._call_timeout,
+            deadline=_PROMOTION if method == "one.zone.promote" else self._call_timeout,
             data=encode_call(method, *parameters),
             tls={} if address.authority is None else _tls(address.host, address.authority),
         )

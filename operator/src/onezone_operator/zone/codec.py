@@ -14,10 +14,14 @@ from onezone_operator.models.observed import (
     ReportedCertificate,
     ReportedFederation,
     ReportedLevel,
+    ReportedStandby,
     ServerReport,
 )
 
 _T = TypeVar("_T")
+
+_TEXT_MAX = 600
+_LAG_SECONDS_MAX = 2**30
 
 
 def encode_call(method: str, *parameters: str | int | bool) -> bytes:
@@ -82,6 +86,7 @@ def parse_report(data: Any) -> ServerReport:
             activation_advice=_typed(data.get("activation_advice", ""), str),
             zone_id=_typed(data.get("zone_id") or 0, int),
             federation=_parse_federation(data["federation"]) if data.get("federation") else None,
+            standby=_parse_standby(data["standby"]) if data.get("standby") else None,
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error
@@ -101,6 +106,15 @@ def _parse_federation(data: Any) -> ReportedFederation:
         _typed(data["role"], str),
         _typed(data.get("lag") or 0, int),
         float(data.get("silence_seconds") or 0),
+    )
+
+
+def _parse_standby(data: Any) -> ReportedStandby:
+    return ReportedStandby(
+        history=_typed(data["history"], str)[:_TEXT_MAX],
+        lag_seconds=int(min(float(data["lag_seconds"]), _LAG_SECONDS_MAX)),
+        is_handed_over=_typed(data["handed_over"], bool),
+        error=_typed(data["error"], str)[:_TEXT_MAX],
     )
 
 

@@ -49,6 +49,10 @@ class ZoneApi(Protocol):
         """Transfer leadership to a server, or to the best one (-1). Return the new leader's ID."""
         ...
 
+    async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
+        """Promote a standby, through the leader at ``address``. It may be repeated."""
+        ...
+
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         """Hold or release the zone's level, through the leader at ``address``."""
         ...

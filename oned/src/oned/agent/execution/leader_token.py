@@ -6,7 +6,7 @@ import json
 
 from oned.agent import files
 from oned.agent.errors import Stale
-from oned.agent.protocol import Token
+from oned.agent.protocol import SUCCEEDED, Token
 from oned.agent.system import System
 
 
@@ -52,7 +52,8 @@ class LeaderToken:
         # A history that was restored from is over, even if this host has never seen it.
         seen = (stored["history"], *stored["retired"])
         if history in stored["retired"] or any(one.startswith(f"{history}.") for one in seen):
-            raise Stale("The zone was restored, and the host obeys the restored zone")
+            successor = stored.get("endpoint", "an unknown address")
+            raise Stale(f"{SUCCEEDED}, history {stored['history']} at {successor}")
         if history == stored["history"] and term < stored["term"]:
             raise Stale(f"The host obeys the leader of term {stored['term']}, not of term {term}")
 

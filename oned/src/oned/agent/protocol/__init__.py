@@ -44,7 +44,16 @@ STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""
 
 
-class Token(TypedDict):
+SUCCEEDED = "The zone was restored, and the host obeys the restored zone"
+"""The beginning of a host's refusal of a zone whose place another one has taken."""
+
+
+class _Leader(TypedDict, total=False):
+    endpoint: str
+    """The XML-RPC URL of a restored zone's leader, which the host names to the original."""
+
+
+class Token(_Leader):
     """The leader token; ``history`` is that of ``oned.model.tables.zone_history``."""
 
     history: str

@@ -136,6 +136,11 @@ def loose(table: str, sql: str) -> Form:
     return register(Form(sql, table))
 
 
+def foreign(table: str, sql: str) -> Form:
+    """Return the form of a statement from another zone's log; untracked if it is not known here."""
+    return _FORMS.setdefault(sql, Form(sql, table))
+
+
 def written(statement: Statement) -> Iterator[Key]:
     """What a statement of this module changes."""
     form = _FORMS[statement.sql]

@@ -70,6 +70,7 @@ def _status(call: Call) -> str:
         advice,
         fed_index=federation.sequence(call.reader),
         zone_id=call.zone_id,
+        standby_lag=call.reader.observed.standby(),
     )
 
 
@@ -81,6 +82,7 @@ def status_xml(
     *,
     fed_index: int = -1,
     zone_id: int = LOCAL_ZONE,
+    standby_lag: str = "",
 ) -> str:
     """The answer of ``raftstatus``; a solo server reports neither an ID nor a log."""
     solo = status.role is Role.SOLO
@@ -103,4 +105,6 @@ def status_xml(
         inner += f"<ACTIVATION>{phase}</ACTIVATION>"
     if advice:
         inner += f"<ACTIVATION_ADVICE>{xml.escape(advice)}</ACTIVATION_ADVICE>"
+    if standby_lag:
+        inner += f"<STANDBY>{xml.escape(standby_lag)}</STANDBY>"
     return f"<RAFT>{inner}</RAFT>"

@@ -44,14 +44,11 @@ _log = structlog.get_logger()
 
 
 class Archiver:
-    """Archives the log, unless ``settings`` is None or the zone is an inactive copy.
-
-    A copy has the settings of its original, and must not write to that archive.
-    """
+    """Archives the log, unless ``settings`` is None or ``activation.may_archive`` forbids it."""
 
     def __init__(self, node: Node, settings: ArchiveSettings | None) -> None:
         self._node = node
-        self._copy = Followed(node, attributes.TABLE, activation.inactive_copy)
+        self._may_archive = Followed(node, attributes.TABLE, activation.may_archive)
         self._is_on = settings is not None
         self._settings = settings or ArchiveSettings()
         self._appender = Worker(node.store.path, self._settings)
@@ -66,6 +63,7 @@ class Archiver:
         self._leading_since_us = 0
         self._last_confirmed_us: int | None = None
         self._list_again = True
+        self._is_urgent = False
         self._upkeep_at = self._upkeep_not_before = 0.0
         if self._is_on:
             node.observers.stamp = lambda: Stamp(timestamps.now(), self._archived)
@@ -80,6 +78,10 @@ class Archiver:
         """Call this before the leadership transfer at shutdown, to archive up to this moment."""
         now = timestamps.now()
         self._last_confirmed_us = now if self._leads(is_confirmed=True) else None
+
+    def flush(self) -> None:
+        """Start the next round without waiting for the interval."""
+        self._is_urgent = True
 
     async def close(self) -> None:
         """Upload what is left, for FLUSH_SECONDS at most."""
@@ -114,7 +116,7 @@ class Archiver:
 
     def _is_allowed(self) -> bool:
         with suppress(StorageError):  # the store has reported it
-            return self._node.database == "ok" and self._copy.value is None
+            return self._node.database == "ok" and self._may_archive.value
         return False
 
     def _leads(self, *, is_confirmed: bool = False) -> bool:
@@ -128,6 +130,9 @@ class Archiver:
         return max(state.applied - max(self._archived, state.base_index), 0)
 
     def _unarchived(self) -> int:
+        with suppress(StorageError):  # the store has reported it
+            if not self._may_archive.value:  # a standby's archive will begin with a base
+                return 0
         has_served = self._served == self._role() and not self._node.core.is_leading
         if has_served and (stamp := self._node.store.last_stamp()):
             self._archived = stamp.archived
@@ -141,7 +146,8 @@ class Archiver:
                 await self._stop_workers()
                 self._leading_since_us = timestamps.now() if leads else 0
                 due = now if leads else now + self._settings.interval_seconds
-            if now >= due and (leads or self._must_assist()):
+            if (now >= due or self._is_urgent) and (leads or self._must_assist()):
+                self._is_urgent = False
                 has_more = await self._round(leads=leads)
                 due = now if has_more else now + self._settings.interval_seconds
             elif leads and self._list_again and not self._errors["log"]:

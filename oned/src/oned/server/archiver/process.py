@@ -13,9 +13,12 @@ from pathlib import Path
 import msgspec
 
 from oned.config.archive import ArchiveSettings
-from oned.storage.archive.worker import Append, KeepUp, Reply, Setup
+from oned.storage.archive.worker import Job, Reply, Setup
 
 _SCRATCH = ".archive-"
+_REPLY_BYTES = 128 << 20
+"""More than the largest log entry."""
+
 _EXIT_SECONDS = 2.0
 """A process that waits for a dead mount may not end even when it is killed."""
 
@@ -35,7 +38,7 @@ class Worker:
         self._process: Process | None = None
         self._scratch = ""
 
-    async def do(self, job: Append | KeepUp, seconds: float) -> Reply:
+    async def do(self, job: Job, seconds: float) -> Reply:
         """Return the reply, or an error if there is none within ``seconds``."""
         try:
             async with asyncio.timeout(seconds):
@@ -44,11 +47,11 @@ class Worker:
                 assert process.stdout is not None
                 if line := await process.stdout.readline():
                     return msgspec.json.decode(line, type=Reply)
-                error = f"the process that writes the archive ended with {await process.wait()}"
+                error = f"the archive's worker process ended with {await process.wait()}"
         except TimeoutError:
             error = f"{self._settings.location} did not answer within {seconds:g} seconds"
         except (OSError, RuntimeError) as failure:  # uvloop raises the latter for a closed pipe
-            error = f"the process that writes the archive cannot be used: {failure}"
+            error = f"the archive's worker process cannot be used: {failure}"
         await self.close()
         return Reply(error=error)
 
@@ -69,7 +72,10 @@ class Worker:
     async def _start(self) -> Process:
         self._scratch = tempfile.mkdtemp(prefix=_SCRATCH, dir=self._database.parent)
         self._process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "oned.storage.archive.worker"), stdin=PIPE, stdout=PIPE
+            *(sys.executable, "-m", "oned.storage.archive.worker"),
+            stdin=PIPE,
+            stdout=PIPE,
+            limit=_REPLY_BYTES,
         )
         _send(self._process, Setup(str(self._database), self._scratch, self._settings))
         return self._process

@@ -8,6 +8,6 @@ therefore never change, concurrent writers cannot harm each other, and there is 
 stale.
 
 ``catalog``, ``targets`` and ``retention`` decide without I/O. ``files`` and ``segments`` read and
-write. ``appending`` and ``upkeep`` run in the ``worker`` process of a server, and ``replay`` in
-``onedb``.
+write. ``appending``, ``upkeep`` and ``tailing`` run in the ``worker`` process of a server, and
+``replay`` in ``onedb``.
 """

@@ -34,6 +34,11 @@ class Archive:
         paths = [f"{it}/{file}" for it in reversed(_FOLDERS) for file in place.below(it).files()]
         return History.of(name, filter(None, map(catalog.parse, paths)))
 
+    def log_from(self, name: Name, after: int) -> History:
+        """List only the segments that begin after entry ``after``, or later."""
+        files = self._root.below(f"{name}/log").files_after(f"{after + 1:012}")
+        return History.of(name, filter(None, (catalog.parse(f"log/{it}") for it in files)))
+
     def histories(self) -> list[History]:
         """Return all histories, ordered by their end."""
         found = (self.history(name) for name in self.names())

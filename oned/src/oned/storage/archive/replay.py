@@ -32,7 +32,7 @@ def replay(archive: Archive, route: Route, target: Target, store: Store, scratch
         StorageError: a file is damaged or missing, or two of them disagree.
     """
     time_us = 0
-    for batch in _entries(archive, route, target, scratch):
+    for batch in batches(archive, route, target, scratch):
         last = batch[-1].entry.index
         store.write(Write(None, None, tuple(each.entry for each in batch), Index(last), ()))
         time_us = max(time_us, *(each.time_us for each in batch))
@@ -43,9 +43,7 @@ def replay(archive: Archive, route: Route, target: Target, store: Store, scratch
     return Reached(store.state.applied, time_us)
 
 
-def _entries(
-    archive: Archive, route: Route, target: Target, scratch: Path
-) -> Iterator[list[Timed]]:
+def batches(archive: Archive, route: Route, target: Target, scratch: Path) -> Iterator[list[Timed]]:
     """Yield each entry after the base once, in batches. Files beyond the target are not read."""
     end, damage = route.base.end, None
     for segment in route.run.segments:

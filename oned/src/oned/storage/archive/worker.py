@@ -1,4 +1,4 @@
-"""The process that writes a server's archive: one job per line of stdin, one reply on stdout.
+"""The process that writes or reads an archive: one job per line of stdin, one reply on stdout.
 
 A hanging mount, a slow bucket or compression cannot block the server, which can abort a job at any
 time by killing the process. The process exits at the end of its input, and so with its server.
@@ -11,6 +11,7 @@ import signal
 import sys
 from contextlib import suppress
 from pathlib import Path
+from typing import TypeAlias
 
 import msgspec
 
@@ -18,7 +19,8 @@ from oned.config.archive import ArchiveSettings
 from oned.errors import StorageError
 from oned.storage.archive import upkeep
 from oned.storage.archive.appending import Appender, Progress
-from oned.storage.archive.catalog import Name
+from oned.storage.archive.catalog import Name, Point
+from oned.storage.archive.tailing import Batch, Tail
 from oned.storage.export import NICE
 
 _ERROR_CHARACTERS = 500
@@ -45,8 +47,20 @@ class KeepUp(msgspec.Struct, tag=True):
     history: str
 
 
+class Read(msgspec.Struct, tag=True):
+    """See ``Tail.read``."""
+
+    history: str
+    after: Point
+    time_us: int
+
+
+Job: TypeAlias = Append | KeepUp | Read
+
+
 class Reply(msgspec.Struct):
     progress: Progress = Progress()
+    batch: Batch = Batch()
     error: str = ""
 
 
@@ -58,20 +72,28 @@ def main() -> None:
         return
     setup = msgspec.json.decode(first, type=Setup)
     database, scratch, appender = Path(setup.database), Path(setup.scratch), None
-    jobs: msgspec.json.Decoder[Append | KeepUp] = msgspec.json.Decoder(Append | KeepUp)
+    tail = None
+    jobs: msgspec.json.Decoder[Job] = msgspec.json.Decoder(Job)
     for job in map(jobs.decode, sys.stdin.buffer):
         reply = Reply()
         try:
             if isinstance(job, Append):
                 appender = appender or Appender(database, setup.settings, scratch)
                 reply.progress = appender.append(job.confirmed_us, list_again=job.list_again)
-            elif name := Name.parse(job.history):
+            elif (name := Name.parse(job.history)) is None:
+                reply.error = f"{job.history} is not the name of a history"
+            elif isinstance(job, Read):
+                tail = tail or Tail(setup.settings.location, scratch)
+                reply.batch = tail.read(name, job.after, job.time_us)
+            else:
                 os.nice(NICE)
                 upkeep.keep_up(database, setup.settings, name, scratch)
         except (StorageError, OSError) as error:
-            appender, reply.error = None, str(error)[:_ERROR_CHARACTERS]
+            appender, tail, reply.error = None, None, str(error)[:_ERROR_CHARACTERS]
         with suppress(BrokenPipeError):  # the server was killed
-            os.write(sys.stdout.fileno(), msgspec.json.encode(reply) + b"\n")
+            unsent = memoryview(msgspec.json.encode(reply) + b"\n")
+            while unsent:
+                unsent = unsent[os.write(sys.stdout.fileno(), unsent) :]
 
 
 if __name__ == "__main__":

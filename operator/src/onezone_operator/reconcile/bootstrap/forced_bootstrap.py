@@ -47,6 +47,7 @@ class ForcedBootstrap:
         source: URL of a backup, or None for the server's own database.
         target: the point to restore, if the source is an archive. Written only with a server.
         inactive: keep the zone inactive in any case. Written only with a server.
+        standby: the zone goes on to follow the archive. Written only with a server.
     """
 
     id: str
@@ -54,6 +55,7 @@ class ForcedBootstrap:
     source: str | None
     target: RecoveryTarget | None = None
     inactive: bool = False
+    standby: bool = False
 
     def text(self) -> str:
         """The value in the ConfigMap."""
@@ -62,6 +64,8 @@ class ForcedBootstrap:
             fields |= self.target.model_dump(exclude_defaults=True, exclude={"zone_name"})
         if self.inactive and self.server:
             fields["inactive"] = True
+        if self.standby and self.server:
+            fields["standby"] = True
         return json.dumps(fields, separators=(",", ":"))
 
 

@@ -22,7 +22,7 @@ from onezone_operator.reconcile.tasks import active_task
 def is_restored(zone: OneZone) -> bool:
     """Whether the zone starts from a backup, which may be the result of an import."""
     bootstrap = zone.spec.bootstrap
-    return bootstrap is not None and (bootstrap.restore or bootstrap.import_) is not None
+    return (zone.restore or (bootstrap and bootstrap.import_)) is not None
 
 
 def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
@@ -33,7 +33,7 @@ def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
         return Wait(
             "VolumesKept",
             "Volumes of an earlier OneZone with this name exist. Delete them, or use another name,"
-            " to start from spec.bootstrap",
+            " to start from spec.bootstrap or spec.standby",
             is_trouble=True,
         )
     if source_of_zone(zone, observed) is not None:
@@ -66,8 +66,9 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
     first = naming.server_name(zone.name, 0)
     restore = zone.restore
     inactive = restore is not None and restore.inactive
+    is_standby = zone.spec.standby is not None
     return ForcedBootstrap(
-        zone.metadata.uid, first, source.location, source.target, inactive
+        zone.metadata.uid, first, source.location, source.target, inactive, is_standby
     ).text()
 
 

@@ -1,4 +1,4 @@
-"""Reports whether an imported or restored zone is active. The operator never activates one."""
+"""Reports whether an imported or restored zone is active. Only a standby has a field for it."""
 
 from __future__ import annotations
 
@@ -17,4 +17,6 @@ def advice(diagnosis: Diagnosis) -> str:
     leader = diagnosis.leader
     if leader is None or not leader.activation_advice:
         return f"The imported zone is {ADVICE}"
+    if leader.standby is not None:
+        return "The zone is a read-only standby until spec.standby.promote is set"
     return leader.activation_advice.replace("'onezone ", f"'kubectl exec {leader.name} -- onezone ")

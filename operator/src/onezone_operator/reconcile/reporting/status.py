@@ -29,6 +29,7 @@ from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, diagno
 from onezone_operator.reconcile.reporting.conditions import judge
 from onezone_operator.reconcile.servers.federation import build_federation_status
 from onezone_operator.reconcile.servers.level import build_level_status
+from onezone_operator.reconcile.standby import build_standby_status
 from onezone_operator.reconcile.steps import Rest, Step, rounded_lag
 
 HISTORY_MAX = 20
@@ -70,6 +71,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         level=build_level_status(observed, diagnosis),
         federation=build_federation_status(zone, diagnosis),
         backup=build_backup_status(zone, observed, now),
+        standby=build_standby_status(diagnosis),
         import_=build_import_status(zone, observed),
         certificates=certificate_ends(observed),
         conditions=[

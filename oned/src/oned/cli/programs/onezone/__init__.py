@@ -73,6 +73,12 @@ PROGRAM = Program(
             optional=True,
         ),
         Section(
+            "",
+            rows="STANDBY",
+            columns=(Column("STANDBY", "", 13, text("."), left=True, adjusts=True),),
+            optional=True,
+        ),
+        Section(
             "ZONE SERVERS",
             rows=_SERVERS,
             columns=(

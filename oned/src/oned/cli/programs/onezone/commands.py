@@ -17,6 +17,7 @@ from oned.cli.programs.onezone import PROGRAM, zone_advice
 from oned.cli.programs.onezone.activation import activate
 from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.serversync import serversync
+from oned.cli.programs.onezone.standby import handover, promote
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
@@ -80,6 +81,8 @@ def _add_server_status(session: Session, zones: Sequence[_Element]) -> None:
             _add(zone, "ACTIVATION_ADVICE", advice)
         elif phase := status.get("ACTIVATION"):
             _add(zone, "ACTIVATION", phase)
+        if lag := status.get("STANDBY") or zone.findtext("SERVER_POOL/SERVER/STANDBY"):
+            _add(zone, "STANDBY", lag)
 
 
 def _add(element: _Element, name: str, text: str) -> None:
@@ -251,6 +254,8 @@ def migrations(session: Session, zoneid: str) -> None:
 
 onezone.add_command(activate)
 onezone.add_command(federation)
+onezone.add_command(handover)
+onezone.add_command(promote)
 onezone.add_command(serversync)
 
 
@@ -332,5 +337,6 @@ def add_status(client: Client, servers: Sequence[_Element]) -> None:
         for name in _STATUS_FIELDS:
             missing = "error" if name == "STATE" else UNKNOWN
             _add(server, name, status.get(name, missing))
-        if "TROUBLE" in status:
-            _add(server, "TROUBLE", status["TROUBLE"])
+        for name in ("TROUBLE", "STANDBY"):
+            if name in status:
+                _add(server, name, status[name])

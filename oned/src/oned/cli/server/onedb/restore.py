@@ -46,6 +46,7 @@ _ASKS = (
     " 'onezone show 0'."
 )
 _STAYS_INACTIVE = "The zone stays inactive until you run 'onezone activate 0'."
+_FOLLOWS = "The zone is a read-only standby until you run 'onezone promote 0'."
 
 
 @onedb.command("prepare")
@@ -66,7 +67,8 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
     perhaps "history". The options of the same names replace them. What a restore prints about VMs
     and one_key is also kept in restore-report.txt, beside the database.
 
-    With "inactive": true, the zone stays inactive as with "onedb restore --inactive".
+    With "inactive": true, the zone stays inactive as with "onedb restore --inactive". With
+    "standby": true, it becomes a standby as with "onedb restore --standby".
     """
     config, environment = settings(config_path)
     asked = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
@@ -94,7 +96,7 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
     }
     echo(said[done])
     if asked and done in (Task.BEGIN_WITH_OWN, Task.BEGIN_WITH_BACKUP):
-        echo(_STAYS_INACTIVE if asked.inactive else _ASKS)
+        echo(_FOLLOWS if asked.standby else _STAYS_INACTIVE if asked.inactive else _ASKS)
 
 
 def _report(path: Path, outcome: restoring.Outcome) -> None:
@@ -123,6 +125,11 @@ def _report(path: Path, outcome: restoring.Outcome) -> None:
     is_flag=True,
     help="With --first-server: leave the hosts alone, even if the original zone is gone",
 )
+@click.option(
+    "--standby",
+    is_flag=True,
+    help="With --first-server and --latest: follow the archive of STANDBY in oned.conf",
+)
 @target_options
 @click.option(
     "--dry-run", is_flag=True, help="Restore into a temporary database, and say what it would lack"
@@ -135,6 +142,7 @@ def restore_backup(
     force: bool,
     first_server: bool,
     inactive: bool,
+    standby: bool,
     dry_run: bool,
     **point: Any,
 ) -> None:
@@ -160,13 +168,14 @@ def restore_backup(
             "A restore from an archive rebuilds the zone: stop all servers and give --first-server,"
             " or give --sqlite FILE for a copy to look at"
         )
-    if inactive and not first_server:
-        raise click.UsageError("--inactive needs --first-server")
+    _check_role(first_server=first_server, inactive=inactive)
+    if standby and (dry_run or not (first_server and target)):
+        raise click.UsageError("--standby needs --first-server and --latest, and has no dry run")
     rebuild: restoring.Rebuild | None = _nothing if dry_run else None
     environment: Environment | None
     if first_server and not dry_run:
         config, environment = settings(config_path)
-        rebuild = partial(_rebuild, config, environment, inactive=inactive)
+        rebuild = partial(_rebuild, config, environment, inactive=inactive or standby)
     else:
         config, environment = _settings_if_any(config_path)
     with (
@@ -191,6 +200,7 @@ def restore_backup(
                 former=place,
                 replace=force,
                 environment=environment,
+                as_standby=standby,
             )
             if rebuild is None and place.name == "one.db":
                 copy_detection.note_restored(place)
@@ -201,11 +211,16 @@ def restore_backup(
     echo(f"{place} {'would be ' * dry_run}restored up to entry {outcome.index}.")
     if first_server and not dry_run:
         echo("Start oned; add the other servers with 'onezone server-add'.")
-        echo(_STAYS_INACTIVE if inactive else _ASKS)
+        echo(_FOLLOWS if standby else _STAYS_INACTIVE if inactive else _ASKS)
     elif target is None and not dry_run:
         assert outcome.header is not None
         # Read again, because the restored database may know this server's name.
         echo(_what_next(outcome.header, *_settings_if_any(config_path)))
+
+
+def _check_role(*, first_server: bool, inactive: bool) -> None:
+    if inactive and not first_server:
+        raise click.UsageError("--inactive needs --first-server")
 
 
 def _rebuild(

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from oned.model import activation
+from oned.model import activation, standby
 from oned.model.activation import Copy, Phase
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -32,12 +32,17 @@ def marked(reader: Reader, *, inactive: bool = False) -> tuple[Statement, ...]:
     if zone is None or activation.is_inactive_import(reader):
         return ()  # only a person activates it anyway
     before = activation.inactive_copy(reader) or Copy()
-    urls = [server.get("ENDPOINT", "") for server in zone.servers.values()]
-    endpoints = filter(None, (*before.endpoints, *urls, zone.template.get("ENDPOINT")))
+    endpoints = (*before.endpoints, *endpoints_of(zone))
     copy = replace(before, endpoints=tuple(dict.fromkeys(endpoints)))
     if inactive:
         copy = replace(copy, phase=Phase.INACTIVE, reason=KEPT_INACTIVE)
     return attributes.put(*copy.row())
+
+
+def endpoints_of(zone: Zone) -> tuple[str, ...]:
+    """Return the XML-RPC URLs of a zone and its servers."""
+    urls = [server.get("ENDPOINT", "") for server in zone.servers.values()]
+    return tuple(filter(None, (*urls, zone.template.get("ENDPOINT"))))
 
 
 def settle(call: Call) -> None:
@@ -48,31 +53,37 @@ def settle(call: Call) -> None:
             if found.signs:
                 _keep_inactive(draft, copy, found.signs)
             else:
-                _activate(draft, copy, found.unasked)
+                put_active(draft, copy, found.unasked)
 
 
 def activate(call: Call, copy: Copy, *, check_only: bool, force: bool) -> original.Findings:
     """Ask again, and activate the copy. ``force`` asks nobody, now or later.
 
     Raises:
-        Failure: the original is alive.
+        Failure: the original is alive, or the copy is a standby.
     """
+    if standby.read(call.reader) is not None:
+        raise activation.refusal(call.reader)
     found = original.Findings() if force else original.search(call, copy.endpoints)
     if check_only:
         return found
     if found.signs:
         raise action_error(
-            f"Nothing was changed: {_summary(found.signs)}. Stop the original zone first. To take"
+            f"Nothing was changed: {summary(found.signs)}. Stop the original zone first. To take"
             f" its hosts for good while it runs: onezone activate {call.zone_id} --force"
         )
     with Draft(call) as draft:
-        _activate(draft, copy, found.unasked)
+        put_active(draft, copy, found.unasked)
     return found
 
 
 def is_unasked(call: Call, host: str) -> bool:
     """Whether the host must be asked before the zone connects to it."""
     return attributes.read(call.reader, _unasked(host)) is not None
+
+
+def is_unasked_row(name: str) -> bool:
+    return name.startswith(_unasked(""))
 
 
 def note_answer(call: Call, host: str, signs: list[str]) -> None:
@@ -84,7 +95,9 @@ def note_answer(call: Call, host: str, signs: list[str]) -> None:
             draft.delete(attributes.ROWS, _unasked(host))
 
 
-def _activate(draft: Draft, copy: Copy, unasked: list[str]) -> None:
+def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
+    """Make a copy active. The ``unasked`` hosts are asked before their first connection."""
+    draft.delete(attributes.ROWS, standby.HANDOVER)
     draft.put(attributes.ROWS, replace(copy, phase=Phase.ACTIVE, reason="").row())
     for host in original.hosts(draft.call):
         if host in unasked:
@@ -94,10 +107,10 @@ def _activate(draft: Draft, copy: Copy, unasked: list[str]) -> None:
 
 
 def _keep_inactive(draft: Draft, copy: Copy, signs: list[str]) -> None:
-    draft.put(attributes.ROWS, replace(copy, phase=Phase.INACTIVE, reason=_summary(signs)).row())
+    draft.put(attributes.ROWS, replace(copy, phase=Phase.INACTIVE, reason=summary(signs)).row())
 
 
-def _summary(signs: list[str]) -> str:
+def summary(signs: list[str]) -> str:
     return signs[0] + (f" (and {len(signs) - 1} more)" if signs[1:] else "")
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from oned.model import activation
 from oned.model.calls.draft import Draft
-from oned.model.tables import attributes, counters, orders
+from oned.model.tables import attributes, counters, orders, rows
 from oned.model.tables.entry import Reader, Statement
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
@@ -35,6 +35,8 @@ SKIPPED_IDS = 1000
 
 They name domains, directories and volumes on the hosts.
 """
+
+_LIVE = rows.loose("vm_pool", "SELECT oid FROM vm_pool WHERE state != ?")
 
 
 @dataclass(slots=True)
@@ -180,9 +182,10 @@ def _doubt_fences(draft: Draft, found: Findings) -> None:
 
 
 def _ids(reader: Reader, table: str) -> set[int]:
-    return {int(oid or 0) for (oid,) in reader.rows(f"SELECT oid FROM {table}")}  # noqa: S608
+    query = rows.loose(table, f"SELECT oid FROM {table}")  # noqa: S608
+    return {int(oid or 0) for (oid,) in reader.rows(*query())}
 
 
 def _live(reader: Reader) -> set[int]:
-    found = reader.rows("SELECT oid FROM vm_pool WHERE state != ?", (State.DONE.value[0],))
+    found = reader.rows(*_LIVE(State.DONE.value[0]))
     return {int(oid or 0) for (oid,) in found}

@@ -1,0 +1,100 @@
+"""The rows of a standby zone, and of a primary that has handed over to one.
+
+Both zones are inactive copies (``oned.model.activation``), and also read-only: a write would make
+the standby differ from its primary, or be lost with the primary.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from oned.model.federation import membership
+from oned.model.tables import attributes, zone_history
+from oned.model.tables.entry import Reader
+
+NAME = "ONED_STANDBY"
+
+HANDOVER = "ONED_HANDOVER"
+"""The row with the history that has handed over. It reaches the standby like any other row."""
+
+ARCHIVE_QUERY = "archive"
+"""The query with which a decision has this server read or write the archive at once."""
+
+ALLOWED = frozenset(
+    {
+        *("one.zone.addserver", "one.zone.delserver", "one.zone.resetserver"),
+        *("one.zone.restartserver", "one.zone.transferleader", "one.zone.holdlevel"),
+        *("one.zone.enable", "one.zone.activate", "one.zone.handover", "one.zone.promote"),
+        "apply_archived",
+    }
+)
+"""The decisions of a read-only zone: those about its own servers and role, and the replay."""
+
+
+class Standby(msgspec.Struct, frozen=True, kw_only=True):
+    """The last entry of the primary that a standby has applied.
+
+    Attributes:
+        history: the name of the primary's folder in the archive.
+        crc: of the entry's data; 0 if that is unknown.
+        time_us: the standby has every change that the primary acknowledged until then.
+        is_promoted: it no longer follows the primary.
+    """
+
+    history: str
+    index: int
+    term: int
+    crc: int = 0
+    time_us: int = 0
+    is_promoted: bool = False
+
+    def row(self) -> attributes.Attribute:
+        return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
+
+
+def _stored(reader: Reader) -> Standby | None:
+    body = attributes.read(reader, NAME)
+    return None if body is None else msgspec.json.decode(body, type=Standby)
+
+
+def read(reader: Reader) -> Standby | None:
+    """Return None unless the zone is a standby."""
+    found = _stored(reader)
+    return found if found and not found.is_promoted else None
+
+
+def was_promoted(reader: Reader) -> bool:
+    return (found := _stored(reader)) is not None and found.is_promoted
+
+
+def has_handed_over(reader: Reader) -> bool:
+    """Whether this zone has handed over. Its standbys and restored copies have not."""
+    history = attributes.read(reader, HANDOVER)
+    return history is not None and history == zone_history.read(reader)
+
+
+def has_handover(reader: Reader) -> bool:
+    """On a standby: whether it has applied the last change of a primary that has handed over."""
+    return attributes.read(reader, HANDOVER) is not None
+
+
+def is_read_only(reader: Reader) -> bool:
+    return read(reader) is not None or has_handed_over(reader)
+
+
+def advice(reader: Reader) -> str:
+    """Say why the zone is read-only, and what ends that; empty in any other zone."""
+    zone = membership.zone_id(reader)
+    if has_handed_over(reader):
+        return (
+            "This zone has handed over to its standby, and is read-only. Promote the standby, or"
+            f" cancel the handover with 'onezone activate {zone}'"
+        )
+    if read(reader) is None:
+        return ""
+    if has_handover(reader):
+        return f"This zone is a standby whose primary has handed over. Run 'onezone promote {zone}'"
+    return (
+        "This zone is a read-only standby, and changes no host. To let it take over, see"
+        " 'onezone promote --help'"
+    )

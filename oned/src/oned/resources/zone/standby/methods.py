@@ -1,0 +1,217 @@
+"""``one.zone.handover`` and ``one.zone.promote``. Both may be repeated."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from enum import StrEnum
+from typing import TypedDict, cast
+
+from msgspec.structs import replace
+
+from oned.agent.protocol import Query
+from oned.model import activation, standby
+from oned.model.access.permissions import Right
+from oned.model.activation import Copy, Phase
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, unauthorized
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.common import sealing, verbs
+from oned.model.pools import xml
+from oned.model.standby import Standby
+from oned.model.tables import attributes, zone_history
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import SSH, Target
+from oned.model.zones import Zone
+from oned.resources.zone.restores import copies, original, precautions
+from oned.resources.zone.restores.future import Future
+
+LISTED_MAX = 20
+"""The most hosts or VMs that a line of an answer names."""
+
+
+class Mode(StrEnum):
+    PLANNED = "planned"
+    """Only after the primary's handover. Nothing is lost."""
+    DISASTER = "disaster"
+    """Without a handover, unless the primary is alive or the archive has more than the standby."""
+    FORCE = "force"
+    """Whatever the primary and the archive say."""
+    DRILL = "drill"
+    """Change nothing, and report what a promotion after a disaster would find."""
+
+
+class ArchiveState(TypedDict):
+    """The answer to ``standby.ARCHIVE_QUERY``.
+
+    Attributes:
+        error: why the archive cannot be read or written; empty if it can.
+        is_behind: a standby lacks entries of the archive, or the archive those of a primary.
+    """
+
+    error: str
+    is_behind: bool
+
+
+def register(registry: Registry) -> None:
+    registry.write(
+        "one.zone.handover",
+        _hand_over,
+        integer("id"),
+        when_disabled=True,
+        rights=verbs.needed(Right.ADMIN, Zone.KIND),
+        summary="Stop writes for a standby, and answer 1 once all are archived (not in OpenNebula)",
+    )
+    registry.write(
+        "one.zone.promote",
+        _promote,
+        *(integer("id"), string("mode")),
+        when_disabled=True,
+        rights=verbs.needed(Right.ADMIN, Zone.KIND),
+        summary="Promote a standby, or run a drill, and report as XML (not in OpenNebula)",
+    )
+
+
+def _own_zone(call: Call, oid: int) -> Zone:
+    zone = call.load_authorized(Zone, oid, Right.ADMIN)
+    if not call.caller.is_admin:
+        raise unauthorized(call.caller.uid, "Only the group oneadmin may change a zone's role")
+    if oid != call.zone_id:
+        raise action_error("A zone's role has to be changed through its own endpoints")
+    return zone
+
+
+def _ask_archive(call: Call) -> ArchiveState:
+    query = cast("Query", {"query": standby.ARCHIVE_QUERY})
+    result = call.reader.ask(Target(SSH, ""), query)
+    if result["outcome"] != "done":
+        return ArchiveState(error=result.get("message", "no answer"), is_behind=False)
+    return cast("ArchiveState", result["details"])
+
+
+def _hand_over(call: Call, oid: int) -> int:
+    zone = _own_zone(call, oid)
+    if standby.has_handed_over(call.reader):
+        archive = _ask_archive(call)
+        if archive["error"]:
+            raise action_error(
+                f"Writes are stopped, but the archive lacks the last ones: {archive['error']}."
+                f" Repeat this command, or cancel the handover with 'onezone activate {oid}'"
+            )
+        return int(not archive["is_behind"])
+    activation.require_active(call.reader)
+    call.require(Level.SAFEGUARDS, "A handover")
+    if call.membership.epoch is not None:
+        raise action_error("Nothing was changed: a zone in a federation has no standby")
+    if call.config.archive is None:
+        raise action_error("Nothing was changed: a standby needs ARCHIVE in this zone's oned.conf")
+    if error := _ask_archive(call)["error"]:
+        raise action_error(f"Nothing was changed: the archive cannot be written: {error}")
+    draft = Draft(call)
+    draft.put(attributes.ROWS, Copy(phase=Phase.INACTIVE, reason="it has handed over").row())
+    history = zone_history.read(call.reader)
+    draft.put(attributes.ROWS, attributes.Attribute(standby.HANDOVER, history))
+    # Every decision depends on the zone's row, so none can follow this entry unawares.
+    draft.commit(zone.update())
+    return 0
+
+
+def _promote(call: Call, oid: int, given: str) -> str:
+    _own_zone(call, oid)
+    try:
+        mode = Mode(given)
+    except ValueError:
+        raise action_error(f"The mode must be one of {', '.join(Mode)}") from None
+    if standby.read(call.reader) is None:
+        is_active = activation.phase(call.reader) is Phase.ACTIVE
+        if is_active and standby.was_promoted(call.reader) and mode is not Mode.DRILL:
+            return _answer(["It was promoted earlier"])
+        raise action_error("Nothing was changed: this zone is not a standby")
+    archive = _ask_archive(call)
+    position, copy = standby.read(call.reader), activation.inactive_copy(call.reader)
+    assert position is not None
+    assert copy is not None
+    if mode is Mode.DRILL:
+        return _drill(call, position, copy, archive)
+    is_complete = standby.has_handover(call.reader) and not archive["is_behind"]
+    found = original.Findings()
+    if mode is not Mode.FORCE:
+        _require_entries(oid, mode, archive, is_complete=is_complete)
+        found = original.search(call, copy.endpoints)
+    if found.signs:
+        raise action_error(
+            f"Nothing was changed: {copies.summary(found.signs)}. Run 'onezone handover {oid}' on"
+            " the primary, or stop it. To take its hosts while it runs, use --force"
+        )
+    draft, notes = Draft(call), [_position(call, position), *_key_problems(call)]
+    draft.put(attributes.ROWS, replace(position, is_promoted=True).row())
+    copies.put_active(draft, copy, found.unasked)
+    if found.unasked:
+        notes.append(f"These hosts are asked again before use: {_listed(found.unasked)}")
+    if archive["error"]:
+        notes.append(f"The archive was not read to its end: {archive['error']}")
+    # Unless it has read the archive's end, the standby cannot know that the handover still holds.
+    if is_complete and not archive["error"] and mode is Mode.PLANNED:
+        draft.commit()
+        return _answer([*notes, "The primary has handed over: nothing is lost"])
+    return _answer([*notes, *_precautions(precautions.take(draft, Future()))])
+
+
+def _require_entries(oid: int, mode: Mode, archive: ArchiveState, *, is_complete: bool) -> None:
+    if archive["is_behind"]:
+        raise action_error(
+            "Nothing was changed: the archive has changes that this standby lacks:"
+            f" {archive['error'] or 'it is still catching up'}. To do without them, use --force"
+        )
+    if mode is Mode.PLANNED and (archive["error"] or not is_complete):
+        reason = archive["error"] or f"run 'onezone handover {oid}' on the primary first"
+        raise action_error(
+            f"Nothing was changed: the archive shows no handover: {reason}. If the primary is lost,"
+            " use --disaster, which loses the changes that were not archived"
+        )
+
+
+def _drill(call: Call, position: Standby, copy: Copy, archive: ArchiveState) -> str:
+    found = original.search(call, copy.endpoints)
+    problems = [*filter(None, [archive["error"]]), *_key_problems(call)]
+    if archive["is_behind"] and not archive["error"]:
+        problems.append("The standby is still catching up")
+    if found.unasked:
+        problems.append(f"These hosts cannot be reached over SSH: {_listed(found.unasked)}")
+    alive = f"The primary is alive: {copies.summary(found.signs)}" if found.signs else ""
+    notes = [_position(call, position), alive or "There is no sign of the primary"]
+    notes += _precautions(precautions.take(Draft(call.again()), Future()))
+    return _answer(notes, problems)
+
+
+def _position(call: Call, position: Standby) -> str:
+    return (
+        f"The standby has applied history {position.history} to entry {position.index}; its last"
+        f" change is {max(call.now - position.time_us // 1_000_000, 0)} s old"
+    )
+
+
+def _key_problems(call: Call) -> Iterator[str]:
+    if not sealing.is_zones_key(call.reader, call.reader.cipher):
+        yield "This server lacks the primary's one_key, so encrypted attributes cannot be used"
+
+
+def _precautions(found: precautions.Findings) -> Iterator[str]:
+    for heading, ids in (
+        ("After a disaster, the operations of these VMs wait for 'onevm recover'", found.held),
+        ("These VMs were leaving a host or had a fenced one, and get locked", found.locked),
+        ("Overdue scheduled actions of these VMs get skipped", found.skipped),
+    ):
+        if ids:
+            yield f"{heading}: {_listed(ids)}"
+
+
+def _listed(names: list[str] | list[int]) -> str:
+    more = len(names) - LISTED_MAX
+    return ", ".join(map(str, names[:LISTED_MAX])) + (f" and {more} more" if more > 0 else "")
+
+
+def _answer(notes: Iterable[str], problems: Iterable[str] = ()) -> str:
+    fields = [*(("NOTE", it) for it in notes), *(("PROBLEM", it) for it in problems)]
+    inner = "".join(f"<{tag}>{xml.escape(text)}</{tag}>" for tag, text in fields)
+    return f"<PROMOTION>{inner}</PROMOTION>"

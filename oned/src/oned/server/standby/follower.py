@@ -1,0 +1,185 @@
+"""On a standby's leader, polls the primary's archive and proposes its entries."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+import structlog
+
+from oned.agent.protocol import Query, Result
+from oned.config.archive import ArchiveSettings
+from oned.errors import OnedError, Rejected, StorageError
+from oned.model import standby
+from oned.model.calls.failures import Failure
+from oned.model.standby import Standby
+from oned.model.tables import attributes
+from oned.model.tables.orders import Target
+from oned.node import Node
+from oned.resources.zone.standby import following
+from oned.resources.zone.standby.following import Archived
+from oned.resources.zone.standby.methods import ArchiveState
+from oned.server.archiver import Archiver
+from oned.server.archiver.archiver import ROUND_SECONDS, TICK_SECONDS
+from oned.server.archiver.process import Worker
+from oned.storage.archive import timestamps
+from oned.storage.archive.catalog import Point
+from oned.storage.archive.worker import Read
+from oned.transactions.changes import Changes
+from oned.transactions.services import Followed
+
+CATCH_UP_SECONDS = 15.0
+"""How long a promotion waits for the archive. With the survey of hosts, clients wait longer."""
+
+_log = structlog.get_logger()
+
+
+class Follower:
+    """Does nothing unless this server leads a standby. It answers ``standby.ARCHIVE_QUERY``."""
+
+    def __init__(self, node: Node, changes: Changes, archiver: Archiver) -> None:
+        self._node, self._changes, self._archiver = node, changes, archiver
+        self._settings = settings = changes.services.config.standby
+        self._stored = Followed(node, attributes.TABLE, standby.read)
+        location = settings.location if settings else ""
+        self._worker = Worker(node.store.path, ArchiveSettings(location))
+        self._task: asyncio.Task[None] | None = None
+        self._is_wanted = asyncio.Event()
+        self._caught_up = asyncio.Event()
+        """Set after the next pass. A pass reads to the archive's end, or to an error."""
+        self._until_us = 0
+        self._is_behind = False
+        self._error = "" if settings else "oned.conf has no STANDBY"
+        self._ask_host, changes.ask = changes.ask, self._ask
+        changes.services.observed.standby = self._describe
+
+    def start(self) -> None:
+        if self._settings is not None:
+            self._task = asyncio.create_task(self._run(self._settings.interval_seconds))
+            with suppress(StorageError):  # the store has reported it
+                if self._node.store.state.initialised and self._stored.value is None:
+                    _log.warning("STANDBY has no effect: the zone is not a standby")
+
+    async def close(self) -> None:
+        if self._task is not None:
+            self._task.cancel()
+            await asyncio.gather(self._task, return_exceptions=True)
+        await self._worker.close()
+
+    def report(self) -> dict[str, Any] | None:
+        """Return the standby's section of ``/status``: see docs/reference/admin-api.md."""
+        if (position := self._position()) is None:
+            return None
+        until_us = max(self._until_us, position.time_us)
+        return {
+            "history": position.history,
+            "index": position.index,
+            "until": timestamps.show(until_us),
+            "lag_seconds": round(max(timestamps.now() - until_us, 0) / timestamps.SECOND, 3),
+            "handed_over": standby.has_handover(self._node.reader),
+            "error": self._error,
+        }
+
+    def _describe(self) -> str:
+        if (found := self.report()) is None:
+            return ""
+        lag = f"{found['lag_seconds']:.0f} s behind its primary, at entry {found['index']}"
+        return f"{lag}: {self._error}" if self._error else lag
+
+    def _position(self) -> Standby | None:
+        """Return None unless this server leads a standby."""
+        with suppress(StorageError):  # the store has reported it
+            return self._stored.value if self._node.leads() else None
+        return None
+
+    async def _ask(self, target: Target, query: Query, uid: int) -> Result:
+        if query["query"] != standby.ARCHIVE_QUERY:
+            return await self._ask_host(target, query, uid)
+        state = self._flush() if self._stored.value is None else await self._catch_up()
+        return Result(outcome="done", details=dict(state))
+
+    def _flush(self) -> ArchiveState:
+        self._archiver.flush()
+        if self._changes.services.config.archive is None:
+            return ArchiveState(error="oned.conf has no ARCHIVE", is_behind=True)
+        found = self._archiver.report() or {}
+        is_behind = not found.get("since") or found["backlog"] > 0
+        return ArchiveState(error=found.get("errors", {}).get("log", ""), is_behind=is_behind)
+
+    async def _catch_up(self) -> ArchiveState:
+        if self._task is not None:
+            self._is_wanted.set()
+            try:
+                async with asyncio.timeout(CATCH_UP_SECONDS):
+                    await self._caught_up.wait()
+            except TimeoutError:
+                if not self._is_behind:
+                    error = f"it did not answer within {CATCH_UP_SECONDS:g} seconds"
+                    return ArchiveState(error=error, is_behind=False)
+        return ArchiveState(error=self._error, is_behind=self._is_behind)
+
+    async def _run(self, interval_seconds: int) -> None:
+        while True:
+            self._is_wanted.clear()
+            caught_up, self._caught_up = self._caught_up, asyncio.Event()
+            while (position := self._position()) and await self._round(position):
+                pass
+            caught_up.set()
+            if position is None:
+                await self._worker.close()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(interval_seconds if position else TICK_SECONDS):
+                    await self._is_wanted.wait()
+
+    async def _round(self, position: Standby) -> bool:
+        """Apply one batch. Return whether the next should follow at once."""
+        after = Point(position.index, position.term, position.crc)
+        try:
+            job = Read(position.history, after, position.time_us)
+            reply = await self._worker.do(job, ROUND_SECONDS)
+            batch = reply.batch
+            if not reply.error:  # otherwise, what was last known about the archive still holds
+                self._is_behind = batch.is_behind or bool(batch.entries)
+                await self.apply(position, batch.entries)
+                self._is_behind = batch.is_behind
+                self._until_us = max(self._until_us, batch.until_us)
+            self._note(reply.error or batch.error)
+        except (OnedError, Failure) as error:
+            self._note(error.text if isinstance(error, Failure) else str(error))
+        except Exception as error:  # noqa: BLE001  # the root of a task: it must go on
+            _log.exception("following the primary failed unexpectedly")
+            self._note(repr(error))
+        else:
+            return batch.is_behind and bool(batch.entries) and not self._error
+        return False
+
+    async def apply(self, position: Standby, entries: Sequence[Archived]) -> None:
+        """Commit the entries that follow ``position``, as far as this zone can apply them."""
+        if not entries:
+            return
+        try:
+            await self._changes.decide(following.apply_archived, position, entries)
+        except (Rejected, Failure) as error:
+            if len(entries) > 1:  # apply those before the cause
+                for entry in entries:
+                    await self.apply(position, [entry])
+                    position = following.advanced(position, [entry])
+            elif isinstance(error, Rejected):
+                # The log has the entries that a constraint rejected on the primary, too.
+                _log.warning("an entry of the primary is rejected", index=entries[0].at)
+                empty = [entries[0]._replace(statements=())]
+                await self._changes.decide(following.apply_archived, position, empty)
+            else:
+                raise
+
+    def _note(self, error: str) -> None:
+        """Log a failure and the recovery from it once, not at each attempt."""
+        if self._position() is None:  # leadership was lost, or the zone was promoted
+            error = ""
+        elif error and not self._error:
+            _log.error("the standby cannot follow its primary", error=error)
+        elif self._error and not error:
+            _log.info("the standby follows its primary again")
+        self._error = error

@@ -1,0 +1,41 @@
+"""What servers need to follow spec.standby: a setting, and a mount or the keys of a bucket."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.archive import archive_location, build_archive_access, share_claim
+from onezone_operator.resources.storages import MOUNT, Access, build_access_to
+
+_VOLUME = "standby"
+_MOUNT = "/standby"
+"""Not below ``MOUNT``: the zone's own archive may have the same path on another PVC."""
+
+
+def render_standby(zone: OneZone) -> str:
+    """The line of oned.conf; empty without spec.standby."""
+    if (standby := zone.spec.standby) is None:
+        return ""
+    storage = standby.storage
+    location = _MOUNT if storage.volume else archive_location(storage, standby.zone_name)
+    return f'STANDBY = [ LOCATION = "{location}", INTERVAL = {standby.interval_seconds} ]\n'
+
+
+def build_standby_access(zone: OneZone) -> Access:
+    """For the server's container, in addition to its access to spec.archive."""
+    standby, archive = zone.spec.standby, zone.spec.archive
+    if standby is None or (standby.storage.s3 and archive and archive.storage.s3):
+        return Access()  # both buckets have the same store and keys
+    access = build_access_to(standby.storage, read_only=True)
+    own: dict[str, Any] = {"name": _VOLUME}
+    if standby.storage.volume is not None:
+        location = archive_location(standby.storage, standby.zone_name)
+        own |= {"mountPath": _MOUNT, "subPath": location.removeprefix(f"file://{MOUNT}/")}
+    access = replace(
+        access,
+        mounts=tuple(mount | own for mount in access.mounts),
+        volumes=tuple(volume | {"name": _VOLUME} for volume in access.volumes),
+    )
+    return share_claim(access, build_archive_access(zone))

@@ -1,0 +1,43 @@
+"""A standby follows an archive in a real S3 store, and a field promotes it after a handover."""
+
+from __future__ import annotations
+
+import json
+
+from tests.e2e import buckets, kube, timeouts
+from tests.e2e.test_backup_to_s3 import store, zone_of  # noqa: F401
+from tests.e2e.test_point_in_time import names, wait_until_archived, write
+from tests.e2e.test_restored_copy import wait_for
+
+pytestmark = timeouts.limit(900)
+
+
+def test_a_planned_promotion_waits_for_the_handover_and_loses_nothing(
+    store: buckets.Store,  # noqa: F811
+    namespace: str,
+) -> None:
+    store.make_secrets(namespace)
+    archive = {"storage": store.storage("logs")}
+    primary = zone_of(namespace, "first", 1, archive=archive)
+    wait_until_archived(primary)
+    followed = {"zoneName": "first", **archive}
+    standby = zone_of(namespace, "second", 3, archive=archive, standby=followed)
+    assert "standby" in wait_for(standby, "NotActivated")
+    write(primary, "followed")
+    kube.wait_until("the standby has the write", lambda: names(standby) == ["followed"], 60)
+    assert standby.get()["status"]["standby"]["handedOver"] is False
+
+    patch = json.dumps({"spec": {"standby": {"promote": "Planned"}}})
+    kube.kubectl("-n", namespace, "patch", "onezone", "second", "--type=merge", "-p", patch)
+    kube.wait_until(
+        "the operator waits for the handover",
+        lambda: standby.get()["status"]["plan"].get("waitingFor") == "HandoverAwaited",
+        timeouts.STEP,
+    )
+    write(primary, "last")
+    kube.kubectl("-n", namespace, "exec", "first-0", "-c", "oned", "--", "onezone", "handover", "0")
+    wait_for(standby, "Active")
+    assert "handed over" in wait_for(primary, "NotActivated")
+    write(standby, "own")
+    assert names(standby) == ["followed", "last", "own"]
+    wait_until_archived(standby)

@@ -1,0 +1,207 @@
+"""A standby follows its primary's archive and takes over: real servers, and a directory."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import sqlite3
+import urllib.request
+from contextlib import ExitStack, closing
+
+import pyone
+import pytest
+
+from oned.cli.server import local_zone as shipped
+from oned.storage import tables
+from tests.oned.processes.local_zone import LocalZone, Writer
+from tests.oned.processes.test_copied_zone import run, until
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
+
+
+class Site(LocalZone):
+    """A zone with further settings, which is not started yet."""
+
+    def __init__(self, directory, settings, servers=1):
+        super().__init__(directory, servers)
+        directory.mkdir()
+        self._inside = shipped.LocalZone(directory)
+        self._inside.prepare(servers, base_port=None, election_timeout_ms=None)
+        for server in self._inside.servers.values():
+            with server.config.path.open("a") as file:
+                file.write(f"\n{settings}\n")
+
+    def run(self, program, *arguments, code=0, **variables):
+        first = self._inside.servers["server-0"]
+        environment = first.environment(
+            auth_file=self._inside.auth_file, zone_endpoint=first.endpoint, bootstrap=""
+        )
+        environment |= {"ONE_XMLRPC": first.endpoint, **variables}
+        config = ("-c", first.config.path) if program == "onedb" else ()
+        return run(program, *arguments, *config, environment=environment, code=code)
+
+    @property
+    def one(self):
+        return self.client(self.leader())
+
+    def report(self):
+        return self.status(self.leader()) or {}
+
+    def documents(self):
+        return {it.ID: it.NAME for it in self.one.documentpool.info(-2, -1, -1, 7).DOCUMENT}
+
+    def rows(self, name="server-0"):
+        path = self.directory / name / "var/one.db"
+        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as database:
+            return {it: set(database.execute(f"SELECT * FROM {it}")) for it in tables.REPLICATED}
+
+    def metrics(self):
+        with urllib.request.urlopen(f"{self.leader()['admin_endpoint']}/metrics") as answer:
+            lines = answer.read().decode().splitlines()
+        return {it.split()[0]: float(it.split()[1]) for it in lines if it.startswith("oned_stand")}
+
+
+class Sites:
+    def __init__(self, folder, stack):
+        self._folder, self._stack = folder, stack
+        self.archive, self.own_archive = folder / "archive", folder / "second"
+        self.archive.mkdir()
+        self.own_archive.mkdir()
+
+    def primary(self, interval=1, servers=1):
+        settings = f'ARCHIVE=[LOCATION="{self.archive}",INTERVAL={interval}]'
+        site = self._up(Site(self._folder / "primary", settings, servers))
+        until(lambda: list(self.archive.glob("*/base/*.bck")), "a base")
+        return site
+
+    def standby(self, servers=1):
+        settings = (
+            f'STANDBY=[LOCATION="{self.archive}",INTERVAL=1]\n'
+            f'ARCHIVE=[LOCATION="{self.own_archive}",INTERVAL=1]'
+        )
+        site = Site(self._folder / "standby", settings, servers)
+        site.run("onedb", "restore", self.archive, "--latest", "--first-server", "--standby")
+        return self._up(site)
+
+    def _up(self, site):
+        self._stack.callback(self._down, site)
+        site.up()
+        return site
+
+    def _down(self, site):
+        site.down()
+        for log in site.directory.glob("*/oned.log"):
+            assert "Traceback" not in log.read_text(), log.read_text()
+
+
+@pytest.fixture
+def sites(tmp_path):
+    with ExitStack() as stack:
+        yield Sites(tmp_path, stack)
+
+
+def test_a_handover_loses_and_doubles_nothing_although_leaders_are_killed(sites):
+    primary = sites.primary(servers=3)
+    standby = sites.standby(servers=3)
+    writer = Writer(primary, 0)
+    writer.start()
+    for site in (standby, primary, standby):
+        count = len(standby.documents())
+        until(lambda count=count: len(standby.documents()) > count, "it follows")
+        site.kill(site.leader())
+        site.up()
+    # These rewrite the rows that hold the standby's own servers and password.
+    primary.one.zone.update(0, "SITE=first", 1)
+    primary.one.user.update(0, "PHONE=1", 1)
+    primary.one.zone.addserver(0, 'SERVER=[NAME=more,ENDPOINT="http://127.0.0.1:1/RPC2"]')
+    primary.one.zone.delserver(0, 3)
+    with pytest.raises(pyone.OneException, match="read-only standby"):
+        standby.one.group.allocate("refused")
+    assert "shows no handover" in standby.run("onezone", "promote", 0, code=255)
+    assert "original answers" in standby.run("onezone", "promote", 0, "--disaster", code=255)
+    assert "standby" in standby.run("onezone", "activate", 0, "--force", code=255)
+
+    assert "fully archived" in primary.run("onezone", "handover", 0)
+    with pytest.raises(pyone.OneException, match="has handed over"):
+        primary.one.group.allocate("refused")
+    assert not any(sites.own_archive.iterdir())
+    assert "nothing is lost" in standby.run("onezone", "promote", 0)
+    writer.stop()
+
+    assert writer.failure is None
+    assert writer.acknowledged.items() <= standby.documents().items()
+    old, new = (it.rows(it.leader()["name"]) for it in (primary, standby))
+    own = {"zone_pool", "user_pool", "pool_control", "db_versioning", "system_attributes"}
+    assert {it for it in old if old[it] != new[it]} <= own
+    assert {name for name, _ in old["pool_control"] ^ new["pool_control"]} == {"zone_server"}
+    zone = standby.one.zone.info(0)
+    assert [it.ENDPOINT for it in zone.SERVER_POOL.SERVER] == [
+        it["endpoint"] for it in standby.listed()
+    ]
+    assert (zone.TEMPLATE["SITE"], standby.one.user.info(0).TEMPLATE["PHONE"]) == ("first", "1")
+    assert standby.one.document.allocate("NAME=next", 7) == max(primary.documents()) + 1
+    assert (standby.report()["activation"], standby.report()["standby"]) == ("active", None)
+    until(lambda: list(sites.own_archive.glob("*/base/*.bck")), "it archives its own history")
+    assert "promoted earlier" in standby.run("onezone", "promote", 0)
+    assert "Total errors found: 0" in standby.run("onedb", "fsck")
+
+
+def test_a_drill_changes_nothing_and_a_disaster_takes_precautions(sites):
+    primary = sites.primary()
+    standby = sites.standby()
+    primary.one.host.allocate("simulated", "dummy", "dummy", -1)
+    vm = primary.one.vm.allocate("CPU=1 MEMORY=64 CONTEXT=[PASSWORD=secret]")
+    until(lambda: primary.one.vm.info(vm).LCM_STATE == 3, "it runs")
+    applied = primary.report()["applied"]
+    until(lambda: standby.report()["standby"]["index"] >= applied, "it follows")
+    assert "s behind its primary" in standby.run("onezone", "show", 0)
+    assert 0 < standby.metrics()["oned_standby_lag_seconds"] < 60
+    assert "one_key" in standby.run("onezone", "promote", 0, "--drill", code=255)
+    for key in primary.directory.rglob("one_key"):
+        shutil.copy(key, standby.directory / key.relative_to(primary.directory))
+    standby.down()
+    standby.up()
+
+    primary.kill(primary.leader())
+    files, before = sorted(sites.archive.rglob("*")), standby.rows()
+    said = standby.run("onezone", "promote", 0, "--drill")
+    assert ("no sign of the primary" in said, "ready to take over" in said) == (True, True)
+    assert standby.rows() == before
+    assert "use --disaster" in standby.run("onezone", "promote", 0, code=255)
+
+    assert "is active" in standby.run("onezone", "promote", 0, "--disaster")
+    assert standby.one.vm.info(vm).LCM_STATE == 3
+    assert standby.one.vm.allocate("CPU=1 MEMORY=64") == vm + 1001
+    assert sorted(sites.archive.rglob("*")) == files
+
+
+def test_a_handover_flushes_the_archive_and_can_be_cancelled(sites):
+    primary = sites.primary(interval=30)
+    standby = sites.standby()
+    primary.one.document.allocate("NAME=last", 7)
+    primary.run("onezone", "handover", 0)
+    until(lambda: standby.report()["standby"]["handed_over"], "it has the handover")
+    assert list(standby.documents().values()) == ["last"]
+    primary.run("onezone", "activate", 0)
+    primary.one.document.allocate("NAME=later", 7)
+    assert standby.run("onezone", "promote", 0, code=255)
+    assert standby.report()["activation"] == "inactive"
+
+
+def test_a_standby_stops_at_a_new_history_and_survives_an_unreadable_archive(sites):
+    primary = sites.primary()
+    standby = sites.standby()
+    away = sites.archive.rename(sites.archive.with_name("away"))
+    until(lambda: standby.metrics()["oned_standby_failing"], "it reports the archive")
+    assert "cannot be written" in primary.run("onezone", "handover", 0, code=255)
+    away.rename(sites.archive)
+    primary.one.document.allocate("NAME=followed", 7)
+    until(standby.documents, "it follows again")
+
+    primary.down()
+    primary.run("onedb", "prepare", ONED_REBUILD=json.dumps({"id": "a", "server": "server-0"}))
+    primary.up()
+    until(lambda: "continues as history" in standby.report()["standby"]["error"], "it notices")
+    primary.down()
+    assert "standby lacks" in standby.run("onezone", "promote", 0, "--disaster", code=255)
+    assert "is active" in standby.run("onezone", "promote", 0, "--force")
