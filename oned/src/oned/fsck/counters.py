@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 
 from oned.fsck.content import Content
@@ -34,8 +35,9 @@ def check(content: Content) -> Iterator[Finding]:
         for (highest,) in content.select(table, f"max({column})"):
             if highest is not None:
                 used[counter] = max(highest, used.get(counter, highest))
-    if zones := content.pools[ZONE].values():  # Only this zone's row lists servers.
-        servers = [it.number("ID") for zone in zones for it in zone.each("SERVER_POOL/SERVER")]
+    zone_id = json.loads(content.attribute("ONED_FEDERATION") or "{}").get("zone_id", 0)
+    if zone := content.pools[ZONE].get(zone_id):
+        servers = [server.number("ID") for server in zone.each("SERVER_POOL/SERVER")]
         used["zone_server"] = max(servers, default=-1)
     stored = dict(content.select("pool_control", "tablename, last_oid"))
     for counter, highest in used.items():

@@ -21,6 +21,7 @@ from oned.importing.sources import files, mysql_server
 from oned.importing.sources.mysql_server import Server
 from oned.importing.staging import SourceError, Staging
 from oned.importing.workspace import Progress, Workspace
+from oned.model.federation import membership
 from oned.model.pools.encryption import AttributeCipher
 from oned.storage import locations
 from oned.storage.engine import translated
@@ -67,6 +68,7 @@ def convert(
         OnedError: the source cannot be read, is incomplete, or has an unsupported version.
     """
     attributes, old = settings.load(request.old_config) if request.old_config else (None, None)
+    place = settings.place(attributes) if attributes else None
     source = _source(request, old)
     cipher = AttributeCipher(request.one_key) if request.one_key else None
     try:
@@ -86,7 +88,7 @@ def convert(
                 now=int(time.time()),
                 progress=progress,
             )
-            steps.run(space, version)
+            steps.run(space, version, place)
             if attributes is None or old is None:
                 space.findings.append(settings.not_given())
             else:
@@ -156,4 +158,5 @@ def _report(space: Workspace, request: Request, source: str, version: str) -> Re
         version=version,
         objects=dict(sorted(space.counts.items())),
         findings=findings,
+        zone_id=membership.zone_id(space.target),
     )

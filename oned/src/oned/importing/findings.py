@@ -63,6 +63,7 @@ class Report:
     version: str
     objects: dict[str, int]
     findings: list[Finding] = field(default_factory=list)
+    zone_id: int = 0
 
     def counts(self) -> dict[str, int]:
         counted = Counter(each.severity for each in self.findings)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from oned.agent.protocol import Query, Result
 from oned.model.access.rules import Rules
+from oned.model.federation import membership
 from oned.model.observed import Observed
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.entry import Row, Statement, Value
@@ -38,7 +39,7 @@ class Scratch:
 
     @property
     def rules(self) -> Rules:
-        return Rules.read(self, zone_id=0)
+        return Rules.read(self, zone_id=membership.zone_id(self))
 
     def ask(self, _target: Target, _query: Query) -> Result:
         return {"outcome": "failed", "message": "an import does not contact hosts"}

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import fields
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from oned import textfiles
 from oned.config import Config, names, parse_config
@@ -16,6 +17,7 @@ from oned.errors import ConfigError, TemplateError
 from oned.importing.findings import Finding, Severity
 from oned.importing.staging import SourceError
 from oned.model.common import checks
+from oned.model.zones import LOCAL_ZONE
 from oned.template import Template
 
 _KIND = "SETTING"
@@ -46,6 +48,26 @@ def load(path: Path) -> tuple[Template, Config]:
         raise SourceError(f"{path}: {error}") from None
     except ConfigError as error:  # Its line number is that of the rendered text.
         raise SourceError(f"{path}: {str(error).partition(': ')[2]}") from None
+
+
+class Place(NamedTuple):
+    """The old zone's place in its federation. Only its oned.conf says which zone a database is."""
+
+    zone_id: int = LOCAL_ZONE
+    is_slave: bool = False
+
+
+def place(attributes: Template) -> Place:
+    """Read FEDERATION as OpenNebula does: a zone that stands alone ignores its ZONE_ID."""
+    given = checks.given(attributes.vector("FEDERATION"))
+    mode, zone_id = given.get("MODE", "").upper(), given.get("ZONE_ID", "")
+    if mode not in ("MASTER", "SLAVE"):
+        return Place()
+    if mode == "MASTER" and not zone_id:
+        return Place()
+    if not re.fullmatch("[0-9]{1,10}", zone_id):
+        raise SourceError(f"the old oned.conf has MODE = {mode}, but no number as its ZONE_ID")
+    return Place(int(zone_id), mode == "SLAVE")
 
 
 def not_given() -> Finding:
@@ -108,10 +130,6 @@ def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
 
 
 def _zone_findings(attributes: Template) -> Iterator[Finding]:
-    mode = checks.given(attributes.vector("FEDERATION")).get("MODE", "").upper()
-    if mode == "SLAVE":
-        problem, action = "The zone is a slave of a federation.", "Federations are not supported."
-        yield Finding(Severity.ERROR, _KIND, None, "FEDERATION", problem, action)
     if any(name in attributes for name in _LEADER_HOOKS):
         problem = "The old servers move an address, or run a command, when their leader changes."
         action = "Give the address to the new zone only after the old servers are stopped."

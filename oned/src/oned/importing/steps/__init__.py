@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from oned.importing.settings import Place
 from oned.importing.steps import (
     accounts,
     documents,
@@ -19,9 +20,9 @@ from oned.importing.steps.vms import Vms
 from oned.importing.workspace import Workspace
 
 
-def run(space: Workspace, version: str) -> None:
+def run(space: Workspace, version: str, place: Place | None) -> None:
     """Convert everything. What VMs refer to is read before them, and stored after them."""
-    zone.begin(space, version)
+    zone.begin(space, version, place)
     accounts.convert(space)
     documents.convert(space)
     hooks.convert(space)

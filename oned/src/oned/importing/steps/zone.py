@@ -9,21 +9,25 @@ from urllib.parse import urlsplit
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Severity
+from oned.importing.settings import Place
 from oned.importing.workspace import NO_ACTION, Workspace
 from oned.model import activation
 from oned.model.access import rules
 from oned.model.accounts import services
 from oned.model.common import sealing
+from oned.model.federation.membership import Membership
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Statement
 from oned.model.zones import DISABLED, ENABLED, LOCAL_ZONE, Zone
 from oned.resources.accounts.vdcs.grants import GRANTS
 from oned.resources.catalogue import MODELS
+from oned.resources.federation import imported
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.storage.bootstrap import bootstrap_change
 
 _LOOPBACK = ("localhost", "127.0.0.1", "::1")
+_GIVE_CONFIG = "Give that zone's own oned.conf with --old-config."
 _COUNTERS = {
     **{model.KIND.table: model.KIND.table for model in MODELS},
     rules.TABLE: rules.TABLE,
@@ -32,9 +36,9 @@ _COUNTERS = {
 """Our name of each counter, by OpenNebula's."""
 
 
-def begin(space: Workspace, version: str) -> None:
-    """Create a zone without objects."""
-    target = space.target
+def begin(space: Workspace, version: str, place: Place | None) -> None:
+    """Create a zone without objects. ``place`` is None if the old oned.conf is not known."""
+    target, own = space.target, place or Place()
     new = bootstrap_change(
         oneadmin=("", ""), serveradmin_password="", zone_endpoint="", server=None, now=space.now
     )
@@ -44,21 +48,44 @@ def begin(space: Workspace, version: str) -> None:
     target.execute([attributes.delete(services.ATTRIBUTE)])
     if target.cipher:
         space.insert(attributes.ROWS, [sealing.key_mark(target.cipher)])
+    if own.zone_id != LOCAL_ZONE:
+        space.insert(attributes.ROWS, [Membership(zone_id=own.zone_id).row()])
+    if own.is_slave:
+        space.insert(attributes.ROWS, [imported.MARK])
 
     def convert(zone: Zone, _element: Element) -> None:
-        if zone.oid == LOCAL_ZONE:
+        if zone.oid == own.zone_id:
             mark = activation.Import(version=version, front_ends=tuple(_front_ends(zone)))
             space.insert(attributes.ROWS, [mark.row()])
             _adapt_local_zone(space, zone)
         else:
-            action = "Federations are not supported: move that zone to a master of its own."
-            space.note(zone, "This other zone stays listed, but no longer gets changes", action)
+            zone.servers, zone.state = {}, ENABLED  # Each zone knows only its own.
+        _note_next_step(space, zone, place)
         space.store(zone)
 
     space.each(Zone, convert)
-    if any(is_slave for *_, is_slave in space.staging.rows("local_db_versioning")):
-        problem = "The database is that of a slave in a federation"
-        space.add(Severity.ERROR, "DATABASE", None, problem, "Federations are not supported.")
+    if own.zone_id not in space.ids(Zone.KIND):
+        problem = f"It has no zone {own.zone_id}, which the old oned.conf names as ZONE_ID"
+        space.add(Severity.ERROR, "DATABASE", None, problem, _GIVE_CONFIG)
+    versions = space.staging.rows("local_db_versioning")
+    if own.zone_id == LOCAL_ZONE and not own.is_slave and any(it for *_, it in versions):
+        problem = "The database is that of a slave in a federation, but does not say of which zone"
+        space.add(Severity.ERROR, "DATABASE", None, problem, _GIVE_CONFIG)
+
+
+def _note_next_step(space: Workspace, zone: Zone, place: Place | None) -> None:
+    invitation = f"'onezone federation invite {zone.name}'"
+    if place is None:
+        if zone.oid != LOCAL_ZONE:
+            problem = "Without the old oned.conf, the database is taken for that of zone 0"
+            space.note(zone, problem, f"If it is this zone's, do not import it so. {_GIVE_CONFIG}")
+    elif not place.is_slave:
+        if zone.oid != place.zone_id:
+            action = f"Import its database too, and let it join with {invitation}."
+            space.note(zone, "This other zone stays listed, but no longer gets changes", action)
+    elif zone.oid == place.zone_id:
+        action = f"Activate it, and join with a token from {invitation} in the imported master."
+        space.note(zone, "This slave stands alone until it joins its master again", action)
 
 
 def _front_ends(zone: Zone) -> Iterator[str]:
@@ -76,7 +103,7 @@ def _adapt_local_zone(space: Workspace, zone: Zone) -> None:
         space.note(zone, f"Its servers are not imported: {names}", action)
         zone.servers = {}
     if host := next(_front_ends(zone), ""):
-        action = "If the new zone has another address, change it with 'onezone update 0'."
+        action = f"If the new zone has another address, change it with 'onezone update {zone.oid}'."
         space.note(zone, f"Its ENDPOINT names {host}", action)
     if zone.state == DISABLED:
         space.note(zone, "It was disabled, and is enabled so that it can be activated")

@@ -22,6 +22,19 @@ Secrets: TypeAlias = dict[str, str]
 """The clear text of each encrypted value in a message. The receiver encrypts it with its key."""
 
 
+class FormerSlave(Struct, frozen=True, kw_only=True):
+    """A zone that was imported from a slave of OpenNebula.
+
+    Attributes:
+        origin: hashes that identify OpenNebula's federation. One must be the master's too.
+        template: the zone's own attributes.
+    """
+
+    zone_id: int
+    origin: tuple[str, ...]
+    template: str
+
+
 class Applicant(Struct, frozen=True, kw_only=True):
     """A zone that asks to join.
 
@@ -36,6 +49,7 @@ class Applicant(Struct, frozen=True, kw_only=True):
     addresses: tuple[str, ...]
     endpoint: str
     level: int = FEDERATION_LEVEL
+    former: FormerSlave | None = None
 
 
 class Admission(Struct, frozen=True, kw_only=True):

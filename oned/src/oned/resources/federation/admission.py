@@ -17,7 +17,7 @@ from oned.model.federation.joining import Application, Token
 from oned.model.federation.messages import Admission, Applicant
 from oned.model.tables import zone_history
 from oned.model.zones import Zone
-from oned.resources.federation import certificates, roles, settings
+from oned.resources.federation import certificates, imported, roles, settings
 
 
 def invite(call: Call, name: str, seconds: int) -> Token:
@@ -45,6 +45,7 @@ def apply(call: Call, token: Token, password: str) -> JoinFederation | None:
         certificate=credentials.certificate,
         addresses=_addresses(call),
         endpoint=call.view(Zone, call.zone_id).template.get("ENDPOINT"),
+        former=imported.claim(call),
     )
     hashed = users.stored_password(users.CORE_DRIVER, password)
     return JoinFederation(token, Application(applicant, hashed), credentials)

@@ -19,7 +19,7 @@ from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Row, Statement
 from oned.model.zones import Zone
 from oned.resources.accounts import groups, users
-from oned.resources.federation import secrets, shared, status
+from oned.resources.federation import imported, secrets, shared, status
 from oned.resources.federation.shared import PARTS, Part
 
 SURPLUS_MAX = 128
@@ -77,7 +77,10 @@ def store(call: Call, asked: Pull, batch: Batch) -> None:
         rest = _scanned(call, scan, pages, wanted)
         is_partial = rest is not None and (bool(pages) or log.replica(call.reader).is_partial)
         draft.put(attributes.ROWS, Replica(batch.branch, rest, is_partial).row())
-    draft.commit(*_statements(call, wanted), *log.append(call.reader, records))
+    statements = _statements(call, wanted)
+    if scan:
+        imported.review(draft, wanted, is_last=rest is None)
+    draft.commit(*statements, *log.append(call.reader, records))
 
 
 def _row(row: Row, reseal: Callable[[str], str]) -> Row:

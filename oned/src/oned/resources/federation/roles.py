@@ -39,6 +39,7 @@ from oned.model.zones import Zone
 from oned.resources.accounts.acls import FIRST_RULES
 from oned.resources.accounts.vdcs.grants import GRANTS
 from oned.resources.accounts.vdcs.model import DEFAULT, Vdc
+from oned.resources.federation import imported
 from oned.resources.federation.promotion import require_slave
 from oned.resources.markets.model import App, Marketplace
 
@@ -176,7 +177,10 @@ def admit(call: Call, applicant: Applicant) -> Admission:
     if slot is None:
         raise action_error(f"A federation has {ZONES_MAX} zones at most")
     with Draft(call) as draft:
-        if (oid := _registered(call, invitation.name)) is None:
+        oid = _registered(call, invitation.name)
+        if applicant.former:
+            zone = imported.welcome(draft, applicant.former, invitation.name)
+        elif oid is None:
             zone = draft.insert(Zone(name=invitation.name))
             zone.template.set("ENDPOINT", applicant.endpoint)
         else:
@@ -249,7 +253,7 @@ def check_joinable(call: Call) -> None:
     """Raise ``Failure`` unless this zone can become a slave."""
     _require_ready(call)
     sealing.zones_key(call)
-    if found := conflicts(call):
+    if not imported.is_former_slave(call.reader) and (found := conflicts(call)):
         raise action_error(
             "This zone cannot join, because the master's objects would replace its own. Delete"
             f" these first: {', '.join(found)}"
@@ -268,7 +272,10 @@ def join(call: Call, admission: Admission, credentials: Credentials) -> None:
         raise action_error(f"The master gave this zone the unusable ID {admission.zone_id}")
     draft, zone = Draft(call), call.load(Zone, call.zone_id)
     removal = zone.delete()
-    zone.oid, zone.name = admission.zone_id, admission.name
+    if not imported.is_former_slave(call.reader):
+        zone.oid, zone.name = admission.zone_id, admission.name
+    elif admission.zone_id != zone.oid:
+        raise action_error(f"The master gave zone {zone.oid} another ID, {admission.zone_id}")
     zone.template.set("ENDPOINT", admission.endpoint)
     _store(draft, Membership(zone_id=zone.oid, epoch=epoch, credentials=credentials))
     draft.put(attributes.ROWS, Replica(scan=Scan(), is_partial=True).row())

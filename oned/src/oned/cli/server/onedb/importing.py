@@ -238,5 +238,7 @@ def _described(report: Report, options: _Options) -> str:
             " server, and give it the old one_key."
         )
     else:
-        lines.append("Imported. Start oned, log in as before, and run 'onezone activate 0'.")
+        lines.append(
+            f"Imported. Start oned, log in as before, and run 'onezone activate {report.zone_id}'."
+        )
     return "\n".join(map(one_line, lines))

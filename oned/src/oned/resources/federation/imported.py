@@ -1,0 +1,158 @@
+"""Lets a zone that was a slave of OpenNebula join its imported master, with its ID and objects.
+
+Its shared rows are an old copy of the master's, and both zones may have changed them since the
+import. The master's rows win. The first snapshot reports each row that it replaces, and pauses
+while it would give a local object to another user or group.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from itertools import islice
+from typing import TypeAlias
+
+from oned.errors import TemplateError
+from oned.model.access import rules
+from oned.model.access.acl import Rule
+from oned.model.accounts.disclosure import TOKEN_PASSWORD
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.federation.messages import FormerSlave
+from oned.model.federation.scopes import SHARED
+from oned.model.pools.objects import MODELS
+from oned.model.tables import attributes, counters, rows
+from oned.model.tables.entry import Reader, Row
+from oned.model.zones import Zone
+from oned.resources.accounts.vdcs.grants import GROUPS
+from oned.resources.federation import shared
+from oned.resources.federation.shared import Part
+from oned.resources.federation.status import LOST_WRITES, LostWrite
+from oned.template import Template
+
+MARK = attributes.Attribute("ONED_IMPORTED_SLAVE", "YES")
+"""The import stores this row, and the end of the first snapshot deletes it."""
+
+TEMPLATE_BYTES_MAX = 8192
+"""Of the zone's own attributes, which are a part of its application."""
+
+_FIRST_USERS = (0, 1)
+_OWNERS = ((User, "uid", "uname"), (Group, "gid", "gname"))
+_NAMED_MAX = 10
+
+_Wanted: TypeAlias = Mapping[tuple[Part, Row], Row | None]
+
+
+def is_former_slave(reader: Reader) -> bool:
+    return attributes.read(reader, MARK.name) is not None
+
+
+def _origin(reader: Reader) -> tuple[str, ...]:
+    """Hash the random values that OpenNebula gave its first users. All its zones have the same."""
+    users = (user for oid in _FIRST_USERS if (user := User.load(reader, oid)))
+    values = (user.template.get(TOKEN_PASSWORD) for user in users)
+    return tuple(hashlib.sha256(f"origin {it}".encode()).hexdigest() for it in values if it)
+
+
+def claim(call: Call) -> FormerSlave | None:
+    """Return what this zone tells the master about its past; None if it was no slave."""
+    if not is_former_slave(call.reader):
+        return None
+    text = call.view(Zone, call.zone_id).template.to_text()
+    if len(text.encode()) > TEMPLATE_BYTES_MAX:
+        raise action_error(
+            f"A zone can join with {TEMPLATE_BYTES_MAX} bytes of attributes. Remove some with"
+            f" 'onezone update {call.zone_id}', and add them again afterwards"
+        )
+    return FormerSlave(zone_id=call.zone_id, origin=_origin(call.reader), template=text)
+
+
+def welcome(draft: Draft, former: FormerSlave, invited: str) -> Zone:
+    """On the master: check a claim, and return the zone's row with the attributes that it has now.
+
+    ``invited`` is the name for which the token was made.
+    """
+    call = draft.call
+    if not set(former.origin) & set(_origin(call.reader)):
+        raise action_error(
+            f"Zone {former.zone_id} was a slave of another OpenNebula federation: neither oneadmin"
+            " nor serveradmin has the same TOKEN_PASSWORD here. Use a token of the zone that was"
+            " imported from its master"
+        )
+    if (known := call.peek(Zone, former.zone_id)) is None or known.oid == call.zone_id:
+        raise action_error(f"The master has no other zone with the ID {former.zone_id}")
+    if known.name != invited:
+        raise action_error(
+            f"The token is for the name {invited}, but zone {known.oid} is called {known.name}."
+            f" In the master, run 'onezone federation invite {known.name}'"
+        )
+    try:
+        given = Template.parse(former.template)
+    except TemplateError as error:
+        raise action_error(f"The zone's attributes cannot be read: {error}") from None
+    zone = draft.edit(Zone, known.oid)
+    zone.template.merge(given)
+    zone.normalize_template()
+    return zone
+
+
+def review(draft: Draft, wanted: _Wanted, *, is_last: bool) -> None:
+    """Report the rows that a batch of the first snapshot replaces.
+
+    Raises:
+        Failure: a local object would get another owner, now or with the master's next ID.
+    """
+    call = draft.call
+    if not is_former_slave(call.reader):
+        return
+    if found := list(islice(_misowned(call.reader, wanted), _NAMED_MAX + 1)):
+        raise action_error(
+            "The copy waits, because the master has other users or groups for these IDs, or will"
+            f" have: {', '.join(found[:_NAMED_MAX])}{' and more' * (len(found) > _NAMED_MAX)}."
+            " Give these objects to oneadmin with chown, or remove VMs that are DONE with"
+            " 'onedb purge-done'"
+        )
+    for (part, key), row in wanted.items():
+        before = shared.without_local(part, part.table.read(call.reader, key))
+        if before and before != row and (name := _named(part, before)):
+            text = f"{name}: {'the master has another version' if row else 'not in the master'}"
+            place = f"{part.table.name} {key}"
+            draft.put(LOST_WRITES, LostWrite(place, 0, 0, call.now, -1, "import", text))
+    if is_last:
+        draft.delete(attributes.ROWS, MARK.name)
+
+
+def _named(part: Part, row: Row) -> str:
+    """Describe a row for the report; empty if it only follows from other rows."""
+    if part.model:
+        return f"{part.model.KIND.word} {row[0]} ({row[1]})"
+    if part.table is rules.ROWS:
+        return f"ACL rule {row[0]} ({Rule(*(int(each or 0) for each in row[1:]))})"
+    return f"group {row[2]} in VDC {row[1]}" if part.only == GROUPS else ""
+
+
+def _misowned(reader: Reader, wanted: _Wanted) -> Iterator[str]:
+    """Name the local objects whose owner's ID means someone else in the master, or is unused."""
+    for owner, column, name_in in _OWNERS:
+        arriving: dict[int, str] = {}
+        unused = range(0)
+        for (part, key), row in wanted.items():
+            if row and part.model is owner:
+                before = part.table.read(reader, key)
+                if before is None or before[1] != row[1]:
+                    arriving[int(row[0] or 0)] = str(row[1])
+            elif row and part.table is counters.ROWS and part.only == owner.KIND.table:
+                unused = range(int(row[1] or 0) + 1, counters.OID_MAX + 1)
+        if not (ids := [*arriving, *unused[:1], *unused[-1:]]):
+            continue
+        for model in (MODELS[each] for each in sorted(MODELS) if each not in SHARED):
+            table = model.KIND.table
+            sql = f"SELECT oid, {column} FROM {table} WHERE {column} BETWEEN ? AND ? ORDER BY oid"  # noqa: S608
+            for oid, held_by in reader.rows(*rows.search(table, sql)(min(ids), max(ids))):
+                if held_by in unused or held_by in arriving:
+                    name = getattr(model.load(reader, int(oid or 0)), name_in)
+                    if name != arriving.get(int(held_by or 0)):
+                        yield f"{model.KIND.word} {oid} of {owner.KIND.word} {held_by} ({name})"
