@@ -131,12 +131,12 @@ class Port:
         if (chain := certificates.chain(own.credentials, services.vault.cipher())) is None:
             return _NO_KEY
         self._server.trust(chain, membership.members(services.database.reader))
-        own = services.config.federation
-        host = own.listen_address or services.config.listen_address
+        wanted = services.config.federation
+        host = wanted.listen_address or services.config.listen_address
         try:
-            await self._server.start(host, own.port)
+            await self._server.start(host, wanted.port)
         except OSError as error:
-            return f"cannot listen on FEDERATION/PORT {own.port} of {host}: {error.strerror}"
+            return f"cannot listen on FEDERATION/PORT {wanted.port} of {host}: {error.strerror}"
         return ""
 
     def _connect(self, zone: MemberZone) -> Link:
