@@ -40,7 +40,7 @@ def test_help_and_version_of_every_command(capsys):
 
 def test_every_command_and_option_of_the_kubectl_plugin_has_a_test():
     """It needs Kubernetes, so its runs are in the operator's tests and in tests/e2e."""
-    files = (*ROOT.glob("tests/operator/test_plugin*.py"), *ROOT.glob("tests/e2e/*.py"))
+    files = (*ROOT.glob("tests/operator/plugin/*.py"), *ROOT.glob("tests/e2e/*.py"))
     words = set(re.findall(r"[\w-]+", " ".join(it.read_text() for it in files)))
     for name, command in plugin.main.commands.items():
         assert name in words
