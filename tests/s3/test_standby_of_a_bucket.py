@@ -1,0 +1,26 @@
+"""A standby follows an archive in a real S3 store."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.oned.processes.test_copied_zone import until
+from tests.oned.processes.test_standby_zone import Site
+from tests.s3.test_archived_zone import Archiving, bucket  # noqa: F401
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
+
+
+def test_it_follows_each_upload_and_takes_over(bucket, tmp_path):  # noqa: F811
+    with Archiving(tmp_path / "primary", bucket, servers=1) as primary:
+        standby = Site(tmp_path / "standby", f'STANDBY=[LOCATION="{bucket}",INTERVAL=1]')
+        standby.run("onedb", "restore", bucket, "--latest", "--first-server", "--standby")
+        try:
+            standby.up()
+            for name in "abc":
+                primary.write(name)
+                until(lambda name=name: name in standby.documents().values(), "it follows")
+            until(lambda: primary.client(primary.leader()).zone.handover(0), "it has handed over")
+            assert "nothing is lost" in standby.run("onezone", "promote", 0)
+        finally:
+            standby.down()
