@@ -164,7 +164,7 @@ SLOW = (
             *_files("tests/oned/processes", "disk_trouble leader_killed_twenty_times"),
             *_files("tests/oned/processes", "certificates_rotate upgrade_of_a_running_zone"),
             *_files("tests/oned/processes", "backup_verified usage_survives"),
-            *_files("tests/oned/processes", "upgrade_of_a_full_zone"),
+            *_files("tests/oned/processes", "upgrade_of_a_full_zone federation_of_old_data"),
             "tests/oned/server/enrolment/test_machines_join.py",
             "tests/oned/processes/test_hooks_and_events.py",
             "tests/oned/processes/test_onedb_on_a_running_zone.py",
