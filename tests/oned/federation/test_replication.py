@@ -10,14 +10,16 @@ from msgspec.structs import replace
 
 from oned import fsck
 from oned.api.ldap_logins import DirectoryLogins
+from oned.controller.drivers.dummy import DummyConnection
 from oned.model.accounts import services
 from oned.model.calls.failures import Failure
 from oned.model.federation import log
 from oned.model.federation.log import Record, SharedRow
 from oned.model.federation.messages import Batch, Failed, Forward, Pull
-from oned.model.tables import repairs
+from oned.model.tables import orders, repairs
 from oned.resources.accounts.directory_users import Entry
 from oned.resources.federation import copying, promotion, roles, serving, status
+from oned.resources.reactions import results
 from tests.oned.federation.world import Refused, simulated
 
 ALICE = "alice:secret"
@@ -339,7 +341,7 @@ async def test_a_planned_promotion_loses_nothing_under_load(world):
         while True:
             with suppress(Refused):
                 name = f"u{next(numbers)}"
-                made[await add_user(zone, name)] = name
+                made[name] = await add_user(zone, name)
 
     writers = [world.spawn(write(zone)) for zone in (master, master, slave, other)]
     await asyncio.sleep(0.1)
@@ -349,9 +351,9 @@ async def test_a_planned_promotion_loses_nothing_under_load(world):
     for writer in writers:
         writer.cancel()
     await world.settle()
-    users = dict(other.rows("SELECT oid, name FROM user_pool ORDER BY oid"))
+    users = dict(other.rows("SELECT name, oid FROM user_pool ORDER BY oid"))
     assert made.items() <= users.items()
-    assert list(users) == list(range(len(users)))
+    assert list(users.values()) == list(range(len(users)))
     assert [(zone.status.epoch, zone.status.lost_writes) for zone in world.zones] == [(2, 0)] * 3
 
 
@@ -457,3 +459,60 @@ async def test_a_zone_with_half_a_snapshot_is_not_promoted(world, small_batches)
     with pytest.raises(Failure, match="only a part of the master's snapshot"):
         await slave.decide(promotion.promote, force=True)
     await world.settle()
+
+
+@scenario
+async def test_a_caller_sees_its_write_however_slow_the_pull_is(world):
+    _, slave = await world.federate(2)
+    replies = itertools.count()
+    world.loses = lambda request: isinstance(request, Pull) and next(replies) < 3
+    await add_user(slave, "alice")
+    assert slave.names()[2:] == ["alice"]
+    world.loses = lambda request: isinstance(request, Pull)
+    response = await slave.answer("user.allocate", "bob", "secret", "core")
+    assert response.warnings[0].endswith("but this zone does not show it yet.")
+
+
+@scenario
+async def test_the_master_judges_a_forwarded_call_by_its_own_accounts(world):
+    master, slave = await world.federate(2)
+    await slave("user.allocate", "alice", "secret", "core", [1, 0])
+    token = await slave("user.login", "alice", "", 60, 1, session=ALICE)
+    with pytest.raises(Refused, match="Not authorized to perform CREATE GROUP"):
+        await slave("group.allocate", "g", session=f"alice:{token}")
+    caller, epoch = slave.services.caller(ALICE, ""), slave.services.membership.epoch
+    request = Forward(epoch=epoch, method="one.group.allocate", arguments=("g",), caller=caller)
+    await master("user.delgroup", 2, 0)
+    assert "Not authorized" in (await master.federation.handle(100, request)).text
+    await master("user.enable", 2, False)
+    assert "couldn't be authenticated" in (await master.federation.handle(100, request)).text
+
+
+@scenario
+async def test_a_deposed_master_releases_the_image_that_it_was_publishing(world):
+    master, slave = await world.federate(2)
+
+    async def finish_order():
+        ((body,),) = master.rows("SELECT body FROM open_orders")
+        sent = orders.OpenOrder.parse(body)
+        await master.decide(results.finish, sent, await DummyConnection("").run(sent.order, print))
+
+    async def measure(_target, query, _uid):
+        return await DummyConnection("").ask(query)
+
+    master.changes.ask = measure
+    store = await master("datastore.allocate", "NAME=d DS_MAD=dummy TM_MAD=dummy", -1)
+    await master("image.allocate", "NAME=os SIZE=1 TYPE=DATABLOCK", store, True)
+    await finish_order()
+    market = await master("market.allocate", MARKET)
+    await world.settle()
+    world.isolate(master)
+    await master("marketapp.allocate", "NAME=app ORIGIN_ID=0", market)
+    epoch, head = master.services.membership.epoch, log.head(master.database)
+    with pytest.raises(Failure, match="publishing or deleting a marketplace app"):
+        await master.decide(promotion.hand_over, epoch, 100, head)
+    await slave.decide(promotion.promote, force=True)
+    await world.settle()
+    await finish_order()
+    assert await master.read("concat(STATE, APP_CLONES)", "image.info", 0) == "1"
+    assert (master.names("marketplaceapp_pool"), fsck.check(master.database)) == ([], [])

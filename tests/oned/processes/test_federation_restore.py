@@ -1,0 +1,76 @@
+"""A real master and its slave are restored from their backups."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from tests.oned.processes.federated import Zone, until
+from tests.oned.processes.test_backup_and_restore import database, managed, onedb
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
+
+FIRST_USERS = ["oneadmin", "serveradmin"]
+
+
+@pytest.fixture
+def zones(tmp_path):
+    master, slave = made = Zone(tmp_path / "west", 1), Zone(tmp_path / "east", 1)
+    try:
+        for zone in made:
+            zone.up()
+        token = master.run("onezone", "federation", "invite", "east").strip()
+        auth = master.directory / "one_auth"
+        slave.run("onezone", "federation", "join", "--master-auth", auth, token)
+        yield made
+    finally:
+        for zone in made:
+            if (zone.directory / "zone.json").exists():
+                zone.down()
+
+
+def restore(zone: Zone) -> None:
+    (server,), inside = zone.listed(), managed(zone)
+    zone.down()
+    environment = inside.servers[server["name"]].environment(
+        auth_file=inside.auth_file, zone_endpoint=server["endpoint"], bootstrap=""
+    )
+    conf = zone.directory / server["name"] / "oned.conf"
+    options = ("-f", "--first-server", "-c", conf)
+    onedb("restore", zone.directory / "bck", *options, environment=environment)
+    zone.up()
+
+
+def state(zone: Zone) -> dict:
+    return zone.status(zone.leader())["federation"]
+
+
+def test_a_restored_slave_catches_up_and_a_restored_master_begins_an_epoch(zones):
+    master, slave = zones
+    for zone in zones:
+        onedb("backup", zone.directory / "bck", "-s", database(zone, "server-0"))
+    slave.call("user.allocate", "alice", "secret", "")
+
+    restore(slave)
+    until(lambda: state(slave).get("is_in_step"))
+    assert slave.users() == ["alice", *FIRST_USERS]
+    assert slave.texts("SERVER_POOL/SERVER/NAME", "zone.info", 100) == ["server-0"]
+
+    restore(master)
+    until(lambda: state(slave)["epoch"] == 2 and state(slave).get("is_in_step"))
+    assert slave.users() == FIRST_USERS
+    assert "user_pool 2 (alice)" in slave.call("federation.report")
+    assert slave.call("user.allocate", "bob", "secret", "") == 1_600_001
+    for zone in zones:
+        assert "Total errors found: 0" in onedb("fsck", "-s", database(zone, "server-0"))
+
+
+def test_a_copied_database_file_of_a_master_counts_as_a_restore(zones):
+    master, slave = zones
+    master.down()
+    path = database(master, "server-0")
+    shutil.copy(path, path.with_name("copy")).replace(path)
+    master.up()
+    until(lambda: state(slave)["epoch"] == 2 and state(slave).get("is_in_step"))
+    assert state(slave)["lost_writes"] == 0
