@@ -516,3 +516,24 @@ async def test_a_deposed_master_releases_the_image_that_it_was_publishing(world)
     await finish_order()
     assert await master.read("concat(STATE, APP_CLONES)", "image.info", 0) == "1"
     assert (master.names("marketplaceapp_pool"), fsck.check(master.database)) == ([], [])
+
+
+@scenario
+async def test_quotas_and_owners_work_per_zone_also_without_the_master(world):
+    master, slave = await world.federate(2)
+    alice, bob = [await add_user(slave, name) for name in ("alice", "bob")]
+    world.isolate(slave)
+    await slave("user.quota", alice, "VM=[VMS=1]")
+    vm = ("vm.allocate", "CPU=1 MEMORY=1", True)
+    for zone in (master, master, slave):
+        await zone(*vm, session=ALICE)
+    with pytest.raises(Refused, match="limit of 1 reached for VMS quota"):
+        await slave(*vm, session=ALICE)
+    await slave("vm.chown", 0, bob, -1)
+    await slave(*vm, session=ALICE)
+    with pytest.raises(Refused, match="Not authorized to perform USE VM"):
+        await slave("vm.info", 0, session=ALICE)
+    await master("user.delete", bob)
+    await world.settle()
+    await slave("vm.chown", 0, 0, 0)
+    assert (status.orphans(slave.database), fsck.check(slave.database)) == ([], [])

@@ -68,7 +68,7 @@ def promote(call: Call, *, force: bool = False) -> None:
         )
     call.replicates = True
     above = replace(epoch, promotions=epoch.promotions + 1)
-    call.change(*_branch_off(call.reader, above, call.fresh, {}))
+    Draft(call).commit(*_branch_off(call.reader, above, call.fresh, {}))
 
 
 def give_up(call: Call, asked_until: int, reason: str) -> None:
@@ -122,7 +122,7 @@ def observe(call: Call, heard: Epoch) -> None:
         _store(call, replace(own, epoch=heard, promote_until=0, promotion_error=""))
     elif _can_lead(call.reader):  # This zone was restored, and has forgotten that epoch.
         call.replicates = True
-        call.change(*_branch_off(call.reader, heard, call.fresh, {}))
+        Draft(call).commit(*_branch_off(call.reader, heard, call.fresh, {}))
 
 
 def after_restore(reader: Reader, fresh: str, used_ids: Mapping[str, int]) -> list[Statement]:
