@@ -149,11 +149,10 @@ async def chaos(world):
             case "heal":
                 world.cut.clear()
             case "backup":
-                backups[zone] = zone.backup(), zone.services.membership.block
-            case "restore" if backups.get(zone, (0, -1))[1] == zone.services.membership.block:
-                # Otherwise it forgets the block of IDs that it has begun since.
+                backups[zone] = zone.backup()
+            case "restore" if zone in backups:
                 ledger.excused |= ledger.sequences.keys()
-                zone.restore(backups.pop(zone)[0])
+                zone.restore(backups[zone])
             case "promote" | "force" as how:
                 with suppress(Failure):
                     await zone.decide(promotion.promote, force=how == "force")

@@ -537,3 +537,37 @@ async def test_quotas_and_owners_work_per_zone_also_without_the_master(world):
     await world.settle()
     await slave("vm.chown", 0, 0, 0)
     assert (status.orphans(slave.database), fsck.check(slave.database)) == ([], [])
+
+
+@scenario
+async def test_the_master_takes_its_role_back_from_a_successor_that_has_left(world):
+    master, other, successor = await world.federate(3)
+    await successor.decide(promotion.promote)
+    world.loses = lambda _request: True
+    while master.status.master_id != 101:
+        await asyncio.sleep(0.001)
+    world.isolate(master)
+    world.loses = lambda _request: False
+    await successor.decide(roles.leave)
+    world.cut.clear()
+    await asyncio.sleep(10)
+    await world.settle(master, other)
+    assert (other.status.master_id, [it.zone_id for it in other.status.members]) == (0, [0, 100])
+
+
+@scenario
+async def test_a_restored_zone_does_not_begin_a_block_of_ids_again(world):
+    first, master, winner = await world.federate(3)
+    await master.decide(promotion.promote)
+    await world.settle()
+    backup = first.backup()
+    for zone in world.zones:
+        world.isolate(zone)
+    for zone in (first, winner):
+        await zone.decide(promotion.promote, force=True)
+    assert await add_user(first, "alice") == 16 * promotion.BLOCK + 1
+    await world.settle()
+    first.restore(backup)
+    await world.settle()
+    await first.decide(promotion.promote, force=True)
+    assert await add_user(first, "bob") == 32 * promotion.BLOCK + 1

@@ -33,6 +33,7 @@ from oned.model.tables.entry import Change, decode, encode
 from oned.raft.types import ServerId
 from oned.resources.catalogue import all_methods
 from oned.resources.federation import promotion, roles, secrets, shared, status
+from oned.resources.zone.restores.future import Future
 from oned.storage.bootstrap import bootstrap_change
 from oned.transactions.fair_scheduling import Work
 from tests.oned.api.conftest import Database, member
@@ -154,11 +155,14 @@ class Zone:
 
     def restore(self, backup):
         def load():
-            used = dict(self.rows("SELECT * FROM pool_control"))
+            (future := Future()).add(self.database)
             with closing(sqlite3.connect(":memory:")) as source:
                 source.deserialize(backup)
                 source.backup(self.database.connection)
-            statements = promotion.after_restore(self.database, self.world.sources.token(32), used)
+            fresh = self.world.sources.token(32)
+            statements = promotion.after_restore(
+                self.database, fresh, future.counters, future.block
+            )
             self.database.apply(Change(tuple(statements)))
 
         self.fail_over(load)

@@ -103,6 +103,9 @@ class Master:
             self._peers.heard_from(zone_id, roles.joined_addresses(request.addresses).split())
             if self._is_master(request):
                 await self._changes.decide(roles.note_addresses, zone_id, request.addresses)
+        elif isinstance(request, Leave) and self._epoch_for(zone_id).master.zone_id == zone_id:
+            # It left before it heard of the handover. This zone takes its role back.
+            await self._changes.decide(promotion.promote, force=True)
         epoch = self._epoch_for(zone_id)
         if isinstance(request, Probe) or not self._is_master(request):
             return OtherEpoch(epoch=epoch)

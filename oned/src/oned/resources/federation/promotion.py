@@ -125,7 +125,9 @@ def observe(call: Call, heard: Epoch) -> None:
         Draft(call).commit(*_branch_off(call.reader, heard, call.fresh, {}))
 
 
-def after_restore(reader: Reader, fresh: str, used_ids: Mapping[str, int]) -> list[Statement]:
+def after_restore(
+    reader: Reader, fresh: str, used_ids: Mapping[str, int], block: int = 0
+) -> list[Statement]:
     """Return what a zone must store if its tables may have gone back in time.
 
     A master begins a new branch, and a slave compares all its shared rows with the master's.
@@ -134,13 +136,18 @@ def after_restore(reader: Reader, fresh: str, used_ids: Mapping[str, int]) -> li
         reader: the restored tables.
         fresh: random hexadecimal digits.
         used_ids: the last IDs that later copies of the zone gave out, by counter.
+        block: the last block of IDs that they began.
     """
     own = membership.read(reader)
     if own.epoch is None:
         return []
     if not own.is_slave:
-        return _branch_off(reader, own.epoch, fresh, used_ids)
-    return [*attributes.put(*replace(log.replica(reader), scan=Scan()).row())]
+        above = replace(own.epoch, block=max(own.epoch.block, block))
+        return _branch_off(reader, above, fresh, used_ids)
+    return [
+        *attributes.put(*replace(own, block=max(own.block, block)).row()),
+        *attributes.put(*replace(log.replica(reader), scan=Scan()).row()),
+    ]
 
 
 def _can_lead(reader: Reader) -> bool:

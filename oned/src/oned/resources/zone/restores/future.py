@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple, Self
 
+from oned.model.federation import membership
 from oned.model.tables import counters
 from oned.model.tables.entry import Reader
 from oned.model.vm_states import State
@@ -64,14 +65,17 @@ class Future:
     Attributes:
         counters: the highest ID that was given, by table.
         ended: the VMs that were terminated.
+        block: the last block of shared IDs that the zone began.
     """
 
     counters: dict[str, int] = field(default_factory=dict)
     vms: dict[int, Footprint] = field(default_factory=dict)
     ended: set[int] = field(default_factory=set)
+    block: int = 0
 
     def add(self, reader: Reader) -> None:
         """Read a copy of the zone that is later than those before."""
+        self.block = max(self.block, membership.read(reader).block)
         for table, oid in reader.rows("SELECT tablename, last_oid FROM pool_control"):
             if table != counters.ZONE_SERVER:
                 self.counters[str(table)] = max(int(oid or 0), self.counters.get(str(table), -1))

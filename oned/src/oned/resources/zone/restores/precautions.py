@@ -85,7 +85,8 @@ def take(draft: Draft, future: Future) -> Findings:
         draft.put(attributes.ROWS, marker)
     raised: list[Statement] = [counters.raise_to(*each) for each in sorted(last_ids.items())]
     draft.call.replicates = True
-    draft.commit(*raised, *promotion.after_restore(reader, draft.call.fresh, last_ids))
+    federation = promotion.after_restore(reader, draft.call.fresh, last_ids, future.block)
+    draft.commit(*raised, *federation)
     return found
 
 
