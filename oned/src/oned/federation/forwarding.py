@@ -149,9 +149,13 @@ class Forwarding:
 
     async def _answer(self, done: Done) -> bytes:
         database = self._services.database
-        if await self._peers.wait_until(
-            lambda: status.sequence(database.reader) >= done.head, COPY_SECONDS
-        ):
+
+        def is_shown() -> bool:
+            """A snapshot begins at the master's last record, but without its rows."""
+            is_copying = log.replica(database.reader).scan is not None
+            return not is_copying and status.sequence(database.reader) >= done.head
+
+        if await self._peers.wait_until(is_shown, COPY_SECONDS):
             return with_warnings(done.response, done.warnings)
         late = "The master zone has made the change, but this zone does not show it yet."
         return with_warnings(done.response, (*done.warnings, late))

@@ -123,6 +123,10 @@ def observe(call: Call, heard: Epoch) -> None:
     elif _can_lead(call.reader):  # This zone was restored, and has forgotten that epoch.
         call.replicates = True
         Draft(call).commit(*_branch_off(call.reader, heard, call.fresh, {}))
+    elif own.is_slave and heard.handed_over_at:
+        # The handover has arrived during a snapshot, which only a master can complete.
+        back = replace(heard, number=heard.number + 1, master=known.master, handed_over_at="")
+        _store(call, replace(own, epoch=back))
 
 
 def after_restore(
