@@ -59,10 +59,11 @@ test-databases: deps # run the tests of MariaDB, and repeat those of real zones 
 	ONEZONE_RANDOM_CALLS=10000 $(BIN)/pytest tests/oned/storage/test_mysql.py tests/oned/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
 	ONEZONE_BACKEND=mysql $(BIN)/pytest $(shell grep -l "import LocalZone" tests/oned/processes/test_*.py) -q -n $(CPUS) $(PYTEST_ARGS)
 	$(RUN) proof.chaos --mariadb --servers 3 --seconds $(or $(SECONDS_OF_CHAOS),240)
-sim: deps # simulate 2,000 seeds without VMs and with them, then the sweep (SEEDS=A:B)
+sim: deps # simulate 2,000 seeds without VMs and with them, federations, then the sweep (SEEDS=A:B)
 	$(RUN) proof.sim --seeds $(or $(SEEDS),0:2000)
 	$(RUN) proof.sim --cloud --seeds $(or $(SEEDS),0:2000)
 	$(RUN) proof.sim --series --seeds $(or $(SEEDS),0:500)
+	$(RUN) proof.sim --federation --seeds $(or $(SEEDS),0:500)
 	$(RUN) proof.sim.cloud.sweep
 mutants: deps # put each named fault into the source, and check that it is found
 	$(RUN) proof.mutants

@@ -11,7 +11,7 @@ import sys
 from contextlib import redirect_stdout
 
 from proof.mutants import catalogue, hook
-from proof.mutants.mutant import CLOUD, SCENARIO, SERIES, SUITES, ZONE, Mutant, is_test
+from proof.mutants.mutant import CLOUD, FEDERATION, SCENARIO, SERIES, SUITES, ZONE, Mutant, is_test
 
 CONTROL = "control"
 """In place of a mutant's name: the source as it is shipped."""
@@ -29,7 +29,12 @@ def _judged(runs: str, seed: int) -> tuple[str, str]:
     from proof.sim import suites  # noqa: PLC0415 (loads the servers)
     from proof.sim.cloud.sweep import sweep  # noqa: PLC0415
 
-    suite = {ZONE: suites.ZONE, CLOUD: suites.CLOUD, SERIES: suites.SERIES}.get(runs)
+    suite = {
+        ZONE: suites.ZONE,
+        CLOUD: suites.CLOUD,
+        SERIES: suites.SERIES,
+        FEDERATION: suites.FEDERATION,
+    }.get(runs)
     operation, _, _ = runs.partition("/")
     try:
         if runs.startswith(SCENARIO):

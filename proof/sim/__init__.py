@@ -20,6 +20,7 @@ world       wires all of these together
 trial       the operations and queries that faults and scenarios use
 run         one seed, from the first event to the verdict
 cloud       the same with hosts and virtual machines
+federation  the same with three federated zones
 suites      the kinds of seeds
 fork        tries something on a copy of a world
 shrink      finds the smallest plan that still breaks a rule

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import math
 import os
 import sys
 import time
@@ -10,7 +11,7 @@ import time
 from lab.results import current_commit
 from proof.sim.run import Result, in_parallel
 from proof.sim.shrink import shrink
-from proof.sim.suites import CLOUD, SERIES, ZONE, Suite
+from proof.sim.suites import CLOUD, FEDERATION, SERIES, ZONE, Suite
 from proof.sim.table import Totals, write_table
 
 PROGRESS_EVERY = 200
@@ -22,6 +23,8 @@ def main() -> int:
     parser.add_argument("--seeds", default="0:2000", help="A:B, from A up to but without B")
     parser.add_argument("--cloud", action="store_true", help="seeds with hosts and VMs")
     parser.add_argument("--series", action="store_true", help="series of operations on VMs")
+    parser.add_argument("--federation", action="store_true", help="three federated zones")
+    parser.add_argument("--seconds", type=float, default=math.inf, help="stop after so long")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
     parser.add_argument("--keep", default=None, help="with one seed: only these faults of its plan")
     parser.add_argument("--trace", action="store_true", help="with one seed: tell what happens")
@@ -31,6 +34,7 @@ def main() -> int:
     parser.add_argument("--write-table", action="store_true", help="into proof/results")
     given = parser.parse_args()
     suite = SERIES if given.series else CLOUD if given.cloud else ZONE
+    suite = FEDERATION if given.federation else suite
     first, _, end = given.seeds.partition(":")
     seeds = range(int(first), int(end) if end else int(first) + 1)
     if len(seeds) == 1 and (given.trace or given.keep is not None):
@@ -48,8 +52,13 @@ def main() -> int:
             _report(suite, result, small=not given.no_shrink)
             if not given.keep_going:
                 break
+        if time.monotonic() - started > given.seconds:
+            seeds = seeds[: totals.seeds]
+            break
     lacking = totals.lacking(suite.expected)
     if not given.hashes:
+        if suite is FEDERATION:
+            print(totals.reached())
         print("\n".join([*lacking, totals.line(seeds, time.monotonic() - started)]))
     if given.write_table:
         write_table(suite.mark, commit, totals, seeds, time.monotonic() - started)

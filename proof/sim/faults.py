@@ -99,7 +99,8 @@ def _pause(trial: Trial, chance: random.Random) -> Stop:
 # --- network -------------------------------------------------------------------------------
 
 
-def _cut(trial: Trial, chance: random.Random, cut: set[tuple[str, str]]) -> Stop:
+def cut_off(trial: Trial, chance: random.Random, cut: set[tuple[str, str]]) -> Stop:
+    """Cut these directions, and sometimes reset their connections."""
     network = trial.world.network
     network.set_cut(network.cut | cut)
     if chance.random() < 0.3:
@@ -115,13 +116,13 @@ def _partition(trial: Trial, chance: random.Random) -> Stop:
     names = sorted(trial.world.machines)
     chance.shuffle(names)
     size = chance.randint(1, len(names) - 1)
-    return _cut(trial, chance, _between(names[:size], names[size:]))
+    return cut_off(trial, chance, _between(names[:size], names[size:]))
 
 
 def _isolate(trial: Trial, chance: random.Random) -> Stop:
     victim = _leader_or_any(trial, chance).name
     others = [name for name in sorted(trial.world.machines) if name != victim]
-    return _cut(trial, chance, _between([victim], others))
+    return cut_off(trial, chance, _between([victim], others))
 
 
 def _one_way(trial: Trial, chance: random.Random) -> Stop:
@@ -129,14 +130,14 @@ def _one_way(trial: Trial, chance: random.Random) -> Stop:
     others = [name for name in sorted(trial.world.machines) if name != victim]
     deaf = chance.random() < 0.5
     some = chance.sample(others, chance.randint(1, len(others)))
-    return _cut(trial, chance, {(o, victim) if deaf else (victim, o) for o in some})
+    return cut_off(trial, chance, {(o, victim) if deaf else (victim, o) for o in some})
 
 
 def _bridge(trial: Trial, chance: random.Random) -> Stop:
     names = sorted(trial.world.machines)
     chance.shuffle(names)
     half = len(names) // 2
-    return _cut(trial, chance, _between(names[:half], names[half + 1 :]))
+    return cut_off(trial, chance, _between(names[:half], names[half + 1 :]))
 
 
 def _refuse(trial: Trial, chance: random.Random) -> Stop:

@@ -8,10 +8,13 @@ from __future__ import annotations
 
 import random
 from types import ModuleType
+from typing import TypeAlias
 
 from oned.raft import leader_state, log, progress
 
-SMALL: tuple[tuple[ModuleType, str, int], ...] = (
+Limits: TypeAlias = tuple[tuple[ModuleType, str, int], ...]
+
+SMALL: Limits = (
     (leader_state, "BATCH_ENTRIES", 4),
     (leader_state, "BATCH_BYTES", 600),
     (progress, "WINDOW", 2),
@@ -19,11 +22,12 @@ SMALL: tuple[tuple[ModuleType, str, int], ...] = (
 )
 """Module, name and small value of each."""
 
-_SHIPPED = {(module, name): getattr(module, name) for module, name, _ in SMALL}
+_SHIPPED: dict[tuple[ModuleType, str], int] = {}
 
 
-def set_limits(seed: int) -> None:
+def set_limits(seed: int | str, limits: Limits = SMALL) -> None:
     """Make some limits small, others as they are shipped."""
     chance = random.Random(f"{seed} limits")
-    for module, name, small in SMALL:
-        setattr(module, name, small if chance.random() < 0.4 else _SHIPPED[module, name])
+    for module, name, small in limits:
+        shipped = _SHIPPED.setdefault((module, name), getattr(module, name))
+        setattr(module, name, small if chance.random() < 0.4 else shipped)

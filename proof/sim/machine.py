@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import random
 import shutil
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -167,6 +167,7 @@ class Machine(Host):
     """A server's machine. ``node`` is the running process's, None while it is down."""
 
     config = CONFIG
+    keys: Sequence[Path] = ()
 
     def __init__(self, world: Surroundings, name: str, directory: Path) -> None:
         super().__init__(world, name)
@@ -216,9 +217,8 @@ class Machine(Host):
         node.failed.add_done_callback(self._failed)
         self.node = node
         self.peers = SimPeers(self, node.peer_events, self.world.zone_uuid)
-        self._dispatcher = Dispatcher(
-            Services(node, self.config, sources=self.runtime()), REGISTRY, SimForwarder(self)
-        )
+        services = Services(node, self.config, sources=self.runtime(), keys=self.keys)
+        self._dispatcher = Dispatcher(services, REGISTRY, SimForwarder(self))
         self._wire(node, self._dispatcher)
         await node.start(self.peers)
 

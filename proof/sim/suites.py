@@ -1,4 +1,4 @@
-"""The kinds of seeds: a zone alone, a zone with hosts and VMs, and series of operations."""
+"""The kinds of seeds: a zone alone, with hosts and VMs, series of operations, three zones."""
 
 from __future__ import annotations
 
@@ -9,6 +9,9 @@ from proof.sim import faults, liveness, run
 from proof.sim.cloud import faults as cloud_faults
 from proof.sim.cloud import run as cloud_run
 from proof.sim.cloud import series, series_steps
+from proof.sim.federation import faults as federation_faults
+from proof.sim.federation import run as federation_run
+from proof.sim.federation.judge import EVENTS
 from proof.sim.trial import Fault
 
 
@@ -42,4 +45,11 @@ SERIES = Suite(
     lambda _seed: [],
     set(series_steps.STEPS),
     "series",
+)
+FEDERATION = Suite(
+    "python -m proof.sim --federation",
+    federation_run.simulate,
+    federation_run.plan,
+    {*federation_faults.KINDS, *EVENTS},
+    "federation",
 )

@@ -46,6 +46,11 @@ class Totals:
         came = set(self.faults) | set(self.scenarios)
         return [f"never came: {name}" for name in sorted(expected - came)]
 
+    def reached(self) -> str:
+        """How often each fault and scenario came."""
+        came = sorted((self.faults + self.scenarios).items())
+        return "sim: " + ", ".join(f"{count:,} {name}" for name, count in came)
+
     def progress(self, of: int, seconds: float) -> str:
         """A line while it runs."""
         return (

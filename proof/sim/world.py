@@ -42,27 +42,39 @@ class World:
         servers: voters at the beginning, ``server-0`` and so on.
         directory: where snapshot files stand.
         tells: whether ``note`` keeps what happens.
+        beside: another zone, whose time and network this one shares.
     """
 
     machine_type = Machine
+    prefix = "server"
 
-    def __init__(self, seed: int, servers: int, directory: Path, *, tells: bool = False) -> None:
+    def __init__(
+        self,
+        seed: int,
+        servers: int,
+        directory: Path,
+        *,
+        tells: bool = False,
+        beside: World | None = None,
+    ) -> None:
         self.seed = seed
-        self.agenda = Agenda()
+        self.agenda: Agenda = beside.agenda if beside else Agenda()
         self.zone_uuid = ZONE_UUID
         self.notes: list[str] = []
-        self.loops: list[Loop] = []
+        self.loops: list[Loop] = beside.loops if beside else []
         self.trace = 0
         self.removed_at = float("-inf")
         self._tells = tells
         self._chances: dict[str, random.Random] = {}
-        self.network = Network(self.agenda, self.chance("network"))
+        self.network: Network = (
+            beside.network if beside else Network(self.agenda, self.chance("network"))
+        )
         self.clients = Host(self, "clients")
         self.outside = self.clients.loop
         self._level = levels.FIRST
         self.machines: dict[str, Machine] = {}
         for number in range(servers):
-            self.add_machine(f"server-{number}", directory)
+            self.add_machine(f"{self.prefix}-{number}", directory)
         self.rules = self._found()
         self.network.on_send = self.rules.frame_sent
         for machine in self.machines.values():
@@ -214,11 +226,13 @@ class World:
         Raises:
             Broken: a rule did not hold.
         """
-        agenda, rules = self.agenda, self.rules
+        agenda = self.agenda
         end = agenda.now + seconds
         while True:
             loop = agenda.run_one(end)
-            if loop is not None and loop.owner is not self.clients:
+            zone = self if loop is None else loop.owner.world
+            rules = zone.rules
+            if loop is not None and loop.owner is not zone.clients:
                 rules.observe(loop.owner)
             if agenda.steps_at_once > STEPS_AT_ONCE_MAX:
                 rules.broken("time passes", "a server never comes to rest")

@@ -63,6 +63,26 @@ def test_a_seed_does_the_same_whatever_the_order_of_hashes(sample: str) -> None:
     assert len(set(again.stdout.split())) == 2 * len(again.stdout.splitlines())
 
 
+FEDERATED = {"two": "5000:5002", "many": "5002:5026"}
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("sample", FEDERATED)
+def test_no_rule_is_broken_in_a_sample_of_federations(sample: str) -> None:
+    done = run("--federation", "--seeds", FEDERATED[sample], "--jobs", "1")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "joins" in done.stdout
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("seeds", ["0:3"], ids=["many"])
+def test_a_federation_does_the_same_whatever_the_order_of_hashes(seeds: str) -> None:
+    once = run("--federation", "--seeds", seeds, "--hashes", "--jobs", "2")
+    again = run("--federation", "--seeds", seeds, "--hashes", "--jobs", "1", hash_seed="1")
+    assert once.returncode == again.returncode == 0, once.stderr + again.stderr
+    assert sorted(once.stdout.splitlines()) == sorted(again.stdout.splitlines())
+
+
 BROKEN = """
 import sys
 from proof.mutants import catalogue, hook

@@ -1,50 +1,82 @@
-"""Faults in what the zones of a federation share."""
+"""Federation: shared rows converge, an ID is used once, and a lost write is reported."""
 
 from __future__ import annotations
 
-from proof.mutants.mutant import Edit, Mutant
+from proof.mutants.mutant import FEDERATION, Edit, Mutant
 
-_COPYING, _PROMOTION = "oned.resources.federation.copying", "oned.resources.federation.promotion"
-_RANDOM = (
-    "tests/oned/federation/test_faults.py::test_three_zones_converge_and_report_what_they_lose"
+_FORWARDING = "oned.federation.forwarding"
+_COPYING, _PROMOTION, _SERVING, _STATUS = (
+    f"oned.resources.federation.{name}" for name in ("copying", "promotion", "serving", "status")
 )
-_SCENARIO = "tests/oned/federation/test_replication.py::test_"
+
+
+def _mutant(name: str, breaks: str, module: str, old: str, new: str) -> Mutant:
+    return Mutant(name, breaks, (Edit(module, old, new),), runs=FEDERATION)
+
 
 MUTANTS = (
-    Mutant(
-        "new-master-skips-no-ids",
-        "No shared ID is given out twice.",
-        (Edit(_PROMOTION, "raise_to(name, block * BLOCK)", "raise_to(name, 0)"),),
-        runs=_RANDOM,
+    _mutant(
+        "snapshot-keeps-deleted-rows",
+        "A snapshot deletes the shared rows that the master lacks.",
+        *(_COPYING, "(*dict.fromkeys(surplus).items(), *sent.items())", "sent.items()"),
     ),
-    Mutant(
+    _mutant(
+        "cursor-of-another-branch-continued",
+        "A zone that has records of a former master gets a snapshot.",
+        _SERVING,
+        "asked.cursor.sequence >= branch.start and log.has(reader, asked.cursor)",
+        "True",
+    ),
+    _mutant(
+        "deposed-master-stays",
+        "A master that hears of a newer epoch becomes a slave.",
+        *(_PROMOTION, "if heard == known or ", "if not own.is_slave or heard == known or "),
+    ),
+    _mutant(
+        "handover-to-a-lagging-slave",
+        "A planned promotion loses no write.",
+        *(_PROMOTION, " and cursor == head:", ":"),
+    ),
+    _mutant(
+        "first-lost-write-not-reported",
+        "Every write that the new master lacks is reported.",
+        *(_STATUS, "it.sequence > in_common and", "it.sequence > in_common + 1 and"),
+    ),
+    _mutant(
+        "trimmed-lost-writes-not-reported",
+        "Lost writes are reported even if the log no longer has them.",
+        *(_STATUS, "if last_unknown > in_common and", "if False and"),
+    ),
+    _mutant(
+        "forced-master-skips-no-ids",
+        "A master by force gives out no ID that the old one has used.",
+        *(_PROMOTION, "counters.raise_to(name, block * BLOCK)", "counters.raise_to(name, 0)"),
+    ),
+    _mutant(
+        "two-masters-share-a-block",
+        "Two zones that are promoted at once give out different IDs.",
+        *(_PROMOTION, "block += (member.slot - block) % ZONES_MAX", "pass"),
+    ),
+    _mutant(
+        "lost-reply-is-a-failure",
+        "A forwarded call that may have run is not reported as failed.",
+        *(_FORWARDING, "if error.may_have_run:", "if False:"),
+    ),
+    _mutant(
+        "answered-before-it-is-copied",
+        "A slave answers a shared write once it has the result.",
+        *(_FORWARDING, "status.sequence(database.reader) >= done.head", "True"),
+    ),
+    _mutant(
         "lost-writes-not-reported",
         "An acknowledged shared write survives, or is reported.",
-        (Edit(_COPYING, "if branch := copy.branch:", "if not (branch := copy.branch or 1):"),),
-        runs=_RANDOM,
-    ),
-    Mutant(
-        "snapshot-deletes-nothing",
-        "The shared rows of all zones converge.",
-        (Edit(_COPYING, "(*dict.fromkeys(surplus).items(), *sent.items())", "sent.items()"),),
-        runs=_RANDOM,
+        *(_COPYING, "if branch := copy.branch:", "if not (branch := copy.branch or 1):"),
     ),
     Mutant(
         "snapshot-ignores-unique-names",
         "A snapshot completes although objects exchange their names.",
         (Edit(_COPYING, "if row and part.unique:", "if row and part.unique and not wanted:"),),
-        runs=f"{_SCENARIO}a_snapshot_is_complete_although_names_move_meanwhile",
-    ),
-    Mutant(
-        "role-handed-over-early",
-        "A planned promotion loses no shared write.",
-        (Edit(_PROMOTION, " and cursor and cursor == head:", " and cursor and head:"),),
-        runs=f"{_SCENARIO}a_planned_promotion_loses_nothing_under_load",
-    ),
-    Mutant(
-        "forwarded-call-answered-early",
-        "A caller sees its own shared write in a slave.",
-        (Edit("oned.federation.forwarding", ">= done.head", ">= 0"),),
-        runs=f"{_SCENARIO}a_caller_sees_its_write_however_slow_the_pull_is",
+        runs="tests/oned/federation/test_replication.py"
+        "::test_a_snapshot_is_complete_although_names_move_meanwhile",
     ),
 )
