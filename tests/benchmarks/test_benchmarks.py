@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import compare, targets
+from benchmarks import compare, federation, targets
 from benchmarks.generator import HttpCalls
 from benchmarks.measure import Generator
 from benchmarks.plan import QUICK
@@ -97,6 +97,15 @@ def test_the_generator_stops_at_a_number_and_a_refusal_is_no_write(tmp_path: Pat
             Generator(stranger, seconds=0.2).outcome()
     finally:
         zone.stop()
+
+
+@pytest.mark.integration
+@pytest.mark.timeout(400)
+def test_a_federation_is_measured(tmp_path: Path) -> None:
+    plan = federation.Plan(writes=5, rounds=1, seconds=0.5, users=50, joins=1)
+    figures = federation.run(tmp_path, plan)
+    assert [each.target for each in figures] == [5, 0.9, 0.9, 3]
+    assert all(each.ratio > 0 for each in figures)
 
 
 def test_a_comparison_names_the_medians_that_are_more_than_a_tenth_worse() -> None:
