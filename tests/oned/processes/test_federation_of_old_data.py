@@ -211,7 +211,9 @@ def test_a_federation_of_opennebula_moves_in(started):
 
     token = master.run("onezone", "federation", "invite", "other").strip()
     assert "invite east'" in slave.run("onezone", "federation", "join", token, code=255)
-    assert f"Zone {east} is a slave" in slave.join(master)
+    said = slave.join(master)
+    assert f"Zone {east} is a slave" in said
+    assert "See 'onezone federation report'" in said
     assert "user 3 (stray): not in the master" in slave.run("onezone", "federation", "report")
     assert slave.users() == master.users() == ["ana", "oneadmin", "serveradmin"]
     assert slave.texts("SERVER_POOL/SERVER/NAME", "zone.info", east) == ["server-0"]

@@ -82,7 +82,8 @@ def welcome(draft: Draft, former: FormerSlave, invited: str) -> Zone:
             " nor serveradmin has the same TOKEN_PASSWORD here. Use a token of the zone that was"
             " imported from its master"
         )
-    if (known := call.peek(Zone, former.zone_id)) is None or known.oid == call.zone_id:
+    known = call.peek(Zone, former.zone_id) if former.zone_id <= counters.OID_MAX else None
+    if known is None or known.oid == call.zone_id:
         raise action_error(f"The master has no other zone with the ID {former.zone_id}")
     if known.name != invited:
         raise action_error(

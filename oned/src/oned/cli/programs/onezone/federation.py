@@ -130,6 +130,8 @@ def join(session: Session, token: str | None, master_auth: Path | None, wait: in
     if (after := f"oneadmin:{password}") != before:
         _replace_credentials(before, after)
     echo(f"Zone {zone} is a slave, and has the master's users.")
+    if (lost := admin.do(_status).findtext("LOST_WRITES")) != "0":
+        echo(f"The master's objects replaced {lost} others. See 'onezone federation report'.")
 
 
 class _Admin:
