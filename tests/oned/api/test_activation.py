@@ -20,8 +20,9 @@ from oned.resources.hooks.queue import QUEUE
 from oned.resources.reactions import results
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
-from oned.resources.zone.activation import batches
+from oned.resources.zone.activation import batches, old_settings
 from oned.storage import tables
+from oned.template import Template
 
 OPTIONS = 'FRONT_ENDS = "old"'
 FINDINGS = {"definition": [], "thin": [], "reserved": {}}
@@ -267,6 +268,15 @@ async def test_the_printed_command_takes_over_a_setting(outputs, typed, one, nam
         template = (await one("vn.info", 0)).TEMPLATE
         assert template["CONF"] == "vxlan_mode=evpn,vxlan_ttl=3"
         assert template["IP_LINK_CONF"] == "nolearning=,tos=3"
+
+
+def test_the_printed_command_names_the_id_of_the_zone():
+    zone = Template()
+    cloud = old_settings.Cloud(
+        zone_id=100, zone=zone, defaults=[[zone]], networks=(), datastores=()
+    )
+    ((_, concern),) = old_settings.of_files({old_settings.KVM: "DISK = [ CACHE = unsafe ]"}, cloud)
+    assert concern.action.endswith("| onezone update 100 --append")
 
 
 async def test_other_settings_of_the_drivers_are_only_named(outputs, typed):

@@ -15,6 +15,8 @@ import pytest
 from oned.cli.command import exit_code
 from oned.cli.server.onedb import onedb
 from oned.constants import LEVEL
+from oned.model.federation.membership import Membership
+from oned.model.tables import attributes
 from oned.model.tables.entry import Change, Statement, encode
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.net import pki
@@ -44,6 +46,16 @@ def database(tmp_path):
     )
     store.close()
     return store.path
+
+
+def rewrite(database, change, *members):
+    with closing(Store(database)) as store:
+        store.force_bootstrap(
+            change,
+            zone_uuid="zone",
+            server_id=SERVER.server_id,
+            configuration=Configuration(members),
+        )
 
 
 def run(*arguments):
@@ -249,7 +261,7 @@ def test_a_dump_is_called_by_its_name(database, tmp_path, capsys, head, said):
 @pytest.mark.parametrize(
     ("server_id", "advice"),
     [
-        ("3", "the zone knows this server as server-3 (id 3)"),
+        ("3", "no other server. Unless one was added since, repeat the command with --force"),
         ("7", "onezone server-add 0 --name NAME"),
         ("-1", "onezone server-add 0 --name NAME"),
     ],
@@ -264,6 +276,34 @@ def test_after_a_restore_the_advice_is_for_this_server(
     monkeypatch.setenv("ONED_VAR", str(tmp_path / "new"))
     assert run("restore", tmp_path / "zone.bck", "-c", tmp_path / "oned.conf") == 0
     assert advice in capsys.readouterr().out
+
+
+def test_a_restored_member_of_a_larger_zone_waits_for_its_leader(database, monkeypatch, capsys):
+    other = Member(ServerId(4), "server-4", "http://b:2633/RPC2", "b:2635", voter=True)
+    rewrite(database, Change(), SERVER, other)
+    advice = "the zone knows this server as server-3 (id 3)"
+    test_after_a_restore_the_advice_is_for_this_server(database, monkeypatch, capsys, "3", advice)
+
+
+def test_the_advice_names_the_id_of_the_zone(database, tmp_path, monkeypatch, capsys):
+    own = attributes.put(*Membership(zone_id=100).row())
+    rewrite(database, Change((*own, Zone(oid=100, name="east").insert())), SERVER)
+    backup, config = tmp_path / "zone.bck", tmp_path / "oned.conf"
+    assert run("backup", backup, "-s", database) == 0
+    config.write_text("FEDERATION = [ SERVER_ID = -1 ]\n")
+    monkeypatch.setenv("ONED_VAR", str(tmp_path / "new"))
+    (tmp_path / "one_auth").write_text("oneadmin:secret")
+    monkeypatch.setenv("ONE_AUTH", str(tmp_path / "one_auth"))
+    monkeypatch.setenv("ONED_SERVER_NAME", "a")
+    monkeypatch.setenv("ONED_REBUILD", '{"id": "1", "server": "a", "inactive": true}')
+    for words, advice in (
+        (("restore", backup), "onezone server-add 100 --name NAME"),
+        (("restore", backup, "-f", "--first-server"), "'onezone show 100'"),
+        (("restore", backup, "-f", "--first-server", "--inactive"), "'onezone activate 100'"),
+        (("prepare",), "'onezone activate 100'"),
+    ):
+        assert run(*words, "-c", config) == 0
+        assert advice in capsys.readouterr().out
 
 
 def test_a_malformed_url_gets_a_message(capsys):

@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from oned import __version__
+from oned.cli import programs
 from oned.cli.programs.onezone.commands import onezone
 from oned.template import Template, Vector
 
@@ -50,6 +51,29 @@ def test_list_layout(zone, run):
         "   100 other           http://127.0.0.1:1/RPC2                       -          off\n"
         f"*    0 OpenNebula      {zone.endpoint:<45} -1         on\n"
     )
+
+
+@pytest.mark.parametrize(
+    ("raft", "named"), [("<RAFT><ZONE_ID>100</ZONE_ID></RAFT>", 100), ("", "ZONE")]
+)
+def test_a_section_without_an_answer_names_the_zone_to_check(zone, run, raft, named):
+    zone.answers["one.cluster.info"] = "<CLUSTER><ID>0</ID><NAME>a</NAME><TEMPLATE/></CLUSTER>"
+    zone.answers["one.hostpool.info"] = "<HOST_POOL/>"
+    if raft:
+        zone.answers["one.zone.raftstatus"] = raft
+    else:
+        del zone.answers["one.zone.raftstatus"]
+    assert run(programs.load("onecluster"), "show", "0").err.endswith(
+        f"has a leader: onezone show {named}\n"
+    )
+
+
+def test_the_level_of_another_zone_is_not_answered_with_this_one(zone, run):
+    zone.answers["one.zone.raftstatus"] = "<RAFT><ZONE_ID>100</ZONE_ID></RAFT>"
+    zone.answers["one.zone.level"] = 5
+    assert run(onezone, "level", "100").out == "5\n"
+    result = run(onezone, "level", "0")
+    assert (result.code, result.err) == (255, "This endpoint belongs to zone 100: add --zone 0\n")
 
 
 def test_a_server_that_is_down_is_no_dead_end(zone, run):

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import shutil
+from functools import partial
 
 import pytest
 
+from oned.cli.server.draining import show_command
+from oned.config import load_config
 from tests.oned.processes.federated import Zone, until
 from tests.oned.processes.test_backup_and_restore import database, managed, onedb
 
@@ -30,7 +33,7 @@ def zones(tmp_path):
                 zone.down()
 
 
-def restore(zone: Zone) -> None:
+def restore(zone: Zone, source: str = "bck", *point: object) -> str:
     (server,), inside = zone.listed(), managed(zone)
     zone.down()
     environment = inside.servers[server["name"]].environment(
@@ -38,8 +41,9 @@ def restore(zone: Zone) -> None:
     )
     conf = zone.directory / server["name"] / "oned.conf"
     options = ("-f", "--first-server", "-c", conf)
-    onedb("restore", zone.directory / "bck", *options, environment=environment)
+    said = onedb("restore", zone.directory / source, *options, *point, environment=environment)
     zone.up()
+    return said
 
 
 def state(zone: Zone) -> dict:
@@ -52,7 +56,9 @@ def test_a_restored_slave_catches_up_and_a_restored_master_begins_an_epoch(zones
         onedb("backup", zone.directory / "bck", "-s", database(zone, "server-0"))
     slave.call("user.allocate", "alice", "secret", "")
 
-    restore(slave)
+    assert "'onezone show 100'" in restore(slave)
+    config = load_config(slave.directory / "server-0" / "oned.conf")
+    assert show_command(config.admin) == "onezone show 100"
     until(lambda: state(slave).get("is_in_step"))
     assert slave.users() == ["alice", *FIRST_USERS]
     assert slave.texts("SERVER_POOL/SERVER/NAME", "zone.info", 100) == ["server-0"]
@@ -64,6 +70,41 @@ def test_a_restored_slave_catches_up_and_a_restored_master_begins_an_epoch(zones
     assert slave.call("user.allocate", "bob", "secret", "") == 1_600_001
     for zone in zones:
         assert "Total errors found: 0" in onedb("fsck", "-s", database(zone, "server-0"))
+
+
+def test_zones_go_back_to_an_entry_of_their_archives(zones):
+    master, slave = zones
+
+    def applied(zone: Zone) -> int:
+        return zone.status(zone.leader())["applied"]
+
+    def archive(zone: Zone) -> dict:
+        return zone.status(zone.leader())["archive"] or {}
+
+    for zone in zones:
+        zone.down()
+        (location := zone.directory / "archive").mkdir()
+        with (zone.directory / "server-0" / "oned.conf").open("a") as conf:
+            conf.write(f'\nARCHIVE = [ LOCATION = "{location}", INTERVAL = 1 ]\n')
+        zone.up()
+    until(lambda: state(slave).get("is_in_step") and all(archive(it).get("base") for it in zones))
+    assert slave.call("user.allocate", "alice", "secret", "") == 2
+    points = {zone: applied(zone) for zone in zones}
+    assert slave.call("user.allocate", "bob", "secret", "") == 3
+    for zone in zones:
+        last = applied(zone)
+        listed = partial(onedb, "archive-list", zone.directory / "archive")
+        until(lambda listed=listed, last=last: int(listed().split()[-2]) >= last)
+
+    restore(slave, "archive", "--index", points[slave])
+    until(lambda: state(slave).get("is_in_step"))
+    assert (slave.users(), state(slave)["epoch"]) == (["alice", "bob", *FIRST_USERS], 1)
+
+    restore(master, "archive", "--index", points[master])
+    until(lambda: state(slave)["epoch"] == 2 and state(slave).get("is_in_step"))
+    assert slave.users() == ["alice", *FIRST_USERS]
+    assert "user_pool 3 (bob)" in slave.call("federation.report")
+    assert slave.call("user.allocate", "bob", "secret", "") == 1_600_001
 
 
 def test_a_copied_database_file_of_a_master_counts_as_a_restore(zones):

@@ -31,9 +31,9 @@ def standby(storage=S3, **more):
     return {"zoneName": "primary", "storage": storage, **more}
 
 
-def observe(zone, reported):
+def observe(zone, reported, **more):
     reports = {
-        name: replace(each, standby=reported if each.state == "leader" else None)
+        name: replace(each, standby=reported if each.state == "leader" else None, **more)
         for name, each in build_reports(3).items()
     }
     return build_observed(zone, reports=reports)
@@ -103,3 +103,9 @@ def test_the_status_rounds_the_lag_and_the_plugin_does_not():
     assert build_status(zone, observed, plan(zone, observed, NOW), NOW).standby.lag_seconds == 128
     shown = render_table(build_view(Facts(zone, observed, {}), NOW))
     assert "Standby:  100 s behind its primary\n" in shown
+
+
+def test_the_handover_is_asked_for_with_the_id_of_the_zone():
+    zone = build_zone(standby=standby(promote="Planned"))
+    step = plan(zone, observe(zone, FOLLOWING, zone_id=100), NOW)
+    assert step.message == "Waiting for 'onezone handover 100' on the primary"

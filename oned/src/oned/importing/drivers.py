@@ -8,6 +8,7 @@ from pathlib import Path
 from oned.importing.findings import Finding, Severity
 from oned.importing.staging import SourceError
 from oned.importing.workspace import Workspace
+from oned.model.federation import membership
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
@@ -58,6 +59,7 @@ def _read(paths: list[Path]) -> str | None:
 def _cloud(space: Workspace) -> old_settings.Cloud:
     clusters, hosts = space.held(Cluster), space.held(Host).values()
     return old_settings.Cloud(
+        zone_id=membership.zone_id(space.target),
         zone=Template(),
         defaults=[(it.template, clusters[it.cluster_id].template) for it in hosts],
         networks=space.held(Network).values(),

@@ -217,6 +217,16 @@ def read(path: Path) -> Owner | None:
     return Owner(path, state, configuration)
 
 
+def zone_id(path: Path) -> int:
+    """Return the zone's ID in the database at ``path``.
+
+    Raises:
+        StorageError: it cannot be read.
+    """
+    with read_only(path) as connection:
+        return membership.zone_id(Frozen(connection))
+
+
 def zone_endpoint(path: Path) -> str:
     """Return the zone's endpoint in the database at ``path``, or "" if it has none.
 

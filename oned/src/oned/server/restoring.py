@@ -24,6 +24,7 @@ from oned.model.observed import Observed
 from oned.model.tables import attributes, levels, orders, zone_history
 from oned.model.tables.entry import Change
 from oned.model.tables.levels import Level
+from oned.model.zones import LOCAL_ZONE
 from oned.resources.zone.restores import precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.precautions import Findings
@@ -58,6 +59,7 @@ class Outcome:
 
     header: Header | None = None
     history: str = ""
+    zone_id: int = LOCAL_ZONE
     index: int = 0
     time_us: int = 0
     findings: Findings = field(default_factory=Findings)
@@ -131,7 +133,7 @@ def restore(
             outcome.history = str(source.route.history.name)
             reached = replay.replay(source.archive, source.route, source.target, store, scratch)
             outcome.time_us = reached.time_us
-        outcome.index = store.state.applied
+        outcome.zone_id, outcome.index = membership.zone_id(store), store.state.applied
         if environment is not None:
             outcome.warnings += stored_settings.key_warnings(store, config, environment)
         if rebuild is None:

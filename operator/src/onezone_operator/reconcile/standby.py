@@ -21,14 +21,15 @@ def plan_promotion(zone: OneZone, diagnosis: Diagnosis) -> PromoteStandby | None
 
 def explain_standby(zone: OneZone, diagnosis: Diagnosis) -> Wait | None:
     """Say what a standby waits for. This blocks nothing, so it comes last."""
-    found = diagnosis.leader.standby if diagnosis.leader else None
-    if found is None:
+    leader = diagnosis.leader
+    if leader is None or (found := leader.standby) is None:
         return None
     if found.error:
         text = f"The standby cannot follow its primary: {found.error}"
         return Wait("StandbyFailing", text, is_trouble=True)
     if zone.spec.standby is not None and zone.spec.standby.promote is not None:
-        return Wait("HandoverAwaited", "Waiting for 'onezone handover 0' on the primary")
+        text = f"Waiting for 'onezone handover {leader.zone_id}' on the primary"
+        return Wait("HandoverAwaited", text)
     return None
 
 

@@ -51,6 +51,11 @@ def drain(config: Config, environment: Environment, seconds: float) -> bool:
         time.sleep(ASK_SECONDS)
 
 
+def show_command(admin: AdminSettings) -> str:
+    """Return the command that lists the servers of this server's zone."""
+    return f"onezone show {local_status(admin).get('zone_id') or LOCAL_ZONE}"
+
+
 def _host(address: str) -> str:
     """Return the host at which this machine reaches its own port that listens on ``address``."""
     host = "localhost" if address in ("0.0.0.0", "::") else address  # noqa: S104

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import click
 
-from oned.cli.server.draining import local_status
+from oned.cli.server.draining import local_status, show_command
 from oned.cli.terminal import echo, read_stdin_line
 from oned.config import Config, Environment
 from oned.constants import CA_PORT
@@ -71,11 +71,11 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
         echo("Start it with: oned serve")
         return
     if _votes(server.config, server.name):
-        echo("It has copied the database, and votes. See: onezone show 0")
-    else:
+        echo(f"It has copied the database, and votes. See: {show_command(server.config.admin)}")
+    else:  # It may not know its zone's ID yet.
         echo(
             "It is running, and has not caught up with the leader yet. Watch it with"
-            " 'onezone show 0', and see its log if it stays behind"
+            " 'onezone show' on the leader, and see its log if it stays behind"
         )
 
 

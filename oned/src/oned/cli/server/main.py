@@ -133,10 +133,12 @@ def drain(config_path: Path, seconds: float) -> int:
     """
     from oned.cli.server import draining  # noqa: PLC0415
 
-    if draining.drain(*settings(config_path), seconds):
+    config, environment = settings(config_path)
+    if draining.drain(config, environment, seconds):
         echo("This server can stop now")
         return 0
-    echo("This server cannot stop without harm to its zone: see 'onezone show 0'", err=True)
+    show = draining.show_command(config.admin)
+    echo(f"This server cannot stop without harm to its zone: see '{show}'", err=True)
     return EXIT_FAILURE
 
 

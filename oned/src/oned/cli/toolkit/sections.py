@@ -26,6 +26,8 @@ _TITLE_WIDTH = 80
 _METHOD_SECONDS = 3.0
 """A section's own method may need a leader. ``show`` must stay useful when there is none."""
 
+_HINT_SECONDS = 1.0
+
 
 def print_sections(session: Session, found: _Element, sections: Iterable[Section]) -> None:
     """Print each section of an object; the title of the first one is underlined on a terminal."""
@@ -51,7 +53,7 @@ def print_sections(session: Session, found: _Element, sections: Iterable[Section
 def _documents(
     session: Session, found: _Element, sections: Iterable[Section]
 ) -> Iterator[tuple[Section, _Element]]:
-    """Pair each section with the object or its method's answer. No call follows one that failed."""
+    """Pair each section with the object or its method's answer. None follows one that failed."""
     has_failed = False
     for section in sections:
         if not section.method:
@@ -64,9 +66,17 @@ def _documents(
                 has_failed = True
                 echo(
                     f"\nLeft out the answer of {section.method}: {error}\n"
-                    "Check that the zone has a leader: onezone show 0",
+                    f"Check that the zone has a leader: onezone show {_zone(session)}",
                     err=True,
                 )
+
+
+def _zone(session: Session) -> str:
+    """Return the zone's ID for a hint, or a placeholder if the server does not tell this user."""
+    try:
+        return str(session.within(_HINT_SECONDS).zone_id())
+    except ClientError:
+        return "ZONE"
 
 
 def _title(section: Section, subject: _Element) -> str:

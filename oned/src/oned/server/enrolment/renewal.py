@@ -52,7 +52,8 @@ class Here:
         name = self.zone.environment.server_name
         certified = self.zone.certify(name, question)
         if certified is None:
-            raise JoinError(f"{name} is no member of the zone: see 'onezone show 0'")
+            zone_id = identity.zone_id(self.zone.database)
+            raise JoinError(f"{name} is no member of the zone: see 'onezone show {zone_id}'")
         return certified
 
 

@@ -6,12 +6,13 @@ import os
 import re
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from oned.cli.client import Client, ClientError
+from oned.cli.client import ApiError, Client, ClientError
 from oned.cli.command import argument
 from oned.cli.programs.onezone import PROGRAM, zone_advice
 from oned.cli.programs.onezone.activation import activate
@@ -235,6 +236,9 @@ def level(session: Session, zoneid: str, held: bool | None) -> None:
     """
     zone = session.identify(ZONE, zoneid)
     if held is None:
+        with suppress(ApiError):  # Only administrators may ask which zone answers.
+            if zone != (own := session.zone_id()):
+                raise CommandError(f"This endpoint belongs to zone {own}: add --zone {zone}")
         echo(str(session.call("one.zone.level")))
     else:
         echo(str(session.call("one.zone.holdlevel", zone, held)))

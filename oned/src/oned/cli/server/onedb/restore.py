@@ -31,7 +31,7 @@ from oned.cli.terminal import echo
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
 from oned.model.tables.entry import Change
-from oned.server import copy_detection, forced_bootstrap, restoring
+from oned.server import copy_detection, forced_bootstrap, identity, restoring
 from oned.server.forced_bootstrap import Task
 from oned.storage import backup
 from oned.storage.archive import targets
@@ -40,13 +40,6 @@ from oned.storage.store import Store
 
 REPORT = "restore-report.txt"
 """On Kubernetes, the output of ``prepare`` is lost with its pod."""
-
-_ASKS = (
-    "The zone first looks for its original. If that is alive, it stays inactive: see"
-    " 'onezone show 0'."
-)
-_STAYS_INACTIVE = "The zone stays inactive until you run 'onezone activate 0'."
-_FOLLOWS = "The zone is a read-only standby until you run 'onezone promote 0'."
 
 
 @onedb.command("prepare")
@@ -85,6 +78,8 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
         done = forced_bootstrap.prepare(
             asked, config, environment, partial(_report, environment.var / REPORT)
         )
+        is_rebuilt = done in (Task.BEGIN_WITH_OWN, Task.BEGIN_WITH_BACKUP)
+        zone_id = identity.zone_id(environment.var / "one.db") if is_rebuilt else None
     finally:
         for name in ("one.db", forced_bootstrap.NOTE, REPORT):
             private.give_back(environment.var / name)
@@ -95,8 +90,19 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
         Task.MAKE_WAY: "This server starts with an empty database.",
     }
     echo(said[done])
-    if asked and done in (Task.BEGIN_WITH_OWN, Task.BEGIN_WITH_BACKUP):
-        echo(_FOLLOWS if asked.standby else _STAYS_INACTIVE if asked.inactive else _ASKS)
+    if asked and zone_id is not None:
+        echo(_how_it_starts(zone_id, standby=asked.standby, inactive=asked.inactive))
+
+
+def _how_it_starts(zone_id: int, *, standby: bool, inactive: bool) -> str:
+    if standby:
+        return f"The zone is a read-only standby until you run 'onezone promote {zone_id}'."
+    if inactive:
+        return f"The zone stays inactive until you run 'onezone activate {zone_id}'."
+    return (
+        "The zone first looks for its original. If that is alive, it stays inactive: see"
+        f" 'onezone show {zone_id}'."
+    )
 
 
 def _report(path: Path, outcome: restoring.Outcome) -> None:
@@ -211,11 +217,11 @@ def restore_backup(
     echo(f"{place} {'would be ' * dry_run}restored up to entry {outcome.index}.")
     if first_server and not dry_run:
         echo("Start oned; add the other servers with 'onezone server-add'.")
-        echo(_FOLLOWS if standby else _STAYS_INACTIVE if inactive else _ASKS)
+        echo(_how_it_starts(outcome.zone_id, standby=standby, inactive=inactive))
     elif target is None and not dry_run:
         assert outcome.header is not None
         # Read again, because the restored database may know this server's name.
-        echo(_what_next(outcome.header, *_settings_if_any(config_path)))
+        echo(_what_next(outcome.header, outcome.zone_id, *_settings_if_any(config_path)))
 
 
 def _check_role(*, first_server: bool, inactive: bool) -> None:
@@ -244,10 +250,17 @@ def _nothing(_store: Store, _also: Change) -> None:
     """Take the place of the rebuild in a dry run."""
 
 
-def _what_next(header: Header, config: Config, environment: Environment | None) -> str:
+def _what_next(
+    header: Header, zone_id: int, config: Config, environment: Environment | None
+) -> str:
     """Return the next steps for the machine with the restored database."""
     members = header.configuration.members
     if environment is not None and not config.federation.solo:
+        if [member.name for member in members] == [environment.server_name]:
+            return (
+                "This copy waits for a leader, but the backup's zone has no other server. Unless"
+                " one was added since, repeat the command with --force --first-server."
+            )
         for member in members:
             if member.name == environment.server_name:
                 return (
@@ -257,8 +270,8 @@ def _what_next(header: Header, config: Config, environment: Environment | None) 
     if not members:
         return "Start oned."
     return (
-        "If 'onezone show 0' on the leader does not list this server, add it there:\n"
-        "  onezone server-add 0 --name NAME --rpc http://ADDRESS:2633/RPC2\n"
+        f"If 'onezone show {zone_id}' on the leader does not list this server, add it there:\n"
+        f"  onezone server-add {zone_id} --name NAME --rpc http://ADDRESS:2633/RPC2\n"
         "Then type here what that prints: it brings the certificate and the settings."
     )
 

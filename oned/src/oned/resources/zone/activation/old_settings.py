@@ -94,6 +94,7 @@ class Cloud(NamedTuple):
         networks: read once at most.
     """
 
+    zone_id: int
     zone: Template
     defaults: Collection[Sequence[Template]]
     networks: Iterable[Network]
@@ -159,7 +160,7 @@ def _defaults(changed: Mapping[str, str], cloud: Cloud) -> Iterator[Concern]:
     for name, items in wanted.items():
         line = Template()
         line.set(name, items.get("") or Vector({**(cloud.zone.vector(name) or {}), **items}))
-        action = f"To keep it, run: {_update(line, 'onezone update 0')}"
+        action = "To keep it, run: " + _update(line, f"onezone update {cloud.zone_id}")
         is_limit = not items.keys().isdisjoint(IO_LIMITS)
         yield Concern(f"Its {name} is a default for all VMs", action, is_limit)
     if unused:

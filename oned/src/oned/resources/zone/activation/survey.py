@@ -275,6 +275,7 @@ class _Survey:
         }
         zone = call.view(Zone, call.zone_id).template
         cloud = old_settings.Cloud(
+            zone_id=call.zone_id,
             zone=zone,
             defaults=[(it.template, clusters[it.cluster_id].template, zone) for it in hosts],
             networks=(Network.parse(str(body)) for (body,) in call.reader.rows(*_NETWORKS())),
