@@ -62,6 +62,7 @@ def needs(
 
 
 def create(kind: Kind) -> AccessCheck:
+    """A new object belongs to the caller's primary group, so a rule for that group applies."""
     return AccessCheck(Right.CREATE, kind.type)
 
 
@@ -96,7 +97,8 @@ def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:
             return True
     target = check.target
     clusters = () if target is None else None if target.is_private else target.cluster_ids
-    return rules.allow(caller, check.right, check.type, check.oid, check.gid, clusters=clusters)
+    gid = caller.gid if check.right is Right.CREATE and check.oid < 0 else check.gid
+    return rules.allow(caller, check.right, check.type, check.oid, gid, clusters=clusters)
 
 
 class Condition(NamedTuple):
