@@ -30,7 +30,7 @@ class Level(IntEnum):
     OPERATIONS = 4
     """Operations, placements, leases and references as rows; data migrations."""
     SAFEGUARDS = 5
-    """The identity of devices, the authors of templates, and VMs' UUIDs."""
+    """The identity of devices, the authors of templates, VMs' UUIDs, federation and standbys."""
 
 
 FIRST = min(Level).value
