@@ -109,7 +109,7 @@ def test_only_oned_conf_says_which_zone_a_database_is(tmp_path, old):
         assert result.report.zone_id == 101
         assert activation.read(result.database).front_ends == ("far-1", "far-2")
         market, *others = findings(result)
-        assert "(shop): It belongs to zone 100, and takes new apps only in the master" in market
+        assert "(shop): It belongs to zone 100, and takes new apps only there" in market
         assert others == [
             "note: ZONE 101 (far): Its servers are not imported: far-1, far-2.",
             "note: ZONE 101 (far): It was disabled, and is enabled so that it can be activated.",

@@ -10,16 +10,14 @@ from msgspec.structs import replace
 
 from oned import fsck
 from oned.api.ldap_logins import DirectoryLogins
-from oned.controller.drivers.dummy import DummyConnection
 from oned.model.accounts import services
 from oned.model.calls.failures import Failure
 from oned.model.federation import log
 from oned.model.federation.log import Record, SharedRow
 from oned.model.federation.messages import Batch, Failed, Forward, Pull
-from oned.model.tables import orders, repairs
+from oned.model.tables import repairs
 from oned.resources.accounts.directory_users import Entry
 from oned.resources.federation import copying, promotion, roles, serving, status
-from oned.resources.reactions import results
 from tests.oned.federation.world import Refused, simulated
 
 ALICE = "alice:secret"
@@ -171,27 +169,6 @@ async def test_each_zone_keeps_shared_secrets_under_its_own_key(world):
         assert await zone.read("//SECRET_ACCESS_KEY", "market.info", market) == "hidden"
         assert not any(it in zone.backup() for it in (b"[mine]", b"[hidden]"))
     assert shown[0].encode() not in slave.backup()
-
-
-@scenario
-async def test_only_the_master_works_on_marketplaces(world):
-    master, slave = await world.federate(2)
-    market = await master("market.allocate", MARKET)
-    template = "NAME=app TYPE=VMTEMPLATE ORIGIN_ID=-1"
-    app = await master("marketapp.allocate", template, market)
-    await slave("marketapp.rename", app, "renamed")
-    assert slave.names("marketplaceapp_pool") == ["renamed"]
-    for method, *arguments in (("market.allocate", MARKET), ("marketapp.allocate", template, 100)):
-        with pytest.raises(Refused, match="A slave zone cannot create marketplaces or apps yet"):
-            await slave(method, *arguments)
-    await slave.decide(promotion.promote)
-    await world.settle()
-    with pytest.raises(Refused, match="Marketplace 100 belongs to zone 0"):
-        await slave("marketapp.allocate", template, market)
-    await master("marketapp.delete", app)
-    await master("market.delete", market)
-    await world.settle()
-    assert master.names("marketplace_pool") == ["OpenNebula Public"]
 
 
 @scenario
@@ -486,36 +463,6 @@ async def test_the_master_judges_a_forwarded_call_by_its_own_accounts(world):
     assert "Not authorized" in (await master.federation.handle(100, request)).text
     await master("user.enable", 2, False)
     assert "couldn't be authenticated" in (await master.federation.handle(100, request)).text
-
-
-@scenario
-async def test_a_deposed_master_releases_the_image_that_it_was_publishing(world):
-    master, slave = await world.federate(2)
-
-    async def finish_order():
-        ((body,),) = master.rows("SELECT body FROM open_orders")
-        sent = orders.OpenOrder.parse(body)
-        await master.decide(results.finish, sent, await DummyConnection("").run(sent.order, print))
-
-    async def measure(_target, query, _uid):
-        return await DummyConnection("").ask(query)
-
-    master.changes.ask = measure
-    store = await master("datastore.allocate", "NAME=d DS_MAD=dummy TM_MAD=dummy", -1)
-    await master("image.allocate", "NAME=os SIZE=1 TYPE=DATABLOCK", store, True)
-    await finish_order()
-    market = await master("market.allocate", MARKET)
-    await world.settle()
-    world.isolate(master)
-    await master("marketapp.allocate", "NAME=app ORIGIN_ID=0", market)
-    epoch, head = master.services.membership.epoch, log.head(master.database)
-    with pytest.raises(Failure, match="publishing or deleting a marketplace app"):
-        await master.decide(promotion.hand_over, epoch, 100, head)
-    await slave.decide(promotion.promote, force=True)
-    await world.settle()
-    await finish_order()
-    assert await master.read("concat(STATE, APP_CLONES)", "image.info", 0) == "1"
-    assert (master.names("marketplaceapp_pool"), fsck.check(master.database)) == ([], [])
 
 
 @scenario

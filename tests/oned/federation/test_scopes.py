@@ -16,7 +16,6 @@ from tests.oned.resources.all_methods.test_method_effects import Zone, having
 from tests.oned.resources.support.decisions import METHODS, Known
 from tests.oned.resources.support.method_effects import CHANGES, COMMON, CREATIONS
 
-REFUSED_ON_A_SLAVE = {"one.market.allocate", "one.marketapp.allocate"}
 PARTLY_SHARED = {"object_references", "pool_control", "system_attributes", "text_authors"}
 
 
@@ -53,7 +52,7 @@ class Slave(Zone):
         if not self.is_checked:
             return super().call(name, *arguments, **options)
         method = METHODS.get(f"one.{name}")
-        self.is_local = not method.at_master and method.name not in REFUSED_ON_A_SLAVE
+        self.is_local = not method.at_master
         master = MemberZone(100 if self.is_local else 0, 0, "certificate", "master:2638")
         epoch = Epoch(federation="f", number=1, promotions=0, master=master, branch="b")
         self.store(attributes.put(*Membership(epoch=epoch).row()))
@@ -89,4 +88,5 @@ def test_no_local_method_writes_a_shared_row(monkeypatch):
             slave.type(f"{noun}.{verb} {oid} {COMMON[verb][0] if verb in COMMON else ''}")
     written = {name for name in METHODS._methods if METHODS.get(name).at_master}
     unproven = {name for name in written - sharing if not name.startswith("one.federation.")}
-    assert unproven == {"one.marketapp.unlock"}
+    # No loop begins the copy here, so the app stays LOCKED, and enabling it changes nothing.
+    assert unproven == {"one.marketapp.unlock", "one.marketapp.enable"}

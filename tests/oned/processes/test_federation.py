@@ -82,6 +82,18 @@ def expect_refused_joins(master: Zone, slave: Zone) -> None:
     assert (slave.role(), listens(slave)) == ("standalone", False)
 
 
+def expect_shared_app(master: Zone, slave: Zone) -> None:
+    store = slave.call("datastore.allocate", "NAME=d DS_MAD=dummy TM_MAD=dummy", -1)
+    image = slave.call("image.allocate", "NAME=os SIZE=1 TYPE=DATABLOCK", store, True)
+    until(lambda: slave.texts("STATE", "image.info", image) == ["1"])
+    web = "NAME=web MARKET_MAD=http BASE_URL=http://127.0.0.1:8 PUBLIC_DIR=/srv"
+    market = slave.call("market.allocate", web)
+    app = slave.call("marketapp.allocate", f"NAME=app ORIGIN_ID={image}", market)
+    until(lambda: master.texts("STATE", "marketapp.info", app) == ["1"])
+    master.call("marketapp.delete", app)
+    until(lambda: not slave.texts("MARKETPLACEAPPS/ID", "market.info", market))
+
+
 def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
     master, slave = zones
     master.call("user.allocate", "alice", "secret", "")
@@ -111,6 +123,8 @@ def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
     assert shown == ["SLAVE", "100"]
     with urllib.request.urlopen(slave.leader()["admin_endpoint"] + "/metrics") as answer:
         assert b'oned_federation_role{role="slave"} 1.0' in answer.read()
+
+    expect_shared_app(master, slave)
 
     assert "--yes" in slave.run("onezone", "federation", "promote", "--force", code=255)
     assert "Zone 100 is the master" in slave.run("onezone", "federation", "promote")

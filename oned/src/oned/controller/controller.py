@@ -177,7 +177,7 @@ class _Leadership:
             self._follow(change.table, change.key, str(after.get("body", "")))
 
     def role_changed(self) -> None:
-        """Only the master of a federation works on marketplaces."""
+        """Only the master of a federation lists the marketplaces of the driver ``one``."""
         self._markets.load()
 
     def _follow_fence(self, body: str, *, exists: bool) -> None:

@@ -8,6 +8,8 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import TypeVar
 
+import msgspec
+
 from oned.agent.formats import s3
 from oned.agent.protocol import Measure, Space
 from oned.agent.protocol.bucket import signed_url
@@ -100,8 +102,19 @@ class Markets:
                     space = await self._measure_bucket(market)
             except (FetchError, listing.BadListing) as error:
                 problem, pause = f"Cannot read the marketplace: {error}", min(pause, RETRY_SECONDS)
-            await self._changes.decide(monitoring.record, market, space, problem, skipped)
+            if not self._changes.services.membership.is_slave:
+                await self._changes.decide(monitoring.record, market, space, problem, skipped)
+            elif not await self._tell_master(oid, space, problem):
+                pause = min(pause, RETRY_SECONDS)
             await asyncio.sleep(pause)
+
+    async def _tell_master(self, oid: int, space: Space | None, problem: str) -> bool:
+        arguments = [oid, msgspec.json.encode(space).decode() if space else "", problem]
+        try:
+            await self._changes.carry_out(monitoring.REPORT, arguments, SERVER, lambda: SERVER)
+        except Failure:  # The zone's status says why it lacks its master.
+            return False
+        return True
 
     async def _mirror(
         self, market: Marketplace, listed: listing.Listing, missing: Counter[int]

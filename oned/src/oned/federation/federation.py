@@ -16,6 +16,7 @@ from oned.federation.forwarding import Forwarding
 from oned.federation.master import Master
 from oned.federation.peers import Peers
 from oned.federation.slave import Slave
+from oned.model.access.callers import SERVER
 from oned.model.activation import Phase
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, internal_error
@@ -33,6 +34,7 @@ from oned.model.federation.messages import (
     Request,
 )
 from oned.raft.types import Term
+from oned.resources.apps import jobs
 from oned.resources.federation import cleanups, roles, status
 from oned.transactions.changes import Changes
 
@@ -143,6 +145,8 @@ class Federation:
         if own == ALONE:
             return
         self._tasks.start("federation cleanups", self._clean_up)
+        self._tasks.start("federation app orders", self._follow_jobs)
+        self._tasks.start("federation app results", self._report_jobs)
         if own.is_slave:
             self._tasks.start("federation pulls", self._slave.run)
         if own.epoch:
@@ -168,13 +172,33 @@ class Federation:
             reply = await self._peers.call(zone, probe, PROBE_SECONDS)
             await self._peers.observe(reply.epoch)
 
+    def _can_write(self) -> bool:
+        """Whether a shared write can be expected to succeed."""
+        return not self._services.membership.is_slave or self._slave.is_in_step
+
+    async def _follow_jobs(self) -> None:
+        """Begin and withdraw the orders of apps. This needs no master."""
+        changes = self._changes
+        while await self._peers.wait_until(
+            lambda: changes.read(jobs.next_to_follow) is not None, None
+        ):
+            if (oid := changes.read(jobs.next_to_follow)) is not None:
+                await changes.decide(jobs.follow, oid)
+
+    async def _report_jobs(self) -> None:
+        changes = self._changes
+        while await self._peers.wait_until(
+            lambda: self._can_write() and changes.read(jobs.next_report), None
+        ):
+            if result := changes.read(jobs.next_report):
+                await changes.carry_out(jobs.REPORT, [*result], SERVER, lambda: SERVER)
+
     async def _clean_up(self) -> None:
         """Work off the queue. A zone that was promoted, or has left, does that by itself."""
         services, changes = self._services, self._changes
 
         def is_due() -> bool:
-            is_possible = not services.membership.is_slave or self._slave.is_in_step
-            return is_possible and changes.read(cleanups.first) is not None
+            return self._can_write() and changes.read(cleanups.first) is not None
 
         while await self._peers.wait_until(is_due, None):
             if (deleted := changes.read(cleanups.first)) is None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import replace
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -17,6 +18,7 @@ from oned.federation.peers import Peers
 from oned.federation.slave import Slave
 from oned.model import activation
 from oned.model.access.callers import Caller
+from oned.model.calls.call import Call
 from oned.model.calls.failures import ZONE_DISABLED, Code, Failure, internal_error, lost
 from oned.model.calls.registry import Method
 from oned.model.calls.values import with_warnings
@@ -64,7 +66,8 @@ class Forwarding:
             async with self._place(authenticate()):
                 if (epoch := await self._contact(method)) is None:
                     return None
-                reply = await self._send(epoch, method, arguments, authenticate())
+                prepared = await self._prepare(method, arguments, authenticate)
+                reply = await self._send(epoch, method, arguments, authenticate(), prepared)
             match reply:
                 case Done():
                     return await self._answer(reply)
@@ -127,8 +130,24 @@ class Forwarding:
         reason = "this zone is copying its snapshot" if is_copying else "it has not answered"
         raise _unavailable(epoch, slave.error or reason)
 
+    async def _prepare(
+        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
+    ) -> str:
+        """Run the method's checks of this zone's objects, and return their answer."""
+        if (prepare := method.prepare) is None:
+            return ""
+        answers = []
+
+        def handler(call: Call, *parsed: object) -> str:
+            answers.append(str(prepare(call, *parsed)))
+            return ""
+
+        local = replace(Method.internal("prepare", handler), parameters=method.parameters)
+        await self._peers.changes.carry_out(local, [*arguments], authenticate(), authenticate)
+        return answers[-1]
+
     async def _send(
-        self, epoch: Epoch, method: Method, arguments: list[Any], caller: Caller
+        self, epoch: Epoch, method: Method, arguments: list[Any], caller: Caller, prepared: str
     ) -> Reply:
         texts = [
             it for it, its in zip(arguments, method.parameters, strict=True) if its.is_template
@@ -139,6 +158,7 @@ class Forwarding:
             arguments=tuple(arguments),
             caller=caller,
             secrets=self._peers.changes.read(secrets.in_texts, texts),
+            prepared=prepared,
         )
         try:
             return await self._peers.call(epoch.master, request, ANSWER_SECONDS)

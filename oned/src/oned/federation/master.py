@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from functools import cached_property
+from dataclasses import replace
+from functools import cached_property, partial
 from typing import assert_never
 
 from msgspec import Struct
@@ -32,8 +33,10 @@ from oned.model.federation.messages import (
 )
 from oned.model.federation.scopes import Deleted
 from oned.resources.accounts import directory_users
+from oned.resources.apps import jobs
 from oned.resources.catalogue import all_methods
 from oned.resources.federation import cleanups, promotion, roles, secrets, serving, status
+from oned.resources.markets import monitoring
 from oned.transactions.fair_scheduling import Work
 
 WAIT_SECONDS = 3.0
@@ -41,6 +44,9 @@ WAIT_SECONDS = 3.0
 
 HOLD_SECONDS = 1.0
 """How long shared writes wait after a successor's pull, so that it can catch up."""
+
+_INTERNAL = {it.name: it for it in (directory_users.SYNCHRONIZE, jobs.REPORT, monitoring.REPORT)}
+"""The methods that a slave's server calls for itself."""
 
 
 class Heard(Struct, frozen=True):
@@ -174,13 +180,15 @@ class Master:
         services, method = self._services, self._method(request.method)
         services.check_level(method)
         arguments = method.bind(request.arguments)
+        if method.prepare:
+            method = replace(method, handler=partial(method.handler, prepared=request.prepared))
         reseal = self._changes.read(secrets.resealing, request.secrets)
         for position, parameter in enumerate(method.parameters):
             if parameter.is_template:
                 arguments[position] = reseal(arguments[position])
 
         def authenticate() -> Caller:
-            if method is directory_users.SYNCHRONIZE:
+            if method.name in _INTERNAL:
                 return SERVER
             return serving.caller_now(services.database.reader, request.caller, zone_id)
 
@@ -193,8 +201,7 @@ class Master:
         )
 
     def _method(self, name: str) -> Method:
-        internal = directory_users.SYNCHRONIZE
-        method = internal if name == internal.name else self._registry.get(name)
+        method = _INTERNAL.get(name) or self._registry.get(name)
         if not method.at_master:
             raise action_error(f"{name} runs in the caller's own zone")
         return method

@@ -10,7 +10,7 @@ from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import APP, IMAGE, JOB, VM, Key, Object
 from oned.model.tables.repairs import Delete, SetMember, SetText
 
-_ORDERS = "open_orders"
+_ORDERS, _JOBS = "open_orders", "federation_app_jobs"
 _SUBJECTS = {"VM": VM, "IMAGE": IMAGE, "MARKETPLACEAPP": APP}
 _APP_LOCKED, _APP_ERROR = 2, 3
 
@@ -41,10 +41,11 @@ def _app_sources(oid: int) -> tuple[Rows, ...]:
 
 def _check_apps(content: Content, purposes: Mapping[Key, str]) -> Iterator[Finding]:
     images, copying = content.pools[IMAGE], set()
+    waiting = {*purposes, *(Key(APP, oid) for (oid,) in content.select(_JOBS, "oid"))}
     for oid, app in content.pools[APP].items():
         if purposes.get(app.key) in ("publish", "cancel") and app.number("ORIGIN_ID") in images:
             copying.add((app.number("ORIGIN_ID"), oid))
-        if app.number("STATE") == _APP_LOCKED and app.key not in purposes:
+        if app.number("STATE") == _APP_LOCKED and app.key not in waiting:
             fix = SetText(*app.key, "STATE", str(_APP_ERROR))
             yield Finding(f"{app.key} is LOCKED, but waits for nothing", (fix,), _app_sources(oid))
     listed = {(oid, app) for oid, image in images.items() for app in image.ids("APP_CLONES")}

@@ -26,6 +26,7 @@ from oned.model.calls.registry import Method
 from oned.model.calls.slices import Unfinished
 from oned.model.calls.values import with_warnings
 from oned.model.federation import membership
+from oned.model.federation.app_jobs import JOBS, PROGRESS
 from oned.model.federation.log import LOG
 from oned.model.federation.scopes import CLEANUPS
 from oned.model.tables import attributes, orders, rows
@@ -58,7 +59,7 @@ ASKING_SECONDS = 25.0
 _POLL_SECONDS = 0.05
 
 _MEMBERSHIP = Key(attributes.TABLE, "name", membership.NAME)
-_OF_FEDERATION = (_MEMBERSHIP, Key(LOG.name), Key(CLEANUPS.name))
+_OF_FEDERATION = (_MEMBERSHIP, *(Key(it.name) for it in (LOG, CLEANUPS, JOBS, PROGRESS)))
 
 Forward = Callable[[Method, list[Any], Callable[[], Caller]], Awaitable[bytes | None]]
 

@@ -8,21 +8,20 @@ from oned.importing.bodies import Element
 from oned.importing.workspace import Workspace
 from oned.model.federation import membership
 from oned.model.pools import encryption
-from oned.resources.federation import imported
 from oned.resources.markets.model import DISABLED, HTTP, App, AppState, Marketplace
 
 
 def convert(space: Workspace) -> None:
     markets, members = space.held(Marketplace), defaultdict[int, set[int]](set)
-    zone_id, is_slave = membership.zone_id(space.target), imported.is_former_slave(space.target)
+    zone_id = membership.zone_id(space.target)
 
     def market(found: Marketplace, _element: Element) -> None:
         if not found.is_supported:
             problem = f"MARKET_MAD {found.market_mad} is not supported, so it is kept disabled"
             space.note(found, problem, "Delete it if you do not need the list of its apps.")
             found.state = DISABLED
-        elif found.is_writable and (found.zone_id != zone_id or is_slave):
-            problem = f"It belongs to zone {found.zone_id}, and takes new apps only in the master"
+        elif found.is_writable and found.zone_id != zone_id:
+            problem = f"It belongs to zone {found.zone_id}, and takes new apps only there"
             space.note(found, problem, "All zones can still export its apps.")
         elif found.market_mad == HTTP and not found.template.get("BRIDGE_LIST"):
             action = "To add or delete apps, name the host of its web server in BRIDGE_LIST."

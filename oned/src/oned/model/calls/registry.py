@@ -102,6 +102,8 @@ class Method:
         level: the minimum zone level, see ``oned.model.tables.levels``.
         help: one sentence.
         at_master: it writes shared rows, so a slave zone forwards it to the master.
+        prepare: checks the slave's own objects before that, and changes nothing. The master's
+            handler gets its answer as ``prepared``.
     """
 
     name: str
@@ -115,6 +117,7 @@ class Method:
     level: int
     help: str
     at_master: bool = False
+    prepare: Handler | None = None
 
     @classmethod
     def internal(cls, name: str, handler: Handler) -> Method:
@@ -268,6 +271,7 @@ class Registry:
         *parameters: Parameter,
         when_disabled: bool = False,
         at_master: bool = False,
+        prepare: Handler | None = None,
         rights: tuple[str, ...] = (),
         summary: str = "",
     ) -> None:
@@ -285,6 +289,7 @@ class Registry:
                 level=self._level,
                 help=summary,
                 at_master=at_master,
+                prepare=prepare,
             )
         )
 

@@ -88,12 +88,17 @@ class Pull(_Message, frozen=True, kw_only=True):
 
 
 class Forward(_Message, frozen=True, kw_only=True):
-    """Run a method for a user whom the sender has authenticated."""
+    """Run a method for a user whom the sender has authenticated.
+
+    Attributes:
+        prepared: the answer of the method's ``prepare``, if it has one.
+    """
 
     method: str
     arguments: tuple[str | int | bool | tuple[int, ...], ...]
     caller: Caller
     secrets: Secrets = {}
+    prepared: str = ""
 
 
 class Cleanup(_Message, frozen=True, kw_only=True):

@@ -16,6 +16,7 @@ from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, dated, referenced
+from oned.model.federation.app_jobs import DETAIL_MAX, DONE, FAILED, PROGRESS
 from oned.model.pools import objects
 from oned.model.tables import orders, rows
 from oned.model.tables.orders import DUMMY, SSH, OpenOrder, Target
@@ -26,7 +27,7 @@ from oned.resources.markets import attributes, exports, keys, records
 from oned.resources.markets.model import HTTP, App, AppState, Marketplace
 from oned.resources.markets.records import CANCEL, PUBLISH, REMOVE
 
-_FORCED = "forced"
+FORCED = "forced"
 """Removes an app in ERROR, even if its file cannot be deleted."""
 _TIMEOUT_SECONDS = 3600
 """For an order, with one more second for each megabyte, and a week at most."""
@@ -38,33 +39,46 @@ _BEING_PUBLISHED = rows.search(
 _READABLE = (images.State.READY, images.State.USED, images.State.CLONE)
 
 
-def publish(draft: Draft, app: App, market: Marketplace) -> None:
-    """Begin to copy a new app's image. The image cannot be changed or deleted until that ends."""
-    call = draft.call
+def origin(call: Call, app: App, market: Marketplace) -> Image:
+    """Return a new app's image, if the caller can publish it."""
     if app.origin_id < 0:
         raise action_error("An app of TYPE IMAGE needs the id of an image in ORIGIN_ID")
     with referenced():
-        image = draft.edit(Image, app.origin_id)
+        image = call.load(Image, app.origin_id)
     call.authorize(needs(Right.USE, image, Image.KIND))
+    _copier(call, image, market)
+    return image
+
+
+def _copier(call: Call, image: Image, market: Marketplace) -> tuple[Datastore, Target]:
     if image.state not in _READABLE:
         raise action_error(f"Cannot publish image {image.oid} in state {image.state_name}")
     if image.snapshots.ids:
         raise action_error("Cannot publish an image with snapshots. See: oneimage snapshot-flatten")
     datastore = call.load(Datastore, image.datastore_id)
     target = datastores.required_target(call, datastore)
+    if market.market_mad == HTTP and not (attributes.bridge(market) or datastore.is_dummy):
+        raise action_error(
+            f"Marketplace {market.oid} has no host for its files, and front-ends keep none."
+            f" Name its web server: echo BRIDGE_LIST=HOST | onemarket update {market.oid}"
+            " --append"
+        )
+    return datastore, target
+
+
+def new_source(call: Call, app: App, market: Marketplace) -> str:
     if market.market_mad == HTTP:
-        if not (attributes.bridge(market) or datastore.is_dummy):
-            raise action_error(
-                f"Marketplace {market.oid} has no host for its files, and front-ends keep none."
-                f" Name its web server: echo BRIDGE_LIST=HOST | onemarket update {market.oid}"
-                " --append"
-            )
         base, prefix = market.template.get("BASE_URL").rstrip("/"), "app"
     else:
         base = f"s3://{market.template.get('BUCKET')}"
         prefix = market.template.get("APP_PREFIX") or "marketapp"
-    app.source = f"{base}/{exports.file_name(call, app, prefix)}"
-    app.size, app.format = image.size, image.format
+    return f"{base}/{exports.file_name(call, app, prefix)}"
+
+
+def order_copy(draft: Draft, app: App, market: Marketplace, image: Image) -> None:
+    """Begin to copy a new app's image. The image cannot be changed or deleted until that ends."""
+    call = draft.call
+    datastore, target = _copier(call, draft.update(image), market)
     image.app_clones.add(app.oid)
     image.update_state()
     # A restored zone gives out the ID again, and must not publish what the former app has left.
@@ -84,17 +98,26 @@ def is_being_deleted(call: Call, app: App) -> bool:
 
 def delete(draft: Draft, app: App, market: Marketplace) -> None:
     """Delete an app's file, and the app when a host has confirmed that."""
-    call = draft.call
-    if copying := orders.load(call.reader, App.KIND.root, app.oid):
-        # Only the host that copies can cancel the copy.
-        work = {**copying.order["work"], "action": "unpublish"}
-        _order(draft, draft.update(app), copying.target, work, CANCEL)
-    elif (place := _place(draft, app, market)) and (target := _remover(call, app, market)):
-        work = {**Unpublish(action="unpublish", staged=""), **place}
-        purpose = _FORCED if app.state == AppState.ERROR else REMOVE
-        _order(draft, draft.update(app), target, work, purpose)
+    if copying := orders.load(draft.call.reader, App.KIND.root, app.oid):
+        order_cancellation(draft, draft.update(app), copying)
+    elif order_removal(draft, app, market):
+        draft.update(app)
     else:
         records.drop(draft, app)
+
+
+def order_cancellation(draft: Draft, app: App, copying: OpenOrder) -> None:
+    """Only the host that copies can cancel the copy."""
+    _order(draft, app, copying.target, {**copying.order["work"], "action": "unpublish"}, CANCEL)
+
+
+def order_removal(draft: Draft, app: App, market: Marketplace) -> bool:
+    """Begin to delete an app's file. Return False if it has none."""
+    if (place := _place(draft, app, market)) and (target := _remover(draft.call, app, market)):
+        work = {**Unpublish(action="unpublish", staged=""), **place}
+        _order(draft, app, target, work, FORCED if app.state == AppState.ERROR else REMOVE)
+        return True
+    return False
 
 
 def abandon(draft: Draft, app: App) -> None:
@@ -104,27 +127,46 @@ def abandon(draft: Draft, app: App) -> None:
     records.drop(draft, app)
 
 
-def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
-    """Apply the result of an app's open order."""
-    call = draft.call
-    if call.membership.is_slave or not objects.exists(call.reader, App.KIND, row.oid):
-        # Another zone took the master's role by force, and may never have heard of the app.
-        for (oid,) in call.reader.rows(*_BEING_PUBLISHED()):
-            image = draft.edit(Image, int(oid or 0))
-            image.app_clones.discard(row.oid)
+def withdraw(draft: Draft, oid: int) -> None:
+    """Delete the order of an app that may be gone, and release its image."""
+    draft.delete(orders.ROWS, orders.name(App.KIND.root, oid))
+    for (image_id,) in draft.call.reader.rows(*_BEING_PUBLISHED()):
+        if oid in draft.call.view(Image, int(image_id or 0)).app_clones:
+            image = draft.edit(Image, int(image_id or 0))
+            image.app_clones.discard(oid)
             image.update_state()
-        return
-    app = draft.edit(App, row.oid)
-    is_done, reason = result["outcome"] == "done", result.get("message") or result["outcome"]
-    _release_image(draft, app)
-    if row.purpose == PUBLISH and is_done:
-        app.md5, app.state = result["details"]["md5"], AppState.READY
-    elif row.purpose == PUBLISH:
-        _fail(call, app, f"Error importing app into marketplace: {reason}")
-    elif is_done or row.purpose == _FORCED or not _has_market(call, app):
+
+
+def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
+    """Apply the result of an app's open order, or keep it for the master of the federation."""
+    call, is_done = draft.call, result["outcome"] == "done"
+    if is_done:
+        detail = result["details"]["md5"] if row.purpose == PUBLISH else ""
+    else:
+        detail = result.get("message") or result["outcome"]
+    if call.has(PROGRESS.level) and (begun := PROGRESS.get(call.reader, row.oid)):
+        withdraw(draft, row.oid)
+        outcome = DONE if is_done else FAILED
+        draft.put(PROGRESS, begun._replace(outcome=outcome, detail=detail[:DETAIL_MAX]))
+    elif call.membership.epoch or not objects.exists(call.reader, App.KIND, row.oid):
+        withdraw(draft, row.oid)  # An imported slave has joined, and given up its own apps.
+    else:
+        app = draft.edit(App, row.oid)
+        _release_image(draft, app)
+        conclude(draft, app, row.purpose, detail, is_done=is_done)
+
+
+def conclude(draft: Draft, app: App, purpose: str, detail: str, *, is_done: bool) -> None:
+    """Unlock or remove an app. ``detail`` is its file's MD5, or the reason for a failure."""
+    call = draft.call
+    if purpose == PUBLISH and is_done:
+        app.md5, app.state = detail, AppState.READY
+    elif purpose == PUBLISH:
+        _fail(call, app, f"Error importing app into marketplace: {detail}")
+    elif is_done or purpose == FORCED or not _has_market(call, app):
         records.drop(draft, app)
     else:
-        _fail(call, app, f"Error removing app from marketplace: {reason}")
+        _fail(call, app, f"Error removing app from marketplace: {detail}")
 
 
 def _has_market(call: Call, app: App) -> bool:

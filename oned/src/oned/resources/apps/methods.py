@@ -2,25 +2,41 @@
 
 from __future__ import annotations
 
+import msgspec
+
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
-from oned.model.calls.failures import action_error, internal_error, unauthorized
+from oned.model.calls.failures import action_error, internal_error, unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import authorship, checks, ownership, sealing, verbs
 from oned.model.tables.levels import Level
-from oned.resources.apps import files
-from oned.resources.markets import app_texts, attributes, federation, records
+from oned.resources.apps import files, jobs
+from oned.resources.markets import app_texts, attributes, federation
 from oned.resources.markets.model import APPS_MAX, App, AppState, AppType, Marketplace
-from oned.resources.markets.records import APPS
+from oned.resources.markets.records import APPS, PUBLISH
 from oned.resources.templates import vm_templates
-from oned.template import Template, types
+from oned.template import Attribute, Template, Vector, types
 
 FROM_TEMPLATE = "FROM_TEMPLATE"
 _TYPE = types.Choice("IMAGE", "VMTEMPLATE", "SERVICE_TEMPLATE")
 _MANAGE = verbs.needed(Right.MANAGE, App.KIND)
+
+
+class _Local(msgspec.Struct):
+    """What the master needs to know of a slave's objects.
+
+    Attributes:
+        source: the attributes of the VM template that FROM_TEMPLATE names.
+        size, format, regtime: of the image.
+    """
+
+    source: list[tuple[str, str | dict[str, str]]]
+    size: int = 0
+    format: str = ""
+    regtime: int = 0
 
 
 def register(registry: Registry) -> None:
@@ -29,6 +45,8 @@ def register(registry: Registry) -> None:
             "one.marketapp.allocate",
             _allocate,
             *(template("template", secret=True), integer("market_id")),
+            at_master=True,
+            prepare=_prepare,
             rights=("CREATE MARKETPLACEAPP", "USE MARKETPLACE"),
             summary="Publish a VM template, or an image with USE on it; LOCKED during the copy",
         )
@@ -59,27 +77,79 @@ def register(registry: Registry) -> None:
         verbs.register(registry, APPS)
 
 
-def _allocate(call: Call, given: TemplateArgument, market_id: int) -> int:
-    market = call.load(Marketplace, market_id)
-    call.authorize(create(App.KIND), needs(Right.USE, market, Marketplace.KIND))
-    federation.require_served(call, market)
-    if not market.is_writable:
-        raise action_error(f"Create disabled for market: {market.name}")
-    if not market.is_enabled:
-        raise action_error(f"Marketplace {market_id} is disabled")
-    with verbs.creating(App.KIND):
-        app = _from_template(call, given.accept(), market)
-    _check_author(call, app)
+def _allocate(
+    call: Call, given: TemplateArgument, market_id: int, prepared: str | None = None
+) -> int:
+    """``prepared`` comes from a slave, which has checked the caller's rights."""
+    market, image = call.load(Marketplace, market_id), None
+    if prepared is None:
+        app, _ = _checked(call, given, market)
+    else:
+        app, local = _from_slave(call, given, market, prepared)
     with Draft(call) as draft:
         sealing.seal(draft, App.KIND, app.template, old=Template())
         draft.update(market).marketplaceapps.add(draft.insert(call.own(app)).oid)
         app_texts.AUTHORSHIP.record(draft, app, is_trusted=True)
-        if app.type == AppType.IMAGE:
-            files.publish(draft, app, market)
+        if app.type != AppType.IMAGE:
+            return app.oid
+        if prepared is None:
+            image = files.origin(call, app, market)
+        origin = image or local
+        app.source = files.new_source(call, app, market)
+        app.size, app.format = origin.size, origin.format
+        if image and not call.membership.epoch:
+            files.order_copy(draft, app, market, image)
+        else:
+            jobs.add(draft, app, market.zone_id, PUBLISH, origin.regtime)
     return app.oid
 
 
-def _check_author(call: Call, app: App) -> None:
+def _prepare(call: Call, given: TemplateArgument, market_id: int) -> str:
+    """Check a new app in a slave, which has its image and its VM template."""
+    market = call.load(Marketplace, market_id)
+    app, source = _checked(call, given, market)
+    local = _Local([(name, it if isinstance(it, str) else dict(it)) for name, it, _ in source])
+    if app.type == AppType.IMAGE:
+        image = files.origin(call, app, market)
+        local.size, local.format, local.regtime = image.size, image.format, image.regtime
+    return msgspec.json.encode(local).decode()
+
+
+def _checked(call: Call, given: TemplateArgument, market: Marketplace) -> tuple[App, Template]:
+    """Return a new app, and the VM template that it is made from."""
+    call.authorize(create(App.KIND), needs(Right.USE, market, Marketplace.KIND))
+    app = _new(call, given, market)
+    return app, _check_author(call, app)
+
+
+def _from_slave(
+    call: Call, given: TemplateArgument, market: Marketplace, prepared: str
+) -> tuple[App, _Local]:
+    try:
+        local = msgspec.json.decode(prepared, type=_Local)
+    except msgspec.MsgspecError:
+        raise wrong_parameter("The slave zone has not checked the app") from None
+    app = _new(call, given, market)
+    app.template.remove(FROM_TEMPLATE)
+    source = [
+        Attribute(name, it if isinstance(it, str) else Vector.stored(it))
+        for name, it in local.source
+    ]
+    app_texts.check_author(call, app, Template.stored(source))  # This oned.conf may restrict more.
+    return app, local
+
+
+def _new(call: Call, given: TemplateArgument, market: Marketplace) -> App:
+    if not market.is_writable:
+        raise action_error(f"Create disabled for market: {market.name}")
+    federation.require_own(call, market)
+    if not market.is_enabled:
+        raise action_error(f"Marketplace {market.oid} is disabled")
+    with verbs.creating(App.KIND):
+        return _from_template(call, given.accept(), market)
+
+
+def _check_author(call: Call, app: App) -> Template:
     """Only an administrator's privileged values get into an app, perhaps from a VM template."""
     source, suspect = Template(), authorship.Values()
     if (oid := checks.optional(app.template, FROM_TEMPLATE, types.Integer(), None)) is not None:
@@ -95,6 +165,7 @@ def _check_author(call: Call, app: App) -> None:
             " wrote it",
         )
     app_texts.check_author(call, app, source)
+    return source
 
 
 def _from_template(call: Call, new: Template, market: Marketplace) -> App:
@@ -110,7 +181,7 @@ def _from_template(call: Call, new: Template, market: Marketplace) -> App:
         origin_id=checks.required(new, "ORIGIN_ID", types.Integer(-1)),
         version="0.0",
         regtime=call.now,
-        zone_id=call.zone_id,
+        zone_id=federation.callers_zone(call),
         market_id=market.oid,
         market=market.name,
         template=new,
@@ -123,20 +194,22 @@ def _from_template(call: Call, new: Template, market: Marketplace) -> App:
 
 def _delete(call: Call, oid: int) -> int:
     app = call.load_authorized(App, oid, Right.MANAGE)
+    job, uses_jobs = jobs.of(call, oid), jobs.are_used(call, oid)
     with Draft(call) as draft:
-        if files.is_being_deleted(call, app):
+        if job and job.purpose != PUBLISH:
+            call.authorize(needs(Right.ADMIN, app, App.KIND))
+            jobs.abandon(draft, app)
+        elif not uses_jobs and files.is_being_deleted(call, app):
             call.authorize(needs(Right.ADMIN, app, App.KIND))
             files.abandon(draft, app)
         elif not (market := call.load(Marketplace, app.market_id)).is_writable:
             raise action_error(
                 f"Cannot delete {App.KIND.word}. Delete disabled for market: {market.name}"
             )
-        elif federation.is_served(call.membership, market):
-            files.delete(draft, app, market)
+        elif uses_jobs:
+            jobs.delete(draft, app, market)
         else:
-            records.drop(draft, app)
-            if app.source:
-                call.warn(f"{app.source} stays: its marketplace belongs to zone {market.zone_id}.")
+            files.delete(draft, app, market)
     return oid
 
 

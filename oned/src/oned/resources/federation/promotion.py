@@ -20,10 +20,9 @@ from oned.model.federation.membership import (
     Membership,
     Role,
 )
-from oned.model.tables import attributes, counters, orders, rows
+from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Reader, Statement
 from oned.resources.federation import shared
-from oned.resources.markets.model import App
 
 HANDOVER_SECONDS = 60
 """How long a slave asks for the master's role."""
@@ -36,7 +35,6 @@ until one has used up a block.
 """
 
 _ANCESTORS_MAX = 32
-_ORDERS = rows.loose(orders.TABLE, "SELECT 1 FROM open_orders WHERE name BETWEEN ? AND ? LIMIT 1")
 
 
 def require_slave(call: Call) -> Epoch:
@@ -81,10 +79,7 @@ def hand_over(call: Call, epoch: Epoch, zone_id: int, cursor: Position | None) -
     """Make the slave the master and this zone its slave, if it has every record."""
     if call.membership.epoch != epoch or call.membership.role is not Role.MASTER:
         return
-    head = log.head(call.reader)  # An order of an app comes and goes with a record.
-    first, last = (orders.name(App.KIND.root, oid) for oid in (0, 10**10 - 1))
-    if call.reader.rows(*_ORDERS(first, last)):
-        raise action_error("the master is publishing or deleting a marketplace app, try again")
+    head = log.head(call.reader)
     successor = MEMBERS.get(call.reader, zone_id)
     if successor and successor.certificate and cursor and cursor == head:
         new = replace(

@@ -41,6 +41,7 @@ from oned.resources.accounts.vdcs.grants import GRANTS
 from oned.resources.accounts.vdcs.model import DEFAULT, Vdc
 from oned.resources.federation import imported
 from oned.resources.federation.promotion import require_slave
+from oned.resources.markets.federation import adopt_orders
 from oned.resources.markets.model import App, Marketplace
 
 INVITATIONS_MAX = 64
@@ -68,6 +69,7 @@ def _begin(draft: Draft, credentials: Credentials, addresses: Sequence[str]) -> 
     branch = Branch(digits[32:48])
     epoch = Epoch(federation=uuid, number=1, promotions=0, master=own, branch=branch.id)
     draft.put(MEMBERS, own)
+    adopt_orders(draft)
     _store(draft, Membership(zone_id=call.zone_id, epoch=epoch, credentials=credentials))
     draft.put(attributes.ROWS, Replica(branch).row())
     first = log.following(log.head(call.reader), Record(sequence=0, epoch=1, hash=""), branch.id)

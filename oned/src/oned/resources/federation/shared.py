@@ -20,6 +20,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.common.authorship import AUTHORS
 from oned.model.federation import log
+from oned.model.federation.app_jobs import JOBS
 from oned.model.federation.log import Record, SharedRow
 from oned.model.federation.membership import MEMBERS
 from oned.model.pools.objects import Kind, PoolObject
@@ -90,6 +91,7 @@ PARTS = (
     Part(MEMBERS),
     *(part for model in _MODELS for part in _pool(model)),
     Part(AUTHORS, int(App.KIND.type)),
+    Part(JOBS),
     Part(GRANTS),
     Part(rules.ROWS, unique=rules.ROWS.unique["acl_rule"]),
     Part(attributes.ROWS, services.ATTRIBUTE),
@@ -103,7 +105,8 @@ LOCAL = frozenset(
     network_pool secgroup_pool template_pool vm_pool vmgroup_pool vn_template_pool vrouter_pool
     CLUSTER/DATASTORES CLUSTER/HOSTS CLUSTER/VNETS DATASTORE/IMAGES IMAGE/VMS
     backup_requesters backupjob_moves backupjob_schedules cluster_plans data_migrations
-    db_versioning federation_cleanups federation_invitations federation_log federation_lost_writes
+    db_versioning federation_app_progress federation_cleanups federation_invitations
+    federation_log federation_lost_writes
     firewall_errors firewall_generations firewall_ports group_quotas group_vlans guest_commands
     hook_log hook_queue host_addresses host_bookings host_boots host_fences host_inventories
     host_leftovers lease_cursors lease_gaps leases migration_routes network_sweeps network_updates

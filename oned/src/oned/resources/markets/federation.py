@@ -1,13 +1,17 @@
-"""Marketplaces in a federation: all zones see them, and only the master works on them."""
+"""Marketplaces in a federation: all zones see them, and one works on each."""
 
 from __future__ import annotations
 
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string
+from oned.model.federation.app_jobs import JOBS, PROGRESS, Job, Progress
 from oned.model.federation.membership import Membership
-from oned.resources.markets.model import Marketplace
+from oned.model.tables import orders, rows
+from oned.resources.markets.model import App, Marketplace
 
+_ORDERS = rows.search(orders.TABLE, "SELECT body FROM open_orders WHERE name LIKE ?")
 _XML = string("xml", secret=True)
 _METHODS = {
     "market.allocatedb": (_XML,),
@@ -36,24 +40,30 @@ def _refuse(call: Call, *_parameters: object) -> int:
 
 
 def is_served(own: Membership, market: Marketplace) -> bool:
-    """Whether this zone does a marketplace's work. One with files belongs to a single zone."""
+    """Whether this zone does a marketplace's work. The master lists those without files."""
     if own.epoch is None:
         return True
-    return not own.is_slave and (market.zone_id == own.zone_id or not market.is_writable)
+    return market.zone_id == own.zone_id if market.is_writable else not own.is_slave
 
 
-def require_master(call: Call) -> None:
-    if (epoch := call.membership.epoch) and call.membership.is_slave:
-        raise action_error(
-            "A slave zone cannot create marketplaces or apps yet. Create them in the master zone"
-            f" {epoch.master.zone_id}: all zones can then export the apps"
-        )
+def callers_zone(call: Call) -> int:
+    """Return the zone that the client has called."""
+    return call.zone_id if call.caller.zone_id < 0 else call.caller.zone_id
 
 
-def require_served(call: Call, market: Marketplace) -> None:
-    require_master(call)
-    if not is_served(call.membership, market):
+def require_own(call: Call, market: Marketplace) -> None:
+    if call.membership.epoch and market.zone_id != callers_zone(call):
         raise action_error(
             f"Marketplace {market.oid} belongs to zone {market.zone_id}, and takes new apps only"
-            " while that zone is the master"
+            " there"
         )
+
+
+def adopt_orders(draft: Draft) -> None:
+    """Give the open orders of apps their jobs, in a zone that begins a federation."""
+    call = draft.call
+    for (body,) in call.reader.rows(*_ORDERS(f"{App.KIND.root.lower()}-%")):
+        row = orders.OpenOrder.parse(str(body))
+        if PROGRESS.get(call.reader, row.oid) is None:
+            draft.put(JOBS, Job(row.oid, call.zone_id, row.order["id"], row.purpose))
+            draft.put(PROGRESS, Progress(row.oid, row.order["id"]))

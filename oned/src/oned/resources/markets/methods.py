@@ -93,6 +93,7 @@ def register(registry: Registry) -> None:
         "one.market.allocate",
         _allocate,
         template("template", secret=True),
+        at_master=True,
         rights=("CREATE MARKETPLACE",),
         summary="Create a marketplace with the driver one, http or s3",
     )
@@ -118,7 +119,6 @@ def _rename_in_apps(draft: Draft, market: Marketplace) -> Steps[None]:
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
     call.authorize(create(Marketplace.KIND))
-    federation.require_master(call)
     new = given.accept()
     verbs.check_restricted(call, RESOURCE, new)
     _check_places(call, new, Template())
@@ -134,7 +134,7 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
             if attributes.STATE.read(new.get("STATE"), "") == "DISABLED"
             else ENABLED,
             market_mad=driver,
-            zone_id=call.zone_id,
+            zone_id=federation.callers_zone(call),
             template=new,
         )
         for name in ("NAME", "STATE", "ZONE_ID"):

@@ -5,10 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+import msgspec
+
 from oned.agent.protocol import Space
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
+from oned.model.calls.failures import wrong_parameter
+from oned.model.calls.registry import Method, integer, string
 from oned.model.pools import objects, xml
 from oned.model.pools.objects import NO_OID
 from oned.resources.markets import attributes, records
@@ -53,6 +57,25 @@ def record(
             market.template.remove(name)
     if market.body() != before:
         save(call, market)
+
+
+def _report(call: Call, oid: int, space: str, error: str) -> bool:
+    try:
+        found = msgspec.json.decode(space, type=Space) if space else None
+    except msgspec.MsgspecError:
+        raise wrong_parameter("This is no measurement of a marketplace") from None
+    market = Marketplace.load(call.reader, oid)
+    if market and market.is_enabled and market.is_writable:
+        record(call, market, found, error)
+    return True
+
+
+REPORT = replace(
+    Method.internal("report_market", _report),
+    parameters=(integer("id"), string("space"), string("error")),
+    at_master=True,
+)
+"""The server's own method for a slave's round. It takes a ``Space`` as JSON, or an empty text."""
 
 
 def import_ids(call: Call, oids: Sequence[int]) -> dict[int, str]:

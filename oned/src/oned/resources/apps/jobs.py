@@ -1,0 +1,158 @@
+"""Publishes and deletes the files of apps in a federation.
+
+The master stores a job with the app. The job's zone gives a host the order, keeps the result, and
+reports it until the job is gone. Each step is one log entry that follows from stored rows, so any
+leader continues, whichever zone is the master by then.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.registry import Method, integer, string
+from oned.model.federation import log, membership
+from oned.model.federation.app_jobs import DETAIL_MAX, DONE, FAILED, JOBS, PROGRESS, Job, Progress
+from oned.model.tables import orders
+from oned.resources.apps import files
+from oned.resources.images import Image
+from oned.resources.markets import records
+from oned.resources.markets.model import App, AppState, Marketplace
+from oned.resources.markets.records import CANCEL, PUBLISH, REMOVE
+
+_OUT_OF_STEP = """
+    SELECT job.oid FROM federation_app_jobs job
+    LEFT JOIN federation_app_progress progress ON progress.oid = job.oid
+    WHERE job.zone_id = ? AND (progress.oid IS NULL OR progress.ticket != job.ticket)
+    UNION ALL SELECT oid FROM federation_app_progress
+    WHERE oid NOT IN (SELECT oid FROM federation_app_jobs WHERE zone_id = ?) LIMIT 1
+"""
+_ENDED = """
+    SELECT job.oid, job.ticket, outcome, detail FROM federation_app_progress progress
+    JOIN federation_app_jobs job ON job.oid = progress.oid AND job.ticket = progress.ticket
+    WHERE outcome != '' LIMIT 1
+"""
+_ONE_OF_EACH_ZONE = "SELECT zone_id, min(oid) FROM federation_app_jobs GROUP BY zone_id"
+
+
+def of(call: Call, oid: int) -> Job | None:
+    return JOBS.get(call.reader, oid) if call.has(JOBS.level) else None
+
+
+def are_used(call: Call, oid: int) -> bool:
+    """Whether an app's work goes through jobs. A zone that has left finishes those that it has."""
+    has_begun = call.has(PROGRESS.level) and PROGRESS.get(call.reader, oid)
+    return bool(call.membership.epoch or has_begun or of(call, oid))
+
+
+def add(draft: Draft, app: App, zone_id: int, purpose: str, origin_time: int = 0) -> None:
+    """Lock an app until a zone has done the work. This replaces its former job."""
+    draft.update(app).state = AppState.LOCKED
+    draft.put(JOBS, Job(app.oid, zone_id, draft.call.fresh[-16:], purpose, origin_time))
+
+
+def delete(draft: Draft, app: App, market: Marketplace) -> None:
+    """Have an app's file deleted by the zone that has written it."""
+    call = draft.call
+    if job := of(call, app.oid):
+        add(draft, app, job.zone_id, CANCEL)
+    elif app.source and _is_member(call, market.zone_id):
+        add(draft, app, market.zone_id, files.FORCED if app.state == AppState.ERROR else REMOVE)
+    else:
+        records.drop(draft, app)
+        if app.source:
+            call.warn(f"{app.source} stays: its zone {market.zone_id} is not in the federation.")
+
+
+def abandon(draft: Draft, app: App) -> None:
+    """Stop waiting for the zone that deletes an app's file. The file may stay."""
+    draft.delete(JOBS, app.oid)
+    records.drop(draft, app)
+
+
+def _is_member(call: Call, zone_id: int) -> bool:
+    return zone_id in (call.zone_id, *(it.zone_id for it in membership.members(call.reader)))
+
+
+def _is_copying(call: Call) -> bool:
+    """During a snapshot, jobs and apps may be missing."""
+    return call.membership.is_slave and log.replica(call.reader).scan is not None
+
+
+def next_to_follow(call: Call) -> int | None:
+    """Return an app whose job is new, replaced or gone. For a call that only reads."""
+    found = [] if _is_copying(call) else call.reader.rows(_OUT_OF_STEP, (call.zone_id,) * 2)
+    return int(found[0][0] or 0) if found else None
+
+
+def next_report(call: Call) -> Progress | None:
+    """Return a result for ``REPORT``. For a call that only reads."""
+    for oid, *texts in call.reader.rows(_ENDED, ()):
+        return Progress(int(oid or 0), *map(str, texts))
+    for zone_id, oid in [] if call.membership.is_slave else call.reader.rows(_ONE_OF_EACH_ZONE, ()):
+        if not _is_member(call, int(zone_id or 0)) and (job := of(call, int(oid or 0))):
+            reason = f"zone {zone_id} is no longer in a federation with this one"
+            return Progress(job.oid, job.ticket, FAILED, reason)
+    return None
+
+
+def follow(call: Call, oid: int) -> None:
+    """Bring an app's order in line with its job. A repetition changes nothing."""
+    if _is_copying(call):
+        return
+    job, former, draft = of(call, oid), PROGRESS.get(call.reader, oid), Draft(call)
+    if job is None or job.zone_id != call.zone_id:
+        files.withdraw(draft, oid)
+        draft.delete(PROGRESS, oid)
+    elif former is None or former.ticket != job.ticket:
+        try:
+            progress = Progress(oid, job.ticket, "" if _order(draft, job, former) else DONE)
+        except Failure as failure:
+            files.withdraw(draft := Draft(call), oid)
+            has_no_file = job.purpose == CANCEL and former is None
+            outcome = DONE if has_no_file else FAILED
+            progress = Progress(oid, job.ticket, outcome, failure.text[:DETAIL_MAX])
+        draft.put(PROGRESS, progress)
+    draft.commit()
+
+
+def _order(draft: Draft, job: Job, former: Progress | None) -> bool:
+    """Give a host the job's order, and return whether it needs one. The app is only read."""
+    call = draft.call
+    app = call.load(App, job.oid)
+    copying = orders.load(call.reader, App.KIND.root, app.oid) if former else None
+    if copying and copying.purpose in (PUBLISH, CANCEL) and job.purpose != PUBLISH:
+        files.order_cancellation(draft, app, copying)
+        return True
+    files.withdraw(draft, app.oid)
+    market = call.load(Marketplace, app.market_id)
+    if job.purpose != PUBLISH:
+        if former and former.outcome == DONE:  # The master has not heard of the file.
+            app.md5 = app.md5 or former.detail
+        return files.order_removal(draft, app, market)
+    image = draft.edit(Image, app.origin_id)
+    if (image.regtime, image.size, image.format) != (job.origin_time, app.size, app.format):
+        raise action_error(f"Image {image.oid} has changed since the app was created")
+    files.order_copy(draft, app, market, image)
+    return True
+
+
+def _report(call: Call, oid: int, ticket: str, outcome: str, detail: str) -> bool:
+    """End a job. The result of one that has ended or was replaced changes nothing."""
+    if (job := of(call, oid)) is None or job.ticket != ticket:
+        return False
+    with Draft(call) as draft:
+        draft.delete(JOBS, oid)
+        if app := App.load(call.reader, oid):
+            files.conclude(draft, draft.update(app), job.purpose, detail, is_done=outcome == DONE)
+    return True
+
+
+REPORT = replace(
+    Method.internal("report_app", _report),
+    parameters=(integer("id"), string("ticket"), string("outcome"), string("detail")),
+    at_master=True,
+)
+"""The server's own method, which takes a ``Progress``."""
