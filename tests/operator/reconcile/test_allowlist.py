@@ -101,6 +101,12 @@ def test_location_of_a_restore_names_its_own_bucket(location: str, *, is_allowed
     assert is_refused({"bootstrap": {"restore": restore}}, allowed) is not is_allowed
 
 
+def test_a_standby_reads_only_an_allowed_bucket():
+    spec = {"standby": {"zoneName": "first", "storage": {"s3": S3}}}
+    assert is_refused(spec, Allowed())
+    assert not is_refused(spec, Allowed(buckets=("https://s3.example.org/backups",)))
+
+
 @pytest.mark.parametrize(("listed", "is_allowed"), [("onezone-*", False), ("git-ssh", True)])
 def test_the_name_of_a_zone_mounts_no_foreign_ssh_key(listed: str, *, is_allowed: bool):
     zone = OneZone.model_validate(
@@ -173,6 +179,7 @@ def test_no_field_that_names_something_is_forgotten():
                 "spec.backup.storage",
                 "spec.bootstrap.restore.storage",
                 "spec.bootstrap.import.storage",
+                "spec.standby.storage",
             )
             for field in ("volume.claimName", "s3.credentialsSecretRef", "s3.caSecretRef")
         ),
