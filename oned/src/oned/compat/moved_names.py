@@ -117,6 +117,7 @@ NAMES = {
     "oned.resources.accounts.groups:MIGRATION": "oned.resources.compat.level4:GROUP",
     "oned.resources.catalogue:MIGRATIONS": "oned.resources.catalogue:DATA_MIGRATIONS",
     "oned.resources.clusters:MIGRATION": "oned.resources.compat.level4:CLUSTER",
+    "oned.resources.apps.files:publish": "oned.compat.retired:publish",
     "oned.resources.datastores.backends:CEPH": "oned.resources.datastores.backends.ceph:CEPH",
     "oned.resources.datastores.backends:DiskType": "oned.compat.storage:DiskType",
     "oned.resources.datastores.backends:SHARED": "oned.resources.datastores.backends.files:SHARED",

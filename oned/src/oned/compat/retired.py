@@ -20,8 +20,10 @@ from oned.model.calls.slices import at_once
 from oned.model.common import checks
 from oned.model.tables import attributes, levels, orders, rows
 from oned.model.tables.entry import Reader, Statement
+from oned.resources.apps import files
 from oned.resources.datastores import Datastore
 from oned.resources.images.attributes import SIZE
+from oned.resources.markets.model import App, Marketplace
 from oned.resources.networks import Network, bridges, views
 from oned.resources.networks.attributes import LINK
 from oned.resources.networks.ranges import Overlaps, Range
@@ -168,3 +170,10 @@ def vm_states(call: Call, oid: int) -> dict[int, str]:
 
 def vm_rules_xml(reader: Reader, vm: int) -> str:
     return at_once(vm_rules.render(reader, vm))
+
+
+def publish(draft: Draft, app: App, market: Marketplace) -> None:
+    image = files.origin(draft.call, app, market)
+    app.source = files.new_source(draft.call, app, market)
+    app.size, app.format = image.size, image.format
+    files.order_copy(draft, app, market, image)
