@@ -53,12 +53,6 @@ _LISTED_MAX = 10
 _LAST_OF_FIRST = ((User, 1), (Group, 1), (Vdc, DEFAULT), (Marketplace, 0), (App, -1), (Zone, -1))
 
 
-def become_master(call: Call, credentials: Credentials, addresses: Sequence[str]) -> None:
-    """Make a standalone zone the master of a new federation. A master stays as it is."""
-    if call.membership.role is not Role.MASTER:
-        _begin(Draft(call), credentials, addresses)
-
-
 def _begin(draft: Draft, credentials: Credentials, addresses: Sequence[str]) -> None:
     """Commit ``draft`` with the first epoch."""
     call = draft.call
