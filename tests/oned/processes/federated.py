@@ -28,7 +28,7 @@ class Zone(LocalZone):
         done = subprocess.run(
             [Path(sys.executable).with_name(program), *map(str, words)],
             input=stdin, env=environment | variables, capture_output=True, text=True, check=False,
-            start_new_session=True,  # without the terminal of whoever runs the tests
+            start_new_session=True,  # no controlling terminal, so it cannot prompt
         )  # fmt: skip
         assert done.returncode == code, done.stdout + done.stderr
         return done.stderr if code else done.stdout

@@ -33,7 +33,7 @@ class Environment:
         auth_file: oneadmin's credentials, ``oneadmin:<password>``.
         var: state directory: ``one.db``, ``.one/``, ``config``.
         log_file: the log, if ``LOG/SYSTEM`` is file; ``/var/log/one/oned.log`` by default.
-        fence_file: while it contains ``true``, the server takes no part in the zone and only its
+        fence_file: while it contains ``true``, the server stays out of the zone and only its
             admin port answers; ``fenced`` in the state directory by default.
         ssh_directory: has ``id_ed25519``, ``known_hosts`` and an optional ``config``, with which
             the server logs in to hosts; ``.ssh`` in the state directory by default.

@@ -68,7 +68,7 @@ def restore(
 ) -> Header:
     """Build a database from a backup, and move it into place. The server must be stopped.
 
-    The new database has a new disk ID and no server ID. It takes no part in a zone until the leader
+    The new database has a new disk ID and no server ID. It belongs to no zone until the leader
     adopts it, or ``finish`` has bootstrapped a zone from it.
 
     Args:

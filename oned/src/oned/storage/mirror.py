@@ -12,7 +12,7 @@ keep both:
   becomes the content of an empty server.
 
 A write completes only once MySQL has it, too. A stopped, slow or full MySQL is treated like such a
-disk: the server takes no part in the zone until it works again.
+disk: the server stays out of the zone until it works again.
 
 Each transaction advances the applied index from the value that this server expects, so a COMMIT
 whose answer was lost is never repeated. A session holds the schema's lock, so when the schema is
