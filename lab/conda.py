@@ -1,0 +1,69 @@
+"""Installs the programs that tests take from conda-forge, because Debian 12 lacks them.
+
+``python -m lab.conda PROGRAM...`` installs each into the user's cache, with micromamba.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from lab import goprograms
+from lab.goprograms import NotBuilt
+
+VERSIONS = {
+    "cosign": "3.0.4",
+}
+"""Each program is in the package of the same name."""
+CACHE = goprograms.CACHE.parent / "conda"
+
+
+def binary(name: str) -> Path:
+    """Return the program's path.
+
+    Raises:
+        NotBuilt: it is not installed.
+    """
+    path = _prefix(name) / "bin" / name
+    if not path.exists():
+        raise NotBuilt(f"{name} is not installed yet: make prepare")
+    return path
+
+
+def install(name: str) -> None:
+    """Install a program unless it is there.
+
+    Raises:
+        NotBuilt: micromamba is missing, or has failed.
+    """
+    if (_prefix(name) / "bin" / name).exists():
+        return
+    if shutil.which("micromamba") is None:
+        raise NotBuilt(f"{name} comes from conda-forge, and micromamba is not on the PATH")
+    package = f"{name}={VERSIONS[name]}"
+    print(f"installing {package} from conda-forge", flush=True)
+    options = ("--yes", "--quiet", "--override-channels", "--channel=conda-forge")
+    command = ["micromamba", "create", *options, f"--prefix={_prefix(name)}", package]
+    if subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode:
+        raise NotBuilt(f"micromamba could not install {package}")
+
+
+def _prefix(name: str) -> Path:
+    return CACHE / f"{name}-{VERSIONS[name]}"
+
+
+def main() -> None:
+    for name in sys.argv[1:]:
+        try:
+            install(name)
+        except NotBuilt as error:
+            if os.environ.get("CI") == "true":
+                sys.exit(f"error: {error}")
+            print(f"note: tests that need {name} will be skipped: {error}")
+
+
+if __name__ == "__main__":
+    main()
