@@ -9,6 +9,7 @@ views             what pages show, read by a ``viewer`` from this server's table
 changed_objects   what has changed, so that a ``selection`` need not read a long list again
 peers             asks other servers for what only they know
 problems          turns the servers' reports into warnings
-actions           what buttons do; ``outcomes`` checks whether one worked after its answer was lost
+forms             what buttons do; ``submits`` describes them, and carries each out exactly once
+actions           what the buttons of 0.3's pages do, with ``outcomes``: they outlive an upgrade
 static            the pages: plain ES modules and CSS, which ``bundle`` joins
 """

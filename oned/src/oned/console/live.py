@@ -162,7 +162,7 @@ class _Page:
             status = services.database.status()
             is_led = status.role is Role.SOLO or status.leader_id != NO_SERVER
             beat = {"now": services.now(), "is_current": is_led and status.serving}
-            await self._send(msgspec.json.encode(beat))
+            await self._send(msgspec.json.encode(beat | {"level": services.level}))
             await self._shared.ticks.next()
 
     async def _receive_queries(self) -> None:

@@ -10,7 +10,7 @@ from aiohttp import web
 
 from oned.api.channels.http_access import Refusal
 from oned.api.server import ApiServer
-from oned.console import actions, guards, outcomes, peers
+from oned.console import actions, guards, outcomes, peers, submits
 from oned.console.assets import Assets
 from oned.console.changed_objects import Journal
 from oned.console.guards import PATH, json_response
@@ -44,6 +44,13 @@ class Console:
         self._shared = Shared(Journal(feed), peers.Survey(), Assets(settings.novnc), report)
         self._logins = Logins(api)
         self._pages = Pages(api.services, self._shared)
+        self._posts = {
+            "form": self._describe_form,
+            "submit": self._submit_form,
+            "action": self._act,
+            "outcome": self._find_outcome,
+            "peer": self._answer_peer,
+        }
         self._is_stopping = False
         if settings.enabled:
             server.add_route("/", self._answer)
@@ -86,12 +93,8 @@ class Console:
                 return await self._logins.log_in(request)
             case "DELETE", "session":
                 return await self._logins.log_out(request)
-            case "POST", "action":
-                return await self._act(request)
-            case "POST", "outcome":
-                return await self._find_outcome(request)
-            case "POST", "peer":
-                return await self._answer_peer(request)
+            case "POST", _ if name in self._posts:
+                return await self._posts[name](request)
             case "GET", "live":
                 guards.check_origin(request)
                 return await self._pages.answer(request, await self._logins.viewer(request))
@@ -101,6 +104,18 @@ class Console:
                 return self._shared.assets.answer(request, name)
             case _:
                 raise Refusal(405, "This path does not take that method")
+
+    async def _describe_form(self, request: web.BaseRequest) -> web.Response:
+        viewer = await self._logins.viewer(request)
+        filled = await guards.read_json(request, submits.Filled)
+        return json_response(await viewer.charged(submits.describe(viewer, filled)))
+
+    async def _submit_form(self, request: web.BaseRequest) -> web.Response:
+        viewer = await self._logins.viewer(request)
+        result = await submits.carry_out(viewer, await guards.read_json(request, submits.Submit))
+        with suppress(StorageError):
+            await catch_up(self._api)  # The page will next show the changed object.
+        return json_response(result)
 
     async def _act(self, request: web.BaseRequest) -> web.Response:
         viewer = await self._logins.viewer(request)

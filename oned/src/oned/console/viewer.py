@@ -134,14 +134,19 @@ class Viewer:
             await pause()
         return parse(f"<{stream.root}>{''.join(parts)}</{stream.root}>")
 
-    async def write(self, name: str, *parameters: str | int) -> int:
+    async def write(
+        self, name: str, *parameters: str | int | tuple[int, ...], key: str = ""
+    ) -> int:
         """Send a call through the API's dispatcher, which forwards it to the leader.
+
+        Of the calls with the same ``key``, only one takes effect.
 
         Raises:
             Failure: as a client would see it, also if the outcome is unknown.
         """
         self.call(name).require(LOGOUTS.level, "Acting from the console")  # it needs tickets
-        body, work = xmlrpc.client.dumps((str(self.ticket), *parameters), name), self.work()
+        session = f"{self.ticket}/{key}" if key else str(self.ticket)
+        body, work = xmlrpc.client.dumps((session, *parameters), name), self.work()
         answer = await self.charged(self.api.dispatcher.answer(Envelope(body.encode(), work)), work)
         assert isinstance(answer, bytes)
         try:

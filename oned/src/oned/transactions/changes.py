@@ -285,7 +285,7 @@ class Changes:
         call = long_work.join(services.call(method.name, caller, facts))
         try:
             facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone, _MEMBERSHIP)
-            _check_zone(services, method)
+            check_zone(services, method)
             result = method.handler(call, *arguments)
             call.warn(*templates.notes(arguments))
             _check_orders(call, services.phase)
@@ -353,7 +353,7 @@ def _add_record(call: Call) -> int:
     return sum(characters(each.parameters) for each in added)
 
 
-def _check_zone(services: TransactionServices, method: Method) -> None:
+def check_zone(services: TransactionServices, method: Method) -> None:
     """Refuse a method that a disabled or read-only zone does not run."""
     if services.zone_disabled and not method.when_disabled:
         raise internal_error(ZONE_DISABLED)

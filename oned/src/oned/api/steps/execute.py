@@ -19,6 +19,7 @@ from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
 from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
 from oned.model.common.lists import Listing, Stream
+from oned.resources.accounts import receipts
 from oned.resources.hooks import call_events
 from oned.transactions import slicing
 from oned.transactions.changes import Changes
@@ -46,6 +47,8 @@ class Execution:
         services, method = self._services, request.method
         services.check_level(method)
         arguments = method.bind(request.parameters)
+        if method.writes and request.receipt:
+            return self._write_once(request, arguments, caller)
         if method.writes:
             check_session = partial(self._authentication.check_session, request)
             return self._changes.carry_out(method, arguments, caller, check_session)
@@ -53,6 +56,14 @@ class Execution:
             raise internal_error(ZONE_DISABLED)
         attempt = partial(self._read, request, arguments)
         return slicing.read(services, method.name, caller, attempt)
+
+    async def _write_once(self, request: Request, arguments: list[Any], caller: Caller) -> bytes:
+        method = receipts.once(request.method, request.receipt)
+        check_session = partial(self._authentication.check_session, request)
+        try:
+            return await self._changes.carry_out(method, arguments, caller, check_session)
+        except receipts.AlreadyDone as done:
+            return write_success(done.answer)
 
     async def _read(self, request: Request, arguments: list[Any], call: Call) -> Response:
         method = request.method

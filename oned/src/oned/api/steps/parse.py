@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import re
+
 from oned.api import xmlrpc
 from oned.api.steps.request import Envelope, Request, SystemRequest
 from oned.model.calls.registry import INTROSPECTION, MULTICALL, Method, Registry
+from oned.resources.accounts import receipts
 from oned.transactions import slicing
 
 _STAND_INS = {MULTICALL: "one.system.version"}
 """A multicall has no session of its own. Its first one is checked as if it called this method."""
+
+_WITH_RECEIPT = re.compile(rf"(ticket[.0-9a-f-]+)/({receipts.KEY})")
 
 
 async def whole(envelope: Envelope, registry: Registry) -> Request | SystemRequest:
@@ -40,4 +45,6 @@ def start(envelope: Envelope, registry: Registry) -> Request:
 def _request(call: xmlrpc.MethodCall, method: Method, envelope: Envelope) -> Request:
     values = call.parameters
     session = values[0] if values and isinstance(values[0], str) else None
+    if session and (found := _WITH_RECEIPT.fullmatch(session)):
+        return Request(call.name, method, found[1], values[1:], envelope, found[2])
     return Request(call.name, method, session, values[1:], envelope)

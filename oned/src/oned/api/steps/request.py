@@ -37,6 +37,7 @@ class Request(Struct, frozen=True):
         name: as the client sent it. It differs from the method's only in ``parse.start``.
         session: the first parameter, if it is a string.
         parameters: the others.
+        receipt: the key by which a repeated call of the console is recognised, if it has one.
     """
 
     name: str
@@ -44,6 +45,7 @@ class Request(Struct, frozen=True):
     session: str | None
     parameters: tuple[Value, ...]
     envelope: Envelope
+    receipt: str = ""
 
     @property
     def needs_linearizable_read(self) -> bool:

@@ -7,20 +7,20 @@ const NOTICE_MS = 5000;
 const OUTCOME_PAUSE_MS = 1000;
 
 /** Show a message. Warnings and errors stay until they are dismissed. */
-function notice(tone, title, ...lines) {
+export function notice(tone, title, ...lines) {
   const element = h("div");
   const show = (newTone, newTitle, ...newLines) => {
     element.className = `notice ${newTone}`;
     patch(
       element,
-      h("div", h("strong", newTitle), newLines.map((line) => h("p", line))),
+      h("div", h("strong", newTitle), newLines.map((line) => line && h("p", line))),
       h("button.quiet", { "aria-label": "Dismiss", onclick: () => element.remove() }, "×"),
     );
   };
   show(tone, title, ...lines);
   document.getElementById("notices").append(element);
   if (tone === "good") setTimeout(() => element.remove(), NOTICE_MS);
-  return { show, isShown: () => element.isConnected };
+  return { show, isShown: () => element.isConnected, remove: () => element.remove() };
 }
 
 export const clearNotices = () => patch(document.getElementById("notices"));

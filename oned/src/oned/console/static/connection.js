@@ -29,6 +29,8 @@ class Live {
   state = "starting";
   /** Whether the server has a leader. */
   isCurrent = true;
+  /** The zone's level. */
+  level = 0;
   /** Why the server refuses this page, if it does. */
   refusal = "";
   /** The latest { data } or { error } of each view, by name. */
@@ -123,7 +125,7 @@ class Live {
       this.answers[name] = message;
     } else {
       const isNew = this.state !== "open" || this.isCurrent !== message.is_current;
-      Object.assign(this, { state: "open", isCurrent: message.is_current, refusal: "" });
+      Object.assign(this, { state: "open", isCurrent: message.is_current, level: message.level, refusal: "" });
       this.#offset = message.now * 1000 - Date.now();
       if (!isNew && message.now % 2) return; // Ages on the page advance every other second.
     }

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
-from typing import Self, TypeAlias
+from typing import NamedTuple, Self, TypeAlias
 
 from oned.model.pools import xml
 from oned.model.tables import attributes
@@ -113,6 +113,17 @@ SECTIONS = (
 _TEMPLATE = Schema({it.item: Repeated(Schema({}), has_labels=True) for it in SECTIONS}, closed=True)
 
 
+class Need(NamedTuple):
+    """What a change adds to one quota. A negative limit is none."""
+
+    item: str
+    key: str
+    metric: str
+    limit: str
+    used: Decimal | int
+    more: Decimal | int
+
+
 class QuotaError(ValueError):
     """A quota template is invalid. The text is OpenNebula's."""
 
@@ -206,16 +217,21 @@ class Quotas:
             if total > 0:
                 self.used[metric] = total
 
-    def refusal(self, usage: Usage, defaults: Quotas) -> str:
-        """Which limit ``usage`` would exceed, in OpenNebula's words; empty if none."""
+    def needs(self, usage: Usage, defaults: Quotas) -> Iterator[Need]:
+        """Yield each quota to which ``usage`` adds."""
         for item, single, metric in usage:
             keys = self.limits.get(item, ())
             key = next((each for each in keys if single in each.split(",")), single)
             limit = self._limit(item, key, metric)
             if limit == USE_DEFAULT:
                 limit = defaults._limit(item, key, metric)
-            more = _total(usage, item, key, metric)
-            if more > 0 and 0 <= Decimal(limit) < _total(self.used, item, key, metric) + more:
+            if (more := _total(usage, item, key, metric)) > 0:
+                yield Need(item, key, metric, limit, _total(self.used, item, key, metric), more)
+
+    def refusal(self, usage: Usage, defaults: Quotas) -> str:
+        """Which limit ``usage`` would exceed, in OpenNebula's words; empty if none."""
+        for item, key, metric, limit, used, more in self.needs(usage, defaults):
+            if 0 <= Decimal(limit) < used + more:
                 where = "" if item == "VM" else f" with ID: {key}"
                 return f"limit of {limit} reached for {metric} quota in {item}{where}"
         return ""

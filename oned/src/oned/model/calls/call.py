@@ -6,8 +6,9 @@ tested without a server.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Sequence
-from typing import Protocol, TypeVar, cast
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from decimal import Decimal
+from typing import Protocol, TypeAlias, TypeVar, cast
 
 from oned.agent.protocol import Query, Result
 from oned.config import Config
@@ -32,6 +33,9 @@ from oned.template import Template, warnings
 
 T = TypeVar("T", bound=PoolObject)
 V = TypeVar("V")
+
+Charge: TypeAlias = tuple[int, int, Mapping[tuple[str, str, str], Decimal | int]]
+"""A user, a group, and the usage that is added to their quotas."""
 
 _REMOVALS = (".delete", "one.vm.recover")
 """The methods that may be given an object which was imported read-only."""
@@ -122,12 +126,13 @@ class Call:
         replicates: its change copies shared rows, or changes the zone's role. The federation's log
             gets no record of it.
         warnings: for the caller, if the call succeeds.
+        charges: set by a dry run, to collect what the call adds to quotas, even if they refuse it.
     """
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
         *("_level", "_views", "author", "effect", "long_work", "reader", "servers", "warnings"),
-        *("_membership", "replicates"),
+        *("_membership", "charges", "replicates"),
     )
 
     def __init__(
@@ -159,6 +164,7 @@ class Call:
         self.effect: Effect | None = None
         self.long_work: LongWork | None = None
         self.warnings: Sequence[str] = ()
+        self.charges: list[Charge] | None = None
         self._views: dict[tuple[type[PoolObject], int], PoolObject | None] = {}
 
     def again(self) -> Call:
@@ -174,7 +180,7 @@ class Call:
             level=self._level,
             member=self._membership,
         )
-        copy.long_work = self.long_work
+        copy.long_work, copy.charges = self.long_work, self.charges
         return copy
 
     def sliced(

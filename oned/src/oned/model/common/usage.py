@@ -36,6 +36,8 @@ def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True
     if not any(usage.values()):
         return
     call, accounts = draft.call, list(_accounts(draft, uid, gid, usage))
+    if call.charges is not None:
+        call.charges.append((uid, gid, usage))
     if check and max(usage.values()) > 0:
         for owner, holder, quotas in accounts:
             if reason := quotas.refusal(usage, holder.load_defaults(call.reader) or Quotas()):

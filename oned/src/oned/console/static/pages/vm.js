@@ -132,8 +132,3 @@ function snapshots(page, it) {
     it.snapshots.length ? table(columns, it.snapshots) : h("p.muted", "None. A snapshot saves the memory and disks of a running VM."),
   ];
 }
-
-// A menu closes when anything is clicked, and on Escape.
-const closeMenus = (except) => document.querySelectorAll("details.menu[open]").forEach((it) => it !== except && (it.open = false));
-addEventListener("click", ({ target }) => closeMenus(target.closest("summary")?.parentNode));
-addEventListener("keydown", ({ key }) => key === "Escape" && closeMenus());

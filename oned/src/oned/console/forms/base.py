@@ -1,0 +1,105 @@
+"""The interface of a form."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from functools import cached_property
+from typing import ClassVar, TypeAlias
+
+from oned.console.forms.fields import Field, Refused
+from oned.console.viewer import Viewer
+from oned.template import Template, types
+
+FORMS: dict[str, type[Form]] = {}
+"""Every form that was imported, by name."""
+
+_ID = types.Integer(-1)
+
+
+class ApiCall:
+    """A write method, and its parameters after the session."""
+
+    def __init__(self, method: str, *parameters: str | int | tuple[int, ...]) -> None:
+        self.method, self.parameters = method, parameters
+
+
+Send: TypeAlias = Callable[[ApiCall], Awaitable[int]]
+
+
+class Form:
+    """One thing that a user can do. Its methods raise ``Failure`` to say why it cannot be done.
+
+    Args:
+        viewer: the user.
+        oid: the object to act on, or -1.
+        item: a part of it, such as a disk, or -1.
+        typed: the answers so far, as they were typed.
+
+    Attributes:
+        NAME: by which pages ask for it.
+        TITLE: of its dialog and submit button.
+        WARNING: what the user is asked to accept first, if it stops or destroys anything.
+        REHEARSES: whether any server can decide its call in a dry run, and cheaply.
+    """
+
+    NAME: ClassVar[str]
+    TITLE: ClassVar[str]
+    WARNING: ClassVar[str] = ""
+    REHEARSES: ClassVar[bool] = True
+
+    def __init_subclass__(cls) -> None:
+        if "NAME" in vars(cls):
+            former = FORMS.setdefault(cls.NAME, cls)
+            assert former is cls, f"{former.__name__} has the name {cls.NAME} too"
+
+    def __init__(self, viewer: Viewer, oid: int, item: int, typed: Mapping[str, str]) -> None:
+        self.viewer, self.id, self.item, self.typed = viewer, oid, item, typed
+
+    def fields(self) -> Iterable[Field]:
+        """Return the questions. They may depend on ``typed``."""
+        return ()
+
+    def call(self) -> ApiCall:
+        """Build the call from ``values``. In a dry run, required ones may still be empty."""
+        raise NotImplementedError
+
+    async def follow_up(self, answer: int, send: Send) -> list[str]:  # noqa: ARG002
+        """Make further calls, and return notes on them. A failover may repeat these calls."""
+        return []
+
+    def warning(self) -> str:
+        return self.WARNING
+
+    def notes(self) -> list[str]:
+        """Return what the user should know before they submit it."""
+        return []
+
+    @cached_property
+    def asked(self) -> dict[str, Field]:
+        return {field.name: field for field in self.fields()}
+
+    @cached_property
+    def values(self) -> dict[str, str]:
+        """The answers as the API takes them; empty for a field that was left empty."""
+        return {name: it.read(self.typed.get(name, it.preset)) for name, it in self.asked.items()}
+
+    def number(self, name: str) -> int:
+        """Return an answer that is an ID or a count; -1 if it is empty or was not asked for."""
+        try:
+            return _ID.parse(self.values.get(name) or "-1")
+        except types.BadValue:
+            raise Refused(name, f"{self.asked[name].label} must be an ID") from None
+
+    def flag(self, name: str) -> bool:
+        return types.BOOLEAN.read(self.values.get(name, ""), default=False)
+
+    def given(self, *names: str) -> dict[str, str]:
+        """Return those of these answers that are not empty."""
+        return {name: self.values[name] for name in names if self.values.get(name)}
+
+    def template(self, *names: str) -> Template:
+        """Return ``given`` as attributes."""
+        template = Template()
+        for name, value in self.given(*names).items():
+            template.add(name, value)
+        return template

@@ -1,0 +1,111 @@
+"""Runs a call's real handler on this server's tables, and commits nothing."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from decimal import Decimal
+
+from oned.agent.protocol import Query, Result
+from oned.console.forms import plain
+from oned.console.forms.base import ApiCall
+from oned.console.viewer import Viewer
+from oned.console.views.base import Json
+from oned.errors import ProposalError, TemplateError
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import quotas
+from oned.model.calls.call import Call, Charge
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.common import usage_rows
+from oned.model.tables.orders import Target
+from oned.transactions import slicing, templates
+from oned.transactions.changes import check_zone
+from oned.transactions.readers import Current
+
+_ALWAYS_SHOWN = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
+
+
+@dataclass
+class Verdict:
+    """What would happen now. Without a failure, the real call may still be refused."""
+
+    failure: Failure | None = None
+    warnings: Sequence[str] = ()
+    charges: Sequence[Charge] = ()
+
+
+class _NeedsHost(Exception):
+    """The decision depends on a host's answer."""
+
+
+class _WithoutHosts(Current):
+    def ask(self, _target: Target, _query: Query) -> Result:
+        raise _NeedsHost
+
+
+async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
+    services, method = viewer.services, viewer.api.registry.get(wanted.method)
+    if method.at_master and services.membership.is_slave:
+        return Verdict()
+    arguments = method.bind(wanted.parameters)
+    for position in templates.parse_short(method, arguments):
+        arguments[position] = await templates.parse_long(arguments[position])
+
+    async def attempt(call: Call) -> Verdict:
+        call.reader, call.charges, failure = _WithoutHosts(services), [], None
+        try:
+            services.check_level(method)
+            check_zone(services, method)
+            method.handler(call, *arguments)
+        except (_NeedsHost, ProposalError):
+            pass
+        except Failure as error:
+            failure = error
+        except TemplateError as error:
+            failure = internal_error(str(error))
+        return Verdict(failure, call.warnings, call.charges)
+
+    return await slicing.read(services, method.name, viewer.caller, attempt)
+
+
+def quota_use(viewer: Viewer, charges: Sequence[Charge]) -> list[Json]:
+    """Describe what the charges add, each against the quota that has the least room for it."""
+    totals: dict[tuple[quotas.Holder, str, int], quotas.Usage] = {}
+    for uid, gid, usage in charges:
+        for owner in ((quotas.USERS, "user", uid), (quotas.GROUPS, "group", gid)):
+            total = totals.setdefault(owner, Counter())
+            for metric, amount in usage.items():
+                total[metric] += amount
+    tightest: dict[str, Json] = {}
+    for (holder, word, oid), usage in totals.items():
+        with suppress(Failure):  # The user may not see these quotas.
+            for row in _rows(viewer, holder, word, oid, usage):
+                tightest[row["name"]] = min(tightest.get(row["name"], row), row, key=_room)
+    return list(tightest.values())
+
+
+def _room(row: Json) -> float:
+    return float("inf" if row["limit"] is None else row["limit"] - row["used"])
+
+
+def _rows(
+    viewer: Viewer, holder: quotas.Holder, word: str, oid: int, usage: quotas.Usage
+) -> Iterator[Json]:
+    if oid <= ONEADMIN:
+        return
+    viewer.read(f"one.{word}.info", oid)
+    reader = viewer.services.database.reader
+    own = usage_rows.joined(reader, holder, oid, holder.table.body(reader, oid))
+    for need in own.needs(usage, holder.load_defaults(reader) or quotas.Quotas()):
+        limit = Decimal(need.limit)
+        if limit >= 0 or (not need.key and need.metric in _ALWAYS_SHOWN):
+            yield {
+                "name": plain.quota_name(need.item, need.key, need.metric),
+                "holder": word,
+                "is_size": plain.is_size(need.metric),
+                "used": float(need.used),
+                "more": float(need.more),
+                "limit": float(limit) if limit >= 0 else None,
+            }

@@ -1,0 +1,51 @@
+"""The actions of ``one.vm.action``, and the retry of a failed operation."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from oned.console.forms.base import ApiCall, Form
+from oned.resources.vms.methods import actions
+
+_RETRY = 2
+_SHUTS_DOWN = "The guest is asked to shut down."
+_UNSAVED = "The guest gets no chance to save its data."
+_DELETES = "This deletes the VM and its non-persistent disks for good."
+
+_TEXTS = {
+    "hold": ("Hold", ""),
+    "release": ("Release", ""),
+    "resume": ("Start", ""),
+    "resched": ("Reschedule", ""),
+    "unresched": ("Cancel rescheduling", ""),
+    "poweroff": ("Power off", f"{_SHUTS_DOWN} The VM keeps its disks and its host."),
+    "poweroff-hard": ("Force off", f"This cuts the power. {_UNSAVED}"),
+    "reboot": ("Reboot", "The guest is asked to restart. Its services stop meanwhile."),
+    "reboot-hard": ("Reset", f"This restarts the VM at once. {_UNSAVED}"),
+    "suspend": ("Suspend", "The guest stops running. Its memory is saved on its host."),
+    "stop": ("Stop", "The guest stops running. Its memory is saved, and it leaves its host."),
+    "undeploy": ("Undeploy", f"{_SHUTS_DOWN} The VM keeps its disks, and leaves its host."),
+    "undeploy-hard": ("Force undeploy", f"The VM stops, and leaves its host. {_UNSAVED}"),
+    "terminate": ("Terminate", _DELETES),
+    "terminate-hard": ("Force terminate", f"{_DELETES} {_UNSAVED}"),
+}
+
+
+class _Action(Form):
+    ACTION: ClassVar[str]
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.action", self.ACTION, self.id)
+
+
+for _name in actions.names():
+    _title, _warning = _TEXTS.get(_name, (_name.capitalize(), "This may interrupt the guest."))
+    _facts = {"NAME": f"vm-{_name}", "ACTION": _name, "TITLE": _title, "WARNING": _warning}
+    type(_title, (_Action,), _facts)
+
+
+class Retry(Form):
+    NAME, TITLE = "vm-retry", "Retry"
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.recover", self.id, _RETRY)

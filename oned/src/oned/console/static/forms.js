@@ -1,0 +1,189 @@
+// Shows the server's forms, with what a submit would do, and submits each exactly once.
+
+import { notice } from "./actions.js";
+import { live, request } from "./connection.js";
+import { drawField, valueOf } from "./controls.js";
+import { h, patch } from "./dom.js";
+import { MB, bytes, count } from "./format.js";
+import { meter } from "./widgets.js";
+
+const TYPING_MS = 250;
+const RESEND_PAUSE_MS = 400;
+const ANSWER_MS = 15000;
+/** After this long nothing is sent again: nobody expects a VM to stop minutes after the click. */
+const RESEND_MS = 30000;
+const INQUIRY_MS = 600000;
+
+const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+const isUnreachable = ({ status }) => status === 0 || status === 503;
+const filled = ({ form, id, item, values = {} }) =>
+  ({ form, id, item, values: Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)])) });
+
+/** Resolves to a form's title, fields, warning, notes and quotas, and its refusal if it has one. */
+export async function describe(target) {
+  const started = Date.now();
+  let answer;
+  while (isUnreachable((answer = await request("POST", "form", filled(target), 3000))) && Date.now() - started < RESEND_MS) await pause(RESEND_PAUSE_MS);
+  return answer.ok ? answer : { title: "Not available", fields: [], notes: [], quotas: [], isMissing: true, refusal: { text: answer.error } };
+}
+
+/**
+ * Carry out a form, also across a failover. Resolves to { ok, id, notes } or { error, field, is_unknown }.
+ * `waiting(text)` is told why it takes longer.
+ */
+export async function submit(target, waiting = () => {}) {
+  const random = [...crypto.getRandomValues(new Uint8Array(8))].map((it) => it.toString(16).padStart(2, "0")).join("");
+  const [key, level, started] = [`${live.now()}-${random}`, live.level, Date.now()];
+  let mayBeDone = false;
+  for (;;) {
+    const elapsed = Date.now() - started;
+    const attempt = !mayBeDone ? "first" : elapsed < RESEND_MS ? "repeat" : "inquiry";
+    const answer = await request("POST", "submit", { ...filled(target), key, level, attempt }, ANSWER_MS);
+    if (answer.ok && !answer.error) return answer;
+    const canRetry = answer.can_retry || isUnreachable(answer);
+    if (!canRetry) return { ...answer, ok: false, is_unknown: answer.is_unknown || (mayBeDone && !answer.ok) };
+    mayBeDone ||= answer.is_unknown || answer.status === 0;
+    if (Date.now() - started > (mayBeDone ? INQUIRY_MS : RESEND_MS)) return { ...answer, ok: false, is_unknown: mayBeDone };
+    waiting(mayBeDone ? "The answer was lost. Finding out what happened; nothing is done twice." : "Waiting for the zone to have a leader…");
+    await pause(RESEND_PAUSE_MS);
+  }
+}
+
+/** Submit with a notice of the outcome. `isShown(answer)` says that the form shows a refusal itself. */
+async function run(title, target, { waiting, isShown } = {}) {
+  let pending;
+  const answer = await submit(target, (text) => {
+    pending ??= notice("warn", title);
+    pending.show("warn", title, text);
+    waiting?.(text);
+  });
+  pending?.remove();
+  if (answer.ok) notice(answer.notes.length ? "warn" : "good", title, "Accepted.", ...answer.notes);
+  else if (!isShown?.()) notice("bad", title, answer.is_unknown && "The outcome is unknown.", answer.error);
+  return answer;
+}
+
+function quota({ name, holder, is_size, used, more, limit }) {
+  const amount = (number) => (is_size ? bytes(number * MB) : count(number));
+  const after = limit === null ? h("small", "no limit") : meter(used + more, limit, `${amount(used + more)} of the ${holder}'s ${amount(limit)}`);
+  return h("li", { "data-key": name }, h("span", name.charAt(0).toUpperCase() + name.slice(1)), h("b", `+${amount(more)}`), after);
+}
+
+let serial = 0;
+
+/** A form element that keeps itself current. `ended(answer, files)` follows a success; `cancel` adds a button. */
+function mount(target, described, { subject, ended, cancel }) {
+  const [element, prefix] = [h("form.generated", { novalidate: true }), `form${++serial}`];
+  const touched = new Set();
+  let [shown, refusal, status, isSending, asked, typing] = [described, described.refusal, "", false, 0];
+  const title = () => [shown.title, subject].filter(Boolean).join(": ");
+  const values = (fields) => Object.fromEntries(fields.map((it) => [it.name, valueOf(element, it)]));
+
+  function draw() {
+    const { fields, warning, notes, quotas } = shown;
+    const blamed = fields.find((it) => it.name === refusal?.field);
+    const isBlocked = shown.refusal && !fields.length;
+    const sections = [...new Set(fields.map((it) => it.section))].map((section) =>
+      h(section ? "fieldset" : "div.fields", { "data-key": section }, section && h("legend", section),
+        fields.filter((it) => it.section === section).map((it) =>
+          drawField({ ...it, value: String(target.values?.[it.name] ?? it.value) }, prefix, it === blamed && refusal.text))));
+    patch(element,
+      cancel && h("h2", title()),
+      warning && !isBlocked && h("p", { "data-key": "warning" }, warning),
+      sections,
+      !isBlocked && notes.map((note) => h("p.callout.info", { "data-key": "note" }, note)),
+      quotas.length > 0 && h("section.quota", h("h3", "Quota that this uses"), h("ul", quotas.map(quota))),
+      h("p.problem", { "data-key": "problem", role: "alert" }, !blamed && refusal?.text),
+      h("p.muted.status", { "data-key": "status", role: "status" }, status),
+      h("div.buttons", { "data-key": "buttons" },
+        cancel && h("button", { type: "button", autofocus: !fields.length, onclick: cancel }, isBlocked || isSending ? "Close" : "Cancel"),
+        !isBlocked && h(`button.${warning ? "danger" : "primary"}`, { "aria-disabled": isSending && "true" }, shown.title)));
+  }
+
+  async function refresh() {
+    const mine = ++asked;
+    const given = values(shown.fields.filter((it) => touched.has(it.name) && it.control !== "password"));
+    const answer = await describe({ ...target, values: { ...target.values, ...given } });
+    if (mine !== asked || answer.isMissing) return;
+    refusal = answer.refusal;
+    if (answer.fields.length) shown = answer; // A passing refusal must not take away what was typed.
+    draw();
+  }
+
+  element.addEventListener("input", ({ target: { name, tagName, type } }) => {
+    touched.add(name);
+    clearTimeout(typing);
+    if (!isSending) typing = setTimeout(refresh, tagName === "SELECT" || type === "checkbox" ? 0 : TYPING_MS);
+  });
+
+  element.addEventListener("submit", async (event) => {
+    event.preventDefault();
+    if (isSending) return;
+    clearTimeout(typing);
+    [isSending, refusal] = [true, null];
+    asked++;
+    const files = Object.fromEntries([...element.querySelectorAll("[type=file]")].map((it) => [it.name, it.files[0]]));
+    const given = values(shown.fields);
+    draw();
+    const waiting = (text) => {
+      status = text;
+      draw();
+    };
+    const answer = await run(title(), { ...target, values: given }, { waiting, isShown: () => element.isConnected });
+    [isSending, status] = [false, ""];
+    if (!answer.ok) refusal = { field: answer.field, text: answer.error };
+    draw();
+    if (answer.ok) ended(answer, files);
+    else element.querySelector("[aria-invalid]")?.focus();
+  });
+
+  draw();
+  return element;
+}
+
+let isOpening = false;
+
+/**
+ * Show a form in a dialog; one with nothing to ask or to tell is carried out at once. The target is
+ * { form, id, item, values }. Resolves to the answer, or to null if the dialog is closed first.
+ */
+export async function openForm(target, { subject, done } = {}) {
+  if (isOpening) return null; // a double click
+  isOpening = true;
+  const described = await describe(target);
+  const title = [described.title, subject].filter(Boolean).join(": ");
+  if (!described.fields.length && !described.warning && !described.refusal && !described.notes.length) {
+    setTimeout(() => (isOpening = false), 500);
+    const answer = await run(title, target);
+    if (answer.ok) done?.(answer, {});
+    return answer;
+  }
+  isOpening = false;
+  return new Promise((resolve) => {
+    const ended = (answer, files) => {
+      resolve(answer);
+      dialog.close();
+      done?.(answer, files);
+    };
+    const dialog = h("dialog", { "aria-label": title }, mount(target, described, { subject, ended, cancel: () => dialog.close() }));
+    dialog.addEventListener("close", () => {
+      dialog.remove();
+      resolve(null);
+    });
+    document.body.append(dialog);
+    dialog.showModal();
+  });
+}
+
+/** A button that opens a form. `options.label` names it for screen readers, where a row has many alike. */
+export const formButton = (label, target, options = {}) =>
+  h(`button.${options.style ?? ""}`, { type: "button", "data-key": `${target.form} ${label}`, "aria-label": options.label, onclick: () => openForm(target, options) }, label);
+
+/** A form within a page. It lives in `page.has` until the target changes. */
+export function pageForm(page, target, { subject, done }) {
+  const key = JSON.stringify(target);
+  if (page.has.form?.dataset.key === key) return h("div", { "data-key": key, "data-foreign": true });
+  const holder = (page.has.form = h("div", { "data-key": key, "data-foreign": true }, h("p.muted", "Loading…")));
+  describe(target).then((described) => holder.replaceChildren(mount(target, described, { subject, ended: done })));
+  return holder;
+}

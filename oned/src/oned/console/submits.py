@@ -1,0 +1,157 @@
+"""Describes a form to its page, and carries it out exactly once.
+
+The page gives each submit a key, and sends it again until it has an answer. The leader stores a
+receipt for the key with the change: see ``oned.resources.accounts.receipts``.
+"""
+
+from __future__ import annotations
+
+from importlib import import_module
+from pkgutil import iter_modules
+from typing import Annotated, Literal
+
+from msgspec import Meta, Struct
+
+from oned.api.channels.http_access import Refusal
+from oned.console import forms
+from oned.console.forms import dry_runs, plain
+from oned.console.forms.base import FORMS, ApiCall, Form
+from oned.console.forms.fields import Field, Refused
+from oned.console.viewer import Viewer, catch_up
+from oned.console.views.base import Id, Json
+from oned.model.calls import failures
+from oned.model.calls.failures import Code, Failure
+from oned.resources.accounts import receipts
+
+for _module in iter_modules(forms.__path__, f"{forms.__name__}."):
+    import_module(_module.name)
+
+_UNKNOWN = failures.UNKNOWN.partition("{")[0]
+_UNAVAILABLE = "Cannot process request"
+_NO_RECEIPT = "The answer was lost. Check whether it took effect before you try again."
+
+
+class Filled(Struct, forbid_unknown_fields=True):
+    """A form for the object ``id`` and its part ``item``, with the answers so far."""
+
+    form: str
+    id: Id = -1
+    item: Id = -1
+    values: dict[str, str] = {}
+
+
+class Submit(Filled, kw_only=True):
+    """A form to carry out.
+
+    Attributes:
+        attempt: ``repeat`` if an earlier one may have worked; ``inquiry`` only asks whether it has.
+        level: the zone's level before the first attempt. It may rise during the very failover.
+    """
+
+    key: Annotated[str, Meta(pattern=rf"^{receipts.KEY}\Z")]
+    attempt: Literal["first", "repeat", "inquiry"] = "first"
+    level: int = 0
+
+
+def _open(viewer: Viewer, filled: Filled) -> Form:
+    if filled.form not in FORMS:
+        raise Refusal(404, "The console has no such form")
+    return FORMS[filled.form](viewer, filled.id, filled.item, filled.values)
+
+
+async def describe(viewer: Viewer, filled: Filled) -> Json:
+    """Return a form's fields, and what would happen if it were submitted now."""
+    form = _open(viewer, filled)
+    shown: Json = {"title": form.TITLE, "fields": [], "warning": "", "notes": [], "quotas": []}
+    fields: list[Field] = []
+    try:
+        fields = list(form.asked.values())
+        shown |= {"fields": [each.describe() for each in fields], "warning": form.warning()}
+        shown["notes"] = form.notes()
+        call = form.call()
+        verdict = await dry_runs.decide(viewer, call) if form.REHEARSES else dry_runs.Verdict()
+        shown["notes"] += map(plain.words, verdict.warnings)
+        shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
+        failure = verdict.failure
+    except Failure as error:
+        failure = error
+    if failure is None or _is_premature(failure, refused := plain.explain(failure, fields), form):
+        return shown
+    return shown | {"refusal": {"field": refused.field, "text": refused.text}}
+
+
+def _is_premature(failure: Failure, refused: Refused, form: Form) -> bool:
+    """Whether a refusal may only be due to a field that the user has yet to fill in."""
+    fields = vars(form).get("asked", {})
+    empty = {
+        name
+        for name, field in fields.items()
+        if field.is_required and field.choices is None and not form.typed.get(name, field.preset)
+    }
+    if refused.field:
+        return refused.field in empty
+    return bool(empty) and failure.code is not Code.AUTHORIZATION and " state" not in failure.text
+
+
+async def carry_out(viewer: Viewer, submit: Submit) -> Json:
+    """Return the ID that the API answered, with notes; or else the ``error`` and its field.
+
+    With an error, ``is_unknown`` says that the form may have been carried out nevertheless, and
+    ``can_retry`` that the page should send it again.
+    """
+    form, answer = _open(viewer, submit), None
+
+    async def send(call: ApiCall) -> int:
+        return await viewer.write(call.method, *call.parameters)
+
+    try:
+        answer = await _send_once(form, submit)
+        return {"id": answer, "notes": await form.follow_up(answer, send)}
+    except Failure as failure:
+        is_unknown = failure.text.startswith(_UNKNOWN)
+        is_passing = is_unknown or (
+            failure.text.startswith(_UNAVAILABLE) and failure.text != failures.ZONE_DISABLED
+        )
+        refused = plain.explain(failure, vars(form).get("asked", {}).values())
+        if answer is not None and not is_passing:
+            return {"id": answer, "notes": [f"It was done only in part. {refused.text}"]}
+        is_unknown |= answer is not None or failure.text in {_NO_RECEIPT, receipts.TOO_OLD}
+        problem = {"error": refused.text, "field": refused.field}
+        return problem | {"is_unknown": is_unknown, "can_retry": is_passing}
+
+
+async def _send_once(form: Form, submit: Submit) -> int:
+    viewer = form.viewer
+    if submit.attempt != "first":
+        if not await catch_up(viewer.api):
+            raise failures.internal_error(failures.NO_LEADER)
+        reader = viewer.services.database.reader
+        if (answer := receipts.answer_to(reader, viewer.uid, submit.key)) is not None:
+            return answer
+    try:
+        call = await viewer.charged(_checked_call(form))
+    except Failure:
+        if submit.attempt != "first" and not _has_receipts(viewer, submit, at_master=True):
+            raise Refused("", _NO_RECEIPT) from None  # The first attempt may be the cause.
+        raise
+    at_master = viewer.api.registry.get(call.method).at_master
+    has_receipt = _has_receipts(viewer, submit, at_master=at_master)
+    if submit.attempt != "first" and not has_receipt:
+        raise Refused("", _NO_RECEIPT)
+    if submit.attempt == "inquiry":
+        raise Refused("", "The zone had no leader for too long, and nothing was changed.")
+    return await viewer.write(call.method, *call.parameters, key=submit.key if has_receipt else "")
+
+
+def _has_receipts(viewer: Viewer, submit: Submit, *, at_master: bool) -> bool:
+    is_remote = at_master and viewer.services.membership.is_slave
+    return submit.level >= receipts.RECEIPTS.level and not is_remote
+
+
+async def _checked_call(form: Form) -> ApiCall:
+    if unknown := form.typed.keys() - form.asked.keys():
+        raise Refused("", f"This form does not ask for {min(unknown)[:40]}")
+    for name, field in form.asked.items():
+        if field.is_required and not form.values[name]:
+            raise Refused(name, "Fill in this field")
+    return form.call()

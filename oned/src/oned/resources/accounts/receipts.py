@@ -1,0 +1,92 @@
+"""Receipts for the console's calls, which let a page send one again after losing its answer.
+
+A receipt is written in the log entry of the call's own change, so a zone has both or neither.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import DELETED, Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Method
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+KEY = r"[0-9]{10}-[0-9a-f]{16}"
+"""The time of the first attempt and a random part, so that keys sort by age."""
+
+KEPT = 128
+"""Receipts that are stored for a user. A key that is older than all of them is refused."""
+
+TOO_OLD = "This request is too old to tell whether it was carried out. Check, and send a new one"
+
+
+class Receipts(NamedTuple):
+    """A user's answers by key, as JSON. The keys up to ``horizon`` have been dropped."""
+
+    uid: int
+    horizon: str = ""
+    body: str = "{}"
+
+
+RECEIPTS = Table("user_receipts", Receipts, level=Level.SAFEGUARDS)
+
+
+class AlreadyDone(Exception):
+    """Ends a repeated call before its handler and its hooks run."""
+
+    def __init__(self, answer: int) -> None:
+        super().__init__()
+        self.answer = answer
+
+
+def answer_to(reader: Reader, uid: int, key: str) -> int | None:
+    """Return the ID that the call with this key answered, or None if it has changed nothing.
+
+    Raises:
+        Failure: its receipt may have been dropped.
+    """
+    row = RECEIPTS.get(reader, uid) or Receipts(uid)
+    answer: int | None = json.loads(row.body).get(key)
+    if answer is None and key <= row.horizon:
+        raise action_error(TOO_OLD)
+    return answer
+
+
+def once(method: Method, key: str) -> Method:
+    """Return a write method that takes effect at most once for this key."""
+
+    def handle(call: Call, *arguments: Any) -> Any:
+        call.require(RECEIPTS.level, "A receipt")
+        if (earlier := answer_to(call.reader, call.author.uid, key)) is not None:
+            raise AlreadyDone(earlier)
+        answer = method.handler(call, *arguments)
+        if call.changes:  # Other answers than IDs may be secrets.
+            _record(call, key, answer if isinstance(answer, int) else -1)
+        return answer
+
+    return replace(method, handler=handle)
+
+
+def _record(call: Call, key: str, answer: int) -> None:
+    draft, uid = Draft(call), call.author.uid
+    row = draft.get(RECEIPTS, uid) or Receipts(uid)
+    answers, horizon = json.loads(row.body) | {key: answer}, row.horizon
+    if len(answers) > KEPT:
+        del answers[oldest := min(answers)]
+        # A key from the future must not refuse the calls that have yet to be made.
+        horizon = max(horizon, min(oldest, f"{call.now + 1:010}"))
+    draft.put(RECEIPTS, Receipts(uid, horizon, json.dumps(answers, separators=(",", ":"))))
+    call.changes += draft.statements()
+
+
+@DELETED.of(User)
+def _forget(draft: Draft, user: User) -> None:
+    if draft.call.has(RECEIPTS.level) and draft.get(RECEIPTS, user.oid):
+        draft.delete(RECEIPTS, user.oid)
