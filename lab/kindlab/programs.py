@@ -24,6 +24,7 @@ PROGRAMS = {
 }
 # The linker drops debug information, so the compiler need not spend time on it.
 BUILD_FLAGS = ("-trimpath", "-gcflags=all=-dwarf=false")
+HELM_DEFAULTS = "helm.sh/helm/v3/pkg/chartutil"
 SAY_EVERY_SECONDS = 20
 
 
@@ -101,6 +102,8 @@ def build(packages: list[str]) -> None:
     major, minor, _ = KUBERNETES.removeprefix("v").split(".")
     version = {"gitVersion": KUBERNETES, "gitMajor": major, "gitMinor": minor}
     flags = "-s -w " + " ".join(f"-X k8s.io/component-base/version.{key}={value}" for key, value in version.items())
+    # As in Helm's own builds. Without these, `helm template` assumes Kubernetes 1.20.
+    flags += f" -X {HELM_DEFAULTS}.k8sVersionMajor={major} -X {HELM_DEFAULTS}.k8sVersionMinor={minor}"
     errors: list[str] = []
     with subprocess.Popen([go(), "build", "-v", *BUILD_FLAGS, "-ldflags", flags, "-o", f"{BIN}/", *packages],
                           cwd=SOURCE, env=environment(), stderr=subprocess.PIPE, text=True) as process:

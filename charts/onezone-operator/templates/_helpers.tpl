@@ -21,13 +21,22 @@ app.kubernetes.io/name: {{ include "onezone-operator.name" . }}-cleaner
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
-{{- define "onezone-operator.labels" -}}
+{{/* A version as a quoted label value: at most 63 characters, no "+" (which Flux appends), and an alphanumeric end. */}}
+{{- define "onezone-operator.labelValue" -}}
+{{- regexReplaceAll "[^A-Za-z0-9._-]" . "_" | trunc 63 | trimAll "._-" | quote -}}
+{{- end }}
+
+{{- define "onezone-operator.commonLabels" -}}
 {{ include "onezone-operator.selector" . }}
-app.kubernetes.io/component: operator
 app.kubernetes.io/part-of: opennebula
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "onezone-operator.labelValue" .Chart.AppVersion }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
+helm.sh/chart: {{ include "onezone-operator.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
+{{- end }}
+
+{{- define "onezone-operator.labels" -}}
+{{ include "onezone-operator.commonLabels" . }}
+app.kubernetes.io/component: operator
 {{- end }}
 
 {{- define "onezone-operator.serviceAccountName" -}}
@@ -50,6 +59,6 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 {{- if .image.digest -}}
 {{- printf "%s@%s" .image.repository .image.digest -}}
 {{- else -}}
-{{- printf "%s:%s" .image.repository (default .default .image.tag) -}}
+{{- printf "%s:%s" .image.repository (default (replace "+" "_" .default) .image.tag) -}}
 {{- end -}}
 {{- end }}

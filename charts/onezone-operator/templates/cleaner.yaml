@@ -5,9 +5,9 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: {{ include "onezone-operator.fullname" . }}-cleaner
-  namespace: {{ .Values.connectionCleaner.namespace }}
+  namespace: {{ .Values.connectionCleaner.namespace | quote }}
   labels:
-    {{- include "onezone-operator.labels" . | nindent 4 }}
+    {{- include "onezone-operator.commonLabels" . | nindent 4 }}
     app.kubernetes.io/component: cleaner
 spec:
   selector:

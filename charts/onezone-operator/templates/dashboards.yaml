@@ -6,6 +6,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "onezone-operator.fullname" $ }}-{{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "onezone-operator.labels" $ | nindent 4 }}
     {{- with $.Values.monitoring.dashboardLabels }}

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "onezone-operator.serviceAccountName" . }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "onezone-operator.labels" . | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "onezone-operator.fullname" . }}-test
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     app.kubernetes.io/name: {{ include "onezone-operator.name" . }}-test
     app.kubernetes.io/instance: {{ .Release.Name }}
