@@ -29,7 +29,7 @@ imagePullSecrets: []
 # pods in every namespace, kube-system included: its token is worth as much as the cluster.
 watchNamespaces: []
 
-# allowed: what OneZones, OneZoneBackups and OneZoneTasks may name. The operator acts with its own rights for everybody who
+# allowed: what OneZones and the other resources may name. The operator acts with its own rights for everybody who
 # may create them, so that everything else needs an entry here; * in an entry matches anything. ["*"] allows all.
 allowed:
   # allowed.images: images of servers, beside onedImage in every version.
@@ -68,6 +68,17 @@ allowed:
   # allowed.config: attributes in spec.config that could run a program or expose files: drivers (*_MAD, DEFAULT_AUTH), hooks,
   # paths such as DATASTORE_LOCATION, and VM_, IMAGE_ and DATASTORE_RESTRICTED_ATTR. Other attributes need no entry.
   config: []
+  # allowed.hosts: names and addresses of OneHosts, of their fence devices, and of the hosts in a OneDatastore's BRIDGE_LIST.
+  hosts: []
+  # allowed.imageSources: URLs, and paths on a datastore's host, that a OneImage may be copied from.
+  imageSources: []
+  # allowed.attributes: attributes of fixtures that only administrators of a zone can set, as <kind>/<NAME>=<word> or
+  # <kind>/<VECTOR>/<ITEM>=<word>: OneNetwork/BRIDGE=br0, OneTemplate/RAW/DATA=*. Each word of a value needs an entry.
+  attributes: []
+  # allowed.adoptions: existing objects of a zone that a fixture may adopt, as <kind>/<name>.
+  adoptions: []
+  # allowed.administrators: users that a OneUser may put into the group oneadmin.
+  administrators: []
 
 # abandonZones: OneZones, as <namespace>/<name>, that an upgrade may leave unmanaged; * matches anything. `helm upgrade`
 # fails if watchNamespaces or allowed would exclude any other zone that this release manages. ["*"] skips the check.

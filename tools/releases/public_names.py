@@ -176,7 +176,7 @@ def _kubernetes() -> Groups:
     yield "labels and annotations", marks
     for path in (ROOT / "crds").glob("*.yaml"):
         crd = yaml.safe_load(path.read_text())["spec"]
-        yield "kinds", (crd["names"]["plural"], *crd["names"]["shortNames"])
+        yield "kinds", (crd["names"]["plural"], *crd["names"].get("shortNames", ()))
         for version in crd["versions"]:
             kind = f"{version['name']}/{crd['names']['kind']}"
             yield f"columns {kind}", (each["name"] for each in version["additionalPrinterColumns"])

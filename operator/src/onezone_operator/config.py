@@ -85,6 +85,23 @@ class Allowed(BaseModel):
     config: Patterns = ()
     """Attributes in spec.config that could run a program or expose files, by name."""
 
+    hosts: Patterns = ()
+    """Names and addresses of OneHosts, of their fence devices, and of the hosts in a
+    OneDatastore's BRIDGE_LIST. Zones log in to them."""
+
+    image_sources: Patterns = ()
+    """URLs, and paths on a datastore's host, that a OneImage may be copied from."""
+
+    attributes: Patterns = ()
+    """Attributes of fixtures that only administrators of a zone can set, as kind/NAME=word or
+    kind/VECTOR/ITEM=word. Each word of a value needs an entry."""
+
+    adoptions: Patterns = ()
+    """Existing objects of a zone that a fixture may adopt, as kind/name."""
+
+    administrators: Patterns = ()
+    """Users that a OneUser may put into the group oneadmin."""
+
     @classmethod
     def everything(cls) -> Allowed:
         """No restriction: for clusters whose users are all administrators."""

@@ -26,6 +26,20 @@ BACKUP_PLURAL: Final = "onezonebackups"
 BACKUP_SINGULAR: Final = "onezonebackup"
 BACKUP_SHORT_NAME: Final = "ozb"
 
+FIXTURE_PLURALS: Final = {
+    f"One{noun}": f"one{noun.lower()}s"
+    for noun in ("Group", "User", "Cluster", "Host", "Datastore", "Network", "Image", "Template")
+}
+"""By kind, for the resources that declare an object of a zone."""
+
+FIXTURE_CATEGORY: Final = "onefixtures"
+
+FIXTURE_FINALIZER: Final = f"{GROUP}/delete-object"
+"""On a fixture whose deletionPolicy is Delete."""
+
+FIXTURE_MARK: Final = "ONEZONE_RESOURCE"
+"""The attribute by which an object of a zone names its fixture."""
+
 OPERATOR: Final = "onezone-operator"
 FIELD_MANAGER: Final = OPERATOR
 """Owner of every field that server-side apply writes."""

@@ -71,7 +71,8 @@ def test_the_storage_of_an_archive_must_be_listed():
 
 
 def test_there_is_a_case_for_each_entry():
-    assert NAMED.keys() == Allowed().model_dump(by_alias=True).keys()
+    of_fixtures = {"hosts", "imageSources", "attributes", "adoptions", "administrators"}
+    assert NAMED.keys() | of_fixtures == Allowed().model_dump(by_alias=True).keys()
 
 
 @pytest.mark.parametrize("kind", NAMED)

@@ -12,6 +12,8 @@ import yaml
 from pydantic import BaseModel
 
 from onezone_operator import naming
+from onezone_operator.models.fixture import AnyFixture, FixtureStatus
+from onezone_operator.models.fixture_kinds import FIXTURES
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.models.onezonebackup import (
     OneZoneBackup,
@@ -68,6 +70,7 @@ class Definition:
     columns: _Columns
     rules: tuple[tuple[str, str], ...] = ()
     scale: dict[str, str] | None = None
+    categories: tuple[str, ...] = (naming.CATEGORY,)
 
     @property
     def file_name(self) -> str:
@@ -166,7 +169,32 @@ BACKUP = Definition(
     ),
 )
 
-DEFINITIONS = (ONEZONE, BACKUP, TASK)
+
+def _define_fixture(model: type[AnyFixture]) -> Definition:
+    kind = model.__name__
+    return Definition(
+        kind=kind,
+        plural=naming.FIXTURE_PLURALS[kind],
+        singular=kind.lower(),
+        short_name="",
+        about=model,
+        spec=cast("type[BaseModel]", model.model_fields["spec"].annotation),
+        status=FixtureStatus,
+        columns=(
+            ("Zone", "string", ".spec.zoneRef.name", 0),
+            ("ID", "integer", ".status.id", 0),
+            ("State", "string", ".status.state", 0),
+            ("Ready", "string", '.status.conditions[?(@.type=="Ready")].status', 0),
+            ("Status", "string", ".status.message", 0),
+            ("Age", "date", ".metadata.creationTimestamp", 0),
+            ("Reason", "string", '.status.conditions[?(@.type=="Ready")].reason', 1),
+            ("Deletion", "string", ".spec.deletionPolicy", 1),
+        ),
+        categories=(naming.CATEGORY, naming.FIXTURE_CATEGORY),
+    )
+
+
+DEFINITIONS = (ONEZONE, BACKUP, TASK, *map(_define_fixture, FIXTURES.values()))
 FILE_NAME = ONEZONE.file_name
 
 
@@ -214,8 +242,8 @@ def build_crd(definition: Definition = ONEZONE) -> dict[str, Any]:
                 "listKind": f"{definition.kind}List",
                 "plural": definition.plural,
                 "singular": definition.singular,
-                "shortNames": [definition.short_name],
-                "categories": [naming.CATEGORY],
+                **({"shortNames": [definition.short_name]} if definition.short_name else {}),
+                "categories": list(definition.categories),
             },
             "scope": "Namespaced",
             "versions": [version],

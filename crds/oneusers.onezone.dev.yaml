@@ -1,0 +1,246 @@
+# Generated from the models of onezone-operator: change those, then `make crds`.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: oneusers.onezone.dev
+spec:
+  group: onezone.dev
+  names:
+    kind: OneUser
+    listKind: OneUserList
+    plural: oneusers
+    singular: oneuser
+    categories:
+    - opennebula
+    - onefixtures
+  scope: Namespaced
+  versions:
+  - name: v1alpha1
+    served: true
+    storage: true
+    schema:
+      openAPIV3Schema:
+        description: A user of a zone who logs in with a password.
+        type: object
+        properties:
+          apiVersion:
+            type: string
+          kind:
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: The user as it should be. What is absent is not enforced.
+            required:
+            - zoneRef
+            - passwordSecretRef
+            type: object
+            x-kubernetes-validations:
+            - message: 'zoneRef cannot be changed: delete the resource and create another'
+              rule: has(self.zoneRef) == has(oldSelf.zoneRef) && (!has(self.zoneRef) || self.zoneRef ==
+                oldSelf.zoneRef)
+            - message: 'name cannot be changed: delete the resource and create another'
+              rule: has(self.name) == has(oldSelf.name) && (!has(self.name) || self.name == oldSelf.name)
+            properties:
+              zoneRef:
+                description: The zone.
+                required:
+                - name
+                type: object
+                properties:
+                  name:
+                    description: Name of the OneZone.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+              name:
+                maxLength: 128
+                minLength: 1
+                type: string
+                description: The object's name in the zone; metadata.name when absent.
+              adopt:
+                default: false
+                description: Take over an existing object of this name. Without it, such an object is
+                  left alone.
+                type: boolean
+              deletionPolicy:
+                default: Keep
+                description: What happens to the object when this resource is deleted. Delete waits until
+                  nothing uses the object.
+                enum:
+                - Keep
+                - Delete
+                type: string
+              attributes:
+                description: 'Attributes of the object''s template, by name: a value, a map for a vector,
+                  a list for a repeated attribute, or [] for one that must be absent. Any value can be
+                  {secretKeyRef: {name, key}}.'
+                maxProperties: 256
+                type: object
+                additionalProperties:
+                  nullable: true
+                  x-kubernetes-preserve-unknown-fields: true
+              passwordSecretRef:
+                description: The password. A line break at its end is ignored.
+                required:
+                - name
+                type: object
+                properties:
+                  name:
+                    description: Name of the Secret.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  key:
+                    default: password
+                    description: The key.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+              group:
+                maxLength: 253
+                minLength: 1
+                type: string
+                description: The primary group. A new user is in the group users.
+              secondaryGroups:
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: set
+                description: All other groups of the user.
+                items:
+                  maxLength: 253
+                  minLength: 1
+                  type: string
+              enabled:
+                type: boolean
+                description: Whether the user can log in.
+          status:
+            description: Observed state of the object.
+            type: object
+            properties:
+              observedGeneration:
+                description: Generation of the spec that this describes.
+                type: integer
+              id:
+                type: integer
+                description: The object's ID in the zone.
+              state:
+                maxLength: 64
+                type: string
+                description: The object's state in the zone.
+              message:
+                description: What the resource waits for, why it is refused, or the zone's warnings.
+                maxLength: 1024
+                type: string
+              history:
+                maxLength: 64
+                type: string
+                description: Identifies the zone's database that id and creation refer to. A restore changes
+                  it.
+              creation:
+                description: Present while the object is being created.
+                required:
+                - attempts
+                - time
+                - lastID
+                type: object
+                properties:
+                  attempts:
+                    description: Calls that were not refused, and so may have created it.
+                    type: integer
+                  time:
+                    description: When the last one was made.
+                    format: date-time
+                    type: string
+                  lastID:
+                    description: The highest ID of this kind before the first one.
+                    type: integer
+              applied:
+                maxLength: 64
+                type: string
+                description: Identifies the versions of the spec and its Secrets that were last in force.
+                  A difference from those is drift.
+              normalized:
+                description: Values that the zone stores in another form, or encrypted, each with a keyed
+                  digest of both forms.
+                type: object
+                additionalProperties:
+                  maxLength: 64
+                  type: string
+              abandonTime:
+                format: date-time
+                type: string
+                description: When a deletion stops waiting for an unavailable zone, and keeps the object.
+              conditions:
+                description: Ready, Reconciled, Reconciling and Stalled.
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+                items:
+                  description: A Kubernetes status condition.
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - lastTransitionTime
+                  type: object
+                  properties:
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      type: string
+                    status:
+                      description: Whether it holds.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    reason:
+                      description: Why, in one word.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    message:
+                      description: Why, in a sentence, and what it waits for.
+                      maxLength: 32768
+                      type: string
+                    lastTransitionTime:
+                      description: When status last changed.
+                      format: date-time
+                      type: string
+                    observedGeneration:
+                      description: Generation of the spec that this describes.
+                      type: integer
+        required:
+        - spec
+    subresources:
+      status: {}
+    additionalPrinterColumns:
+    - name: Zone
+      type: string
+      jsonPath: .spec.zoneRef.name
+    - name: ID
+      type: integer
+      jsonPath: .status.id
+    - name: State
+      type: string
+      jsonPath: .status.state
+    - name: Ready
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+    - name: Status
+      type: string
+      jsonPath: .status.message
+    - name: Age
+      type: date
+      jsonPath: .metadata.creationTimestamp
+    - name: Reason
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      priority: 1
+    - name: Deletion
+      type: string
+      jsonPath: .spec.deletionPolicy
+      priority: 1

@@ -1,0 +1,14 @@
+apiVersion: onezone.dev/v1alpha1
+kind: OneNetwork
+metadata:
+  name: lab
+spec:
+  zoneRef: {name: zone}
+  clusters: [lab]
+  group: team
+  permissions: "640"
+  attributes:
+    VN_MAD: bridge
+    BRIDGE: br0
+  addressRanges:
+    - {ip: 10.213.0.100, size: 150}

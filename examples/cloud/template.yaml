@@ -1,0 +1,19 @@
+# Start a VM with `onetemplate instantiate tiny`.
+apiVersion: onezone.dev/v1alpha1
+kind: OneTemplate
+metadata:
+  name: tiny
+spec:
+  zoneRef: {name: zone}
+  group: team
+  permissions: "640"
+  attributes:
+    CPU: 0.1
+    MEMORY: 16
+    DISK:
+      - IMAGE: tiny
+    NIC:
+      - {NETWORK: lab, MODEL: virtio}
+    CONTEXT:
+      NETWORK: "YES"
+      SET_HOSTNAME: $NAME

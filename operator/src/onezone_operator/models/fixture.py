@@ -1,0 +1,149 @@
+"""What all fixtures have in common. A fixture is a resource that declares one object of a zone.
+
+``models.fixture_kinds`` has the kinds, and the package ``fixtures`` plans their changes.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Generic, Literal, TypeVar
+
+from pydantic import ConfigDict, Field
+
+from onezone_operator import naming
+from onezone_operator.models.base import Model, Moment, Text, map_list, rules, unchanged
+from onezone_operator.models.onezone import ConfigValue
+from onezone_operator.models.request import RequestMetadata, ZoneReference
+from onezone_operator.models.status import Condition
+
+ATTRIBUTES_MAX = 256
+
+ObjectName = Annotated[str, Field(min_length=1, max_length=128)]
+Reference = Annotated[str, Field(min_length=1, max_length=253)]
+"""The name of a fixture of the same zone, or else of an object in that zone."""
+References = Annotated[
+    list[Reference], Field(max_length=64, json_schema_extra={"x-kubernetes-list-type": "set"})
+]
+Attributes = Annotated[dict[str, ConfigValue], Field(max_length=ATTRIBUTES_MAX)]
+
+
+def immutable(*names: str) -> dict[str, Any]:
+    """Declare the fields of a spec that cannot change, in addition to its zone and name."""
+    return rules(*unchanged("delete the resource and create another", "zoneRef", "name", *names))
+
+
+class FixtureSpec(Model):
+    """The object as it should be. What is absent is not enforced."""
+
+    model_config = ConfigDict(json_schema_extra=immutable())
+
+    zone_ref: ZoneReference
+    """The zone."""
+
+    name: ObjectName | None = None
+    """The object's name in the zone; metadata.name when absent."""
+
+    adopt: bool = False
+    """Take over an existing object of this name. Without it, such an object is left alone."""
+
+    deletion_policy: Literal["Keep", "Delete"] = "Keep"
+    """What happens to the object when this resource is deleted. Delete waits until nothing uses
+    the object."""
+
+    attributes: Attributes = Field(default_factory=dict)
+    """Attributes of the object's template, by name: a value, a map for a vector, a list for a
+    repeated attribute, or [] for one that must be absent. Any value can be
+    {secretKeyRef: {name, key}}."""
+
+
+class OwnedSpec(FixtureSpec):
+    """The object as it should be. What is absent is not enforced."""
+
+    owner: Reference | None = None
+    """The user who owns it. A new object belongs to oneadmin."""
+
+    group: Reference | None = None
+    """Its group. A new object belongs to the group oneadmin."""
+
+    permissions: Annotated[str, Field(pattern="^[0-7]{3}$", max_length=3)] | None = None
+    """Three octal digits in quotes, for owner, group and others: use is 4, manage 2, admin 1."""
+
+
+class Creation(Model):
+    """Recorded before the call that creates the object, whose answer may get lost."""
+
+    attempts: int
+    """Calls that were not refused, and so may have created it."""
+    time: Moment
+    """When the last one was made."""
+    last_id: Annotated[int, Field(alias="lastID")]
+    """The highest ID of this kind before the first one."""
+
+
+class FixtureStatus(Model):
+    """Observed state of the object."""
+
+    observed_generation: int = 0
+    """Generation of the spec that this describes."""
+    id: int | None = None
+    """The object's ID in the zone."""
+    state: Annotated[str, Field(max_length=64)] | None = None
+    """The object's state in the zone."""
+    message: Text = ""
+    """What the resource waits for, why it is refused, or the zone's warnings."""
+    history: Annotated[str, Field(max_length=64)] | None = None
+    """Identifies the zone's database that id and creation refer to. A restore changes it."""
+    creation: Creation | None = None
+    """Present while the object is being created."""
+    applied: Annotated[str, Field(max_length=64)] | None = None
+    """Identifies the versions of the spec and its Secrets that were last in force. A difference
+    from those is drift."""
+    normalized: dict[str, Annotated[str, Field(max_length=64)]] = Field(default_factory=dict)
+    """Values that the zone stores in another form, or encrypted, each with a keyed digest of both
+    forms."""
+    abandon_time: Moment | None = None
+    """When a deletion stops waiting for an unavailable zone, and keeps the object."""
+    conditions: Annotated[list[Condition], Field(json_schema_extra=map_list("type"))] = Field(
+        default_factory=list
+    )
+    """Ready, Reconciled, Reconciling and Stalled."""
+
+
+class FixtureMetadata(RequestMetadata):
+    """Adds the finalizers."""
+
+    finalizers: list[str] = Field(default_factory=list)
+
+
+Spec_co = TypeVar("Spec_co", bound=FixtureSpec, covariant=True)
+
+
+class Fixture(Model, Generic[Spec_co]):
+    """A resource that declares one object of a zone. The name of a subclass is its kind."""
+
+    metadata: FixtureMetadata
+    spec: Spec_co
+    status: FixtureStatus = Field(default_factory=FixtureStatus)
+
+    @property
+    def kind(self) -> str:
+        return type(self).__name__
+
+    @property
+    def name(self) -> str:
+        return self.metadata.name
+
+    @property
+    def object_name(self) -> str:
+        return self.spec.name or self.metadata.name
+
+    @property
+    def is_deleted(self) -> bool:
+        """Whether its deletion has started."""
+        return self.metadata.deletion_timestamp is not None
+
+    @property
+    def has_finalizer(self) -> bool:
+        return naming.FIXTURE_FINALIZER in self.metadata.finalizers
+
+
+AnyFixture = Fixture[FixtureSpec]

@@ -1,0 +1,261 @@
+"""The kinds of fixtures. Their CRDs and reference page are generated from these classes."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import ConfigDict, Field
+
+from onezone_operator.models.base import ATOMIC, Model, SecretReference, map_list
+from onezone_operator.models.fixture import (
+    AnyFixture,
+    Attributes,
+    Fixture,
+    FixtureSpec,
+    OwnedSpec,
+    Reference,
+    References,
+    immutable,
+)
+
+_Address = Annotated[str, Field(min_length=1, max_length=45)]
+_Limit = Annotated[int, Field(ge=-2)] | None
+_CpuLimit = Annotated[float, Field(ge=-2)] | None
+
+
+class OneCluster(Fixture[FixtureSpec]):
+    """A cluster of a zone. Hosts, datastores and networks name the clusters that they are in."""
+
+
+class HostSpec(FixtureSpec):
+    """The host as it should be. Its name is the address at which the zone reaches it."""
+
+    cluster: Reference | None = None
+    """Its cluster. A new host is in the default cluster."""
+
+    driver: Literal["kvm", "qemu", "dummy"] | None = None
+    """Its IM_MAD and VM_MAD. A new host has kvm."""
+
+    state: Literal["Enabled", "Disabled", "Offline"] | None = None
+    """Disabled: it gets no new VMs. Offline: it is not monitored either."""
+
+
+class OneHost(Fixture[HostSpec]):
+    """A hypervisor of a zone."""
+
+
+class MemberSpec(OwnedSpec):
+    """The object as it should be. What is absent is not enforced."""
+
+    clusters: References | None = None
+    """All clusters that it is in. A new object is in the default cluster."""
+
+
+class DatastoreSpec(MemberSpec):
+    """The datastore as it should be. Its drivers are the attributes DS_MAD and TM_MAD."""
+
+    model_config = ConfigDict(json_schema_extra=immutable("type"))
+
+    type: Literal["Image", "System", "File", "Backup"] | None = None
+    """What it stores. A new datastore stores images."""
+
+
+class OneDatastore(Fixture[DatastoreSpec]):
+    """A datastore of a zone."""
+
+
+class AddressRange(Model):
+    """Consecutive addresses. Type and first addresses identify a range."""
+
+    type: Literal["IP4", "IP6", "IP6_STATIC", "IP4_6", "IP4_6_STATIC", "ETHER"] = "IP4"
+    """Which addresses a lease has."""
+
+    ip: _Address | None = None
+    """The first IPv4 address."""
+
+    ip6: _Address | None = None
+    """The first static IPv6 address."""
+
+    mac: Annotated[str, Field(pattern="^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$")] | None = None
+    """The first MAC address; the zone chooses one when absent."""
+
+    size: Annotated[int, Field(ge=1)]
+    """Number of addresses."""
+
+    attributes: Attributes = Field(default_factory=dict)
+    """Other items of the range, such as GATEWAY or PREFIX_LENGTH."""
+
+
+class NetworkSpec(MemberSpec):
+    """The network as it should be. Its driver is the attribute VN_MAD."""
+
+    address_ranges: (
+        Annotated[list[AddressRange], Field(max_length=256, json_schema_extra=ATOMIC)] | None
+    ) = None
+    """All its address ranges. Any other is removed once it has no leases."""
+
+
+class OneNetwork(Fixture[NetworkSpec]):
+    """A virtual network of a zone."""
+
+
+class ImageSpec(OwnedSpec):
+    """The image as it should be. A checksum of its source is the attribute SHA256."""
+
+    model_config = ConfigDict(
+        json_schema_extra=immutable("datastore", "source", "sizeMB", "format", "filesystem")
+    )
+
+    datastore: Reference
+    """The datastore that stores it."""
+
+    source: Annotated[str, Field(max_length=4096, pattern="^(/|https?://).+$")] | None = None
+    """An HTTP or HTTPS URL, or a path on the datastore's host. Absent: a new image is empty."""
+
+    size_mb: Annotated[Annotated[int, Field(ge=1)] | None, Field(alias="sizeMB")] = None
+    """Size of an empty image."""
+
+    format: Literal["raw", "qcow2"] | None = None
+    """Format of an empty image."""
+
+    filesystem: Literal["ext2", "ext3", "ext4", "xfs", "swap"] | None = None
+    """File system of an empty image."""
+
+    type: Literal["OS", "CDROM", "DATABLOCK", "KERNEL", "RAMDISK", "CONTEXT"] | None = None
+    """How VMs use it."""
+
+    persistent: bool | None = None
+    """Whether a VM's changes are kept in the image."""
+
+
+class OneImage(Fixture[ImageSpec]):
+    """An image of a zone."""
+
+
+class OneTemplate(Fixture[OwnedSpec]):
+    """A VM template of a zone. IMAGE in a DISK and NETWORK in a NIC can name a fixture."""
+
+
+class DatastoreQuota(Model):
+    """Limits in one datastore."""
+
+    name: Reference
+    """The datastore."""
+    images: _Limit = None
+    """Number of images."""
+    size_mb: Annotated[_Limit, Field(alias="sizeMB")] = None
+    """Their total size."""
+
+
+class NetworkQuota(Model):
+    """The limit in one network."""
+
+    name: Reference
+    """The network."""
+    leases: _Limit = None
+    """Number of addresses."""
+
+
+class ImageQuota(Model):
+    """The limit for one image."""
+
+    name: Reference
+    """The image."""
+    running_vms: Annotated[_Limit, Field(alias="runningVMs")] = None
+    """Number of VMs that use it."""
+
+
+_BY_NAME = Field(max_length=64, json_schema_extra=map_list("name"))
+
+
+class Quotas(Model):
+    """Limits of a group. -1 is the zone's default, and -2 is unlimited."""
+
+    vms: _Limit = None
+    """Number of VMs."""
+    cpu: _CpuLimit = None
+    """CPU of all VMs."""
+    memory_mb: Annotated[_Limit, Field(alias="memoryMB")] = None
+    """Memory of all VMs."""
+    running_vms: Annotated[_Limit, Field(alias="runningVMs")] = None
+    """Number of running VMs."""
+    running_cpu: Annotated[_CpuLimit, Field(alias="runningCPU")] = None
+    """CPU of the running VMs."""
+    running_memory_mb: Annotated[_Limit, Field(alias="runningMemoryMB")] = None
+    """Memory of the running VMs."""
+    system_disk_mb: Annotated[_Limit, Field(alias="systemDiskMB")] = None
+    """Size of all disks in system datastores."""
+    datastores: Annotated[list[DatastoreQuota], _BY_NAME] = Field(default_factory=list)
+    """Limits by datastore."""
+    networks: Annotated[list[NetworkQuota], _BY_NAME] = Field(default_factory=list)
+    """Limits by network."""
+    images: Annotated[list[ImageQuota], _BY_NAME] = Field(default_factory=list)
+    """Limits by image."""
+
+
+Creatable = Literal[
+    "VM", "IMAGE", "TEMPLATE", "DOCUMENT", "SECGROUP", "VROUTER", "VMGROUP", "BACKUPJOB"
+]
+
+
+class GroupSpec(FixtureSpec):
+    """The group as it should be. Users name the groups that they are in."""
+
+    quotas: Quotas | None = None
+    """Limits for all members together. -1 is the zone's default, and -2 is unlimited."""
+
+    may_create: (
+        Annotated[
+            list[Creatable],
+            Field(max_length=8, json_schema_extra={"x-kubernetes-list-type": "set"}),
+        ]
+        | None
+    ) = None
+    """What its members may create, as an ACL rule. A new group has no such rule."""
+
+
+class OneGroup(Fixture[GroupSpec]):
+    """A group of users of a zone, with its quotas."""
+
+
+class PasswordReference(SecretReference):
+    """A key of a Secret in the resource's namespace."""
+
+    key: Annotated[str, Field(min_length=1, max_length=253)] = "password"
+    """The key."""
+
+
+class UserSpec(FixtureSpec):
+    """The user as it should be. What is absent is not enforced."""
+
+    password_secret_ref: PasswordReference
+    """The password. A line break at its end is ignored."""
+
+    group: Reference | None = None
+    """The primary group. A new user is in the group users."""
+
+    secondary_groups: References | None = None
+    """All other groups of the user."""
+
+    enabled: bool | None = None
+    """Whether the user can log in."""
+
+
+class OneUser(Fixture[UserSpec]):
+    """A user of a zone who logs in with a password."""
+
+
+FIXTURES: dict[str, type[AnyFixture]] = {
+    each.__name__: each
+    for each in (
+        OneGroup,
+        OneUser,
+        OneCluster,
+        OneHost,
+        OneDatastore,
+        OneNetwork,
+        OneImage,
+        OneTemplate,
+    )
+}
+"""By kind, in the order in which they usually depend on each other."""
