@@ -1,5 +1,9 @@
 """``one.zone.*`` and ``one.system.*`` through a real server and pyone."""
 
+import asyncio
+import hashlib
+import xmlrpc.client
+
 import pyone
 import pytest
 from lxml import etree
@@ -29,6 +33,23 @@ async def test_system_version_and_config(one, as_user):
     await one("user.allocate", "alice", "secret", "core")
     masked = await as_user("alice:secret")("system.config")
     assert (masked.DB.BACKEND, masked.DB.PASSWD, masked.DB.PORT) == ("***", "***", 0)
+
+
+async def test_only_administrators_read_serveradmins_password(server, one, as_user):
+    async def credentials():
+        with xmlrpc.client.ServerProxy(f"http://127.0.0.1:{server.port}/RPC2") as proxy:
+            _, text, *_ = await asyncio.to_thread(proxy.one.serveradmin.info, "oneadmin:opennebula")
+        answer = etree.fromstring(text)
+        return answer.findtext("PASSWORD"), answer.findtext("PASSWORD_SHA256")
+
+    password, hashed = await credentials()
+    assert hashlib.sha256(password.encode()).hexdigest() == hashed
+    assert hashed == (await one("user.info", 1)).PASSWORD
+    await one("user.allocate", "alice", "secret", "core")
+    with pytest.raises(pyone.OneAuthorizationException, match="ADMIN USER"):
+        await as_user("alice:secret")("serveradmin.info")
+    await one("user.passwd", 1, "f" * 64)
+    assert await credentials() == ("", "f" * 64)
 
 
 async def test_the_zone_with_its_seed(one):

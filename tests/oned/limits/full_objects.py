@@ -436,6 +436,7 @@ def hooks(zone):
     hook, *_ = zone.several(lambda it: zone.admin("hook.allocate", f"NAME={it} {text}"), HOOKS_MAX)
     zone("document.update", zone("document.allocate", "NAME=d", 0), filler(), 1)
     zone.admin("hooklog.info", -1, -1, -1, 0)
+    zone.admin("serveradmin.info")
     with suppress(Refused):
         zone.admin("hook.retry", hook, 0)
     common(zone, "hook", hook, ADMIN)

@@ -6,12 +6,19 @@ import os
 from pathlib import Path
 
 from oned.config import DEFAULT_PATH, Config, Environment, load_config, load_environment
+from oned.config.environment import DEFAULT_VAR
 
 
 def default_path() -> Path:
     """Return the default path of oned.conf."""
     location = os.environ.get("ONE_LOCATION")
     return Path(location) / "etc" / "oned.conf" if location else DEFAULT_PATH
+
+
+def key_directory() -> Path:
+    """Return the directory in which OpenNebula's services look for their keys."""
+    location = os.environ.get("ONE_LOCATION")
+    return (Path(location) / "var" if location else DEFAULT_VAR) / ".one"
 
 
 def settings(path: Path) -> tuple[Config, Environment]:

@@ -187,6 +187,7 @@ READS = [
 ELSEWHERE = {
     "api/test_api_zones.py::system_version": "system.version",
     "api/test_api_zones.py::an_added_server_is_a_learner": "zone.addserver",
+    "api/test_api_zones.py::only_administrators_read_serveradmins": "serveradmin.info",
     "api/test_api_zones.py::delserver": "zone.delserver",
     "api/test_api_zones.py::resetserver_is_for_followers": "zone.resetserver",
     "api/test_api_zones.py::raftstatus_of_a_leader": "zone.raftstatus",

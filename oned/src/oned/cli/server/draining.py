@@ -7,6 +7,7 @@ import ssl
 import time
 import urllib.request
 from contextlib import suppress
+from http.client import HTTPException
 from typing import Any
 
 from oned.cli.client import Client, ClientError
@@ -62,13 +63,14 @@ def _host(address: str) -> str:
     return f"[{host}]" if ":" in host else host
 
 
-def local_status(admin: AdminSettings) -> dict[str, Any]:
+def local_status(admin: AdminSettings, *, seconds: float = 5) -> dict[str, Any]:
     """Return ``/status`` of the server on this machine; empty if it is not running."""
     try:
         url = f"http://{_host(admin.listen_address)}:{admin.port}/status"
-        with urllib.request.urlopen(url, timeout=5) as answer:
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(url, timeout=seconds) as answer:
             status: dict[str, Any] = json.load(answer)
-    except (OSError, ValueError):
+    except (OSError, ValueError, HTTPException):
         return {}
     return status
 

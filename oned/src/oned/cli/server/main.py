@@ -142,6 +142,22 @@ def drain(config_path: Path, seconds: float) -> int:
     return EXIT_FAILURE
 
 
+@oned.command("while-leading", context_settings={"allow_interspersed_args": False})
+@config_option
+@click.argument("command", nargs=-1, required=True)
+def while_leading(config_path: Path, command: tuple[str, ...]) -> int:
+    """Run COMMAND only while the server on this machine leads an active zone.
+
+    Run this on every server, and COMMAND runs once in the zone. It is stopped when the server
+    steps down or does not answer, and starts beside the next leader three seconds after its
+    election. If COMMAND ends by itself, this ends with its exit code. The unit opennebula-flow runs
+    OneFlow this way.
+    """
+    from oned.cli.server import leading  # noqa: PLC0415
+
+    return leading.run_while_leading(load_config(config_path.absolute(), os.environ).admin, command)
+
+
 @oned.command()
 @config_option
 def release(config_path: Path) -> None:

@@ -19,7 +19,7 @@ NAME = "serveradmin"
 ATTRIBUTE = "ONED_SERVICE_PASSWORD"
 """Row of ``system_attributes``."""
 
-_FIREEDGE_KEY_LENGTH = 32
+FIREEDGE_KEY_LENGTH = 32
 """Characters; with any other number FireEdge opens no console."""
 
 
@@ -43,4 +43,4 @@ def is_right(reader: Reader, given: str) -> bool:
 
 def fireedge_key(known: str) -> str:
     """The key that all FireEdges of a zone share, made from the services' password."""
-    return hashlib.sha256(f"fireedge_key:{known}".encode()).hexdigest()[:_FIREEDGE_KEY_LENGTH]
+    return hashlib.sha256(f"fireedge_key:{known}".encode()).hexdigest()[:FIREEDGE_KEY_LENGTH]

@@ -263,6 +263,38 @@ onezone.add_command(promote)
 onezone.add_command(serversync)
 
 
+@onezone.command("configure")
+@click.argument("programs", nargs=-1, type=click.Choice(["fireedge", "oneflow"]))
+@click.option(
+    "-c",
+    "--config",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="The oned.conf of the server on this machine  [default: /etc/one/oned.conf]",
+)
+@click.option(
+    "--open-events",
+    is_flag=True,
+    help="Also set HM_MAD in oned.conf to port 2101 on all addresses, for a FireEdge that uses the"
+    " floating IP. That port has no login: protect it with a firewall",
+)
+@click.option("--dry-run", is_flag=True, help="Only show what would change")
+@connected
+def configure(
+    session: Session, programs: tuple[str, ...], config: Path | None, **flags: bool
+) -> None:
+    """Write the settings and keys of FireEdge and OneFlow on this server, or of the one named.
+
+    The addresses in fireedge-server.conf and oneflow-server.conf in /etc/one are set, and other
+    settings are kept. The keys go to /var/lib/one/.one. A running service whose files changed is
+    restarted. Repeat this when an address or serveradmin's password has changed, and then run
+    "onezone serversync" on the other servers.
+    """
+    from oned.cli.programs.onezone.companions import command  # noqa: PLC0415 (slow to load)
+    from oned.cli.settings import default_path  # noqa: PLC0415
+
+    command.configure(session, programs, config or default_path(), **flags)
+
+
 @onezone.command("set")
 @argument("zoneid")
 @click.option("-k", "--keep", is_flag=True, help="Print a line for the shell, write no file")

@@ -10,8 +10,9 @@ import subprocess
 import tarfile
 import tempfile
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path, PurePosixPath
 
 import click
@@ -21,9 +22,11 @@ from oned.cli.command import ResourceCommand, argument
 from oned.cli.programs.onezone.shared_files import (
     FILES,
     FOLDERS,
+    KEY_MODE,
     ONED_CONF,
     OWN,
     OWN_HA,
+    SERVICE_KEYS,
     Change,
     File,
     changes,
@@ -75,7 +78,8 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
     stays. Services whose files changed are restarted. Never use it between zones of a federation.
 
     The SSH key for hosts, known_hosts and config in /var/lib/one/.ssh are replaced too, and kept
-    there as NAME.backup-TIME.
+    there as NAME.backup-TIME. So are the keys of FireEdge and OneFlow in /var/lib/one/.one, which
+    are kept in its folder backup-TIME.
     """
     from oned.cli.settings import default_path  # noqa: PLC0415 (loads what no other command needs)
     from oned.config import parse_config  # noqa: PLC0415
@@ -94,6 +98,8 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
         if change.path == ONED_CONF:
             parse_config(configuration(change.new), path=Path(f"{server}:/etc/one", ONED_CONF))
     differing = len(found) + _sync_ssh_files(server, dry_run=dry_run)
+    keys = _sync_service_keys(server, dry_run=dry_run)
+    differing += len(keys)
     if dry_run:
         for change in found:
             echo("\n".join(change.difference()))
@@ -102,9 +108,10 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
     if found:
         kept = write(directory, found)
         echo("\n".join(f"{change.path} replaced" for change in found))
-        echo(f"The files that were there are in {kept}.")
-        restart(services(found))
-    elif not differing:
+        if kept.exists():
+            echo(f"The files that were there are in {kept}.")
+    restart(services([*found, *keys]))
+    if not differing:
         echo(_SAME)
     if db:
         _renew_database(session)
@@ -127,6 +134,37 @@ def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
     for name in names:
         echo(f"{directory / name} {'differs' if dry_run else 'replaced'}")
     return len(names)
+
+
+def _sync_service_keys(server: str, *, dry_run: bool) -> list[Change]:
+    """Copy the other server's keys of FireEdge and OneFlow, and return those that differed."""
+    from oned.cli.settings import key_directory  # noqa: PLC0415 (as above)
+
+    directory = key_directory()
+    command = FETCH_SSH.format(directory=shlex.quote(str(directory)), names=" ".join(SERVICE_KEYS))
+    files = _fetch(server, str(directory), command)
+    keys = {name: file.content for name, file in files.items() if name in SERVICE_KEYS}
+    return install_keys(directory, keys, dry_run=dry_run)
+
+
+def install_keys(directory: Path, keys: Mapping[str, bytes], *, dry_run: bool) -> list[Change]:
+    """Write keys that only the owner of the state directory can read, and return the changes."""
+    owner, old = directory.parent.stat(), read(directory, keys)
+    found = [
+        Change(name, old.get(name), File(content, KEY_MODE))
+        for name, content in keys.items()
+        if old.get(name) != File(content, KEY_MODE)
+        or (directory / name).stat().st_uid != owner.st_uid
+    ]
+    if found and not dry_run:
+        if not directory.exists():
+            directory.mkdir(mode=0o700)
+            os.chown(directory, owner.st_uid, owner.st_gid)
+        write(directory, found, owner=owner)
+    for change in found:
+        echo(f"{directory / change.path} {'differs' if dry_run else 'written'}")
+    # A service need not restart for another mode or owner.
+    return [it for it in found if dry_run or it.old is None or it.old.content != it.new.content]
 
 
 def _backup_name() -> str:
@@ -207,8 +245,10 @@ def read(directory: Path, paths: Iterable[str]) -> dict[str, File]:
     return found
 
 
-def write(directory: Path, found: Iterable[Change]) -> Path:
+def write(directory: Path, found: Iterable[Change], *, owner: os.stat_result | None = None) -> Path:
     """Replace each file atomically, and return the directory with the previous files.
+
+    A file keeps its owner and mode, unless ``owner`` is given.
 
     Raises:
         CommandError: a file cannot be written. The earlier ones have been replaced.
@@ -218,21 +258,24 @@ def write(directory: Path, found: Iterable[Change]) -> Path:
     for change in found:
         path, temporary = directory / change.path, directory / f"{change.path}.new"
         try:
-            owner = (path if change.old else directory).stat()
+            owned = owner or (path if change.old else directory).stat()
             if change.old:
                 (kept / change.path).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(path, kept / change.path)
             path.parent.mkdir(parents=True, exist_ok=True)
-            temporary.touch(mode=0o600)
-            temporary.write_bytes(change.new.content)
-            os.chown(temporary, owner.st_uid, owner.st_gid)
-            temporary.chmod((change.old or change.new).mode)
+            temporary.unlink(missing_ok=True)
+            with open(temporary, "xb", opener=partial(os.open, mode=KEY_MODE)) as file:
+                file.write(change.new.content)
+                os.fchown(file.fileno(), owned.st_uid, owned.st_gid)
+                os.fchmod(file.fileno(), (change.new if owner else change.old or change.new).mode)
             temporary.replace(path)
         except OSError as error:
             temporary.unlink(missing_ok=True)
             raise CommandError(
                 f"{path} cannot be replaced: {error.strerror}. What was replaced is in {kept}"
             ) from None
+    with suppress(OSError):
+        kept.rmdir()  # only if it is empty
     return kept
 
 

@@ -28,10 +28,12 @@ FILES = {
     "sched.conf": "opennebula-scheduler",
     "econe.conf": "opennebula-econe",
     "oneflow-server.conf": "opennebula-flow",
+    "oneflow-server.env": "opennebula-flow",
     "onegate-server.conf": "opennebula-gate",
     "oneform-server.conf": "opennebula-form",
     "oneks-server.conf": "opennebula-oneks",
     "fireedge-server.conf": "opennebula-fireedge",
+    "fireedge-server.env": "opennebula-fireedge",
 }
 """Files below /etc/one in any version of OpenNebula, and the service that reads each."""
 
@@ -43,6 +45,15 @@ FOLDERS = {
     "ec2query_templates": "opennebula-econe",
     "fireedge": "opennebula-fireedge",
 }
+
+SERVICE_KEYS = {
+    "sunstone_auth": "opennebula-fireedge",
+    "fireedge_key": "opennebula-fireedge",
+    "oneflow_auth": "opennebula-flow",
+}
+"""Files in /var/lib/one/.one, and the service that reads each."""
+
+KEY_MODE = 0o600
 
 OWN = ("FEDERATION",)
 """The sections of oned.conf that are specific to one server."""
@@ -133,4 +144,5 @@ def changes(
 
 def services(found: Iterable[Change]) -> list[str]:
     """Return the services that these changes require restarting."""
-    return sorted({name for change in found if (name := service(change.path))})
+    names = (service(change.path) or SERVICE_KEYS.get(change.path) for change in found)
+    return sorted(set(filter(None, names)))

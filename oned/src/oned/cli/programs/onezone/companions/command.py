@@ -1,0 +1,162 @@
+"""``onezone configure``: writes the settings and keys of FireEdge and OneFlow."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from oned import textfiles
+from oned.cli.programs.onezone import serversync
+from oned.cli.programs.onezone.companions import yaml_text
+from oned.cli.programs.onezone.companions.programs import (
+    EVERYWHERE,
+    FIREEDGE_EVENT_PORT,
+    PROGRAMS,
+    Program,
+    Zone,
+)
+from oned.cli.programs.onezone.shared_files import SERVICE_KEYS, Change, File
+from oned.cli.programs.onezone.shared_files import services as services_of
+from oned.cli.settings import default_path, key_directory
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.session import Session
+from oned.config import load_config
+from oned.config.publisher import Arguments
+from oned.model.accounts import services
+from oned.server import service_files
+from oned.template import with_attributes
+
+
+def configure(
+    session: Session, names: Iterable[str], config_path: Path, *, open_events: bool, dry_run: bool
+) -> None:
+    """Write what the programs ``names`` need. Nothing is written before every file is decided.
+
+    Raises:
+        OnedError: a file cannot be read or edited, or serveradmin's password is unknown.
+    """
+    etc, keys = default_path().parent, key_directory()
+    for directory in (etc, keys.parent):
+        if not os.access(directory, os.W_OK):
+            raise CommandError(f"{directory} is missing or cannot be written: run this as root")
+    programs = [PROGRAMS[name] for name in dict.fromkeys(names)] or list(PROGRAMS.values())
+    present = {name: file.content for name, file in serversync.read(keys, SERVICE_KEYS).items()}
+    zone = _observe_zone(session, config_path, etc, present)
+    own: list[Change] = []
+    if open_events:
+        zone, own = _with_open_events(zone, config_path)
+    settings = _changes(etc, {k: v for it in programs for k, v in _files(it, zone, etc).items()})
+    secrets = {k: v for it in programs for k, v in it.keys(zone, present).items()}
+    for program in programs:
+        for warning in program.warnings(zone):
+            echo(f"Warning: {warning}.", err=True)
+    if dry_run:
+        for change in (*settings, *own):
+            echo("\n".join(change.difference()))
+    else:
+        _write(etc, settings)
+        _write(config_path.parent, own)
+        service_files.provide_forecasts(keys.parent)
+    changed = serversync.install_keys(keys, secrets, dry_run=dry_run)
+    if dry_run:
+        echo(f"Files that differ: {len(settings + own + changed)}. Nothing was changed.")
+        return
+    echo("The settings and keys are up to date.")
+    if "ONE_LOCATION" not in os.environ:
+        serversync.restart(services_of([*settings, *changed]))
+    if own:
+        echo("To open the event port: oned drain && systemctl restart opennebula")
+
+
+def _observe_zone(session: Session, config: Path, etc: Path, keys: Mapping[str, bytes]) -> Zone:
+    settings = load_config(config.absolute(), os.environ)
+    zone_id = session.zone_id()
+    zone = session.document("one.zone.info", zone_id)
+    paths = {it.stem: etc / f"{it.stem}.conf" for it in PROGRAMS.values()}
+    return Zone(
+        settings,
+        zone_id,
+        zone.findtext("NAME") or "",
+        zone.findtext("TEMPLATE/ENDPOINT") or "",
+        tuple(it.text or "" for it in zone.iterfind("SERVER_POOL/SERVER/ENDPOINT")),
+        _password(session, keys),
+        {stem: yaml_text.load(_text(path), str(path)) for stem, path in paths.items()},
+    )
+
+
+def _password(session: Session, keys: Mapping[str, bytes]) -> str:
+    """Return serveradmin's password: the zone's, or else the first valid one in a key file."""
+    answer = session.document("one.serveradmin.info")
+    candidates = [answer.findtext("PASSWORD") or ""]
+    for content in keys.values():
+        try:
+            line = textfiles.first_line(textfiles.decode(content))
+        except textfiles.NotText:
+            continue
+        candidates.append(line.removeprefix(f"{services.NAME}:"))
+    for each in filter(None, candidates):
+        if hashlib.sha256(each.encode()).hexdigest() == answer.findtext("PASSWORD_SHA256"):
+            return each
+    raise CommandError(
+        "serveradmin's password was changed or imported, and the zone has only its hash. Write"
+        f" serveradmin:PASSWORD into {key_directory() / 'sunstone_auth'}, and repeat this command."
+        " If it is lost, set a new one with 'oneuser passwd serveradmin --sha256'"
+    )
+
+
+def _text(path: Path) -> str:
+    try:
+        return textfiles.read_text(path)
+    except FileNotFoundError:
+        return ""
+    except OSError as error:
+        raise CommandError(f"{path} cannot be read: {error.strerror}") from None
+
+
+def _files(program: Program, zone: Zone, etc: Path) -> dict[str, str]:
+    """Return the text of a program's files in ``etc``."""
+    conf, env = etc / f"{program.stem}.conf", etc / f"{program.stem}.env"
+    wanted = {k: v for k, v in program.defaults().items() if k not in zone.settings[program.stem]}
+    wanted |= program.settings(zone)
+    files = {conf.name: yaml_text.with_settings(_text(conf), wanted, str(conf))}
+    if (tls := zone.config.api_tls) is not None and tls.authority is not None:
+        start = f"{program.authority_variable}="
+        lines = [line for line in _text(env).splitlines() if not line.startswith(start)]
+        files[env.name] = "\n".join([*lines, f'{start}"{tls.authority}"', ""])
+    return files
+
+
+def _with_open_events(zone: Zone, path: Path) -> tuple[Zone, list[Change]]:
+    """Return the zone with an event port on all addresses, and the change of oned.conf."""
+    events = zone.config.events
+    address = "::" if ":" in zone.host else EVERYWHERE
+    options = events.options._replace(address=address, port=FIREEDGE_EVENT_PORT)
+    if options == events.options:
+        return zone, []
+    section = f'HM_MAD = [ ARGUMENTS = "{Arguments().format(options)}" ]'
+    config = replace(zone.config, events=replace(events, options=options))
+    text = with_attributes(_text(path), section, ["HM_MAD"])
+    return replace(zone, config=config), _changes(path.parent, {path.name: text})
+
+
+def _changes(directory: Path, texts: Mapping[str, str]) -> list[Change]:
+    old = serversync.read(directory, texts)
+    new = {name: File(text.encode()) for name, text in texts.items()}
+    return [
+        Change(name, old.get(name), file)
+        for name, file in new.items()
+        if name not in old or old[name].content != file.content
+    ]
+
+
+def _write(directory: Path, changes: list[Change]) -> None:
+    if changes:
+        kept = serversync.write(directory, changes)
+        for change in changes:
+            echo(f"{directory / change.path} written")
+        if kept.exists():
+            echo(f"The files that were there are in {kept}.")

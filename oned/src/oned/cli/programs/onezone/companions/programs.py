@@ -1,0 +1,188 @@
+"""Decides the settings and keys that FireEdge and OneFlow need beside a server. No I/O."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Protocol
+from urllib.parse import urlsplit
+
+from oned.config import Config
+from oned.leader_hooks.addresses import named_addresses
+from oned.model.accounts import services
+
+EVERYWHERE = "0.0.0.0"  # noqa: S104
+FIREEDGE_EVENT_PORT = 2101
+"""FireEdge subscribes at this port of the zone's ENDPOINT, whatever its settings say."""
+
+ONEFLOW_PORT = 2474
+
+Settings = Mapping[str, object]
+
+
+@dataclass(frozen=True, slots=True)
+class Zone:
+    """What the programs must know about the zone.
+
+    Attributes:
+        config: oned.conf of the server on this machine.
+        endpoint: the zone's ENDPOINT.
+        servers: the endpoints of its servers.
+        password: that of serveradmin.
+        settings: what the programs' files contain now, by file name.
+    """
+
+    config: Config
+    zone_id: int
+    name: str
+    endpoint: str
+    servers: tuple[str, ...]
+    password: str
+    settings: Mapping[str, Settings]
+
+    @property
+    def host(self) -> str:
+        return urlsplit(self.endpoint).hostname or ""
+
+    @property
+    def api(self) -> str:
+        """The URL of the server on this machine. With TLS, its certificate may lack localhost."""
+        if self.config.api_tls is not None:
+            return self.endpoint
+        return f"http://{_reached_at(self.config.listen_address)}:{self.config.port}/RPC2"
+
+    @property
+    def events(self) -> str:
+        """The event port of the server on this machine."""
+        options = self.config.events.options
+        return f"tcp://{_reached_at(options.address)}:{options.port}"
+
+    @property
+    def leader_host(self) -> str:
+        """The floating IP, or else the host of the zone's ENDPOINT."""
+        hook = self.config.leader_hook
+        floating = named_addresses(hook.arguments.split()) if hook else ()
+        return str(floating[0].address.ip) if floating else self.host
+
+    @property
+    def credentials(self) -> bytes:
+        return f"{services.NAME}:{self.password}\n".encode()
+
+
+class Program(Protocol):
+    """One of OpenNebula's services.
+
+    Attributes:
+        stem: the name of its files in /etc/one, without ``.conf`` and ``.env``.
+        authority_variable: the variable that names the CA of the API's certificate.
+    """
+
+    stem: str
+    authority_variable: str
+
+    def defaults(self) -> Settings:
+        """The settings that it cannot start without. A user's values are kept."""
+
+    def settings(self, zone: Zone) -> Settings:
+        """The settings that follow from the zone."""
+
+    def keys(self, zone: Zone, present: Mapping[str, bytes]) -> Mapping[str, bytes]:
+        """Its files in /var/lib/one/.one, given those that are there."""
+
+    def warnings(self, zone: Zone) -> Iterator[str]:
+        """What keeps it from working, and how to change that."""
+
+
+class FireEdge:
+    """Runs beside every server."""
+
+    stem = "fireedge-server"
+    authority_variable = "NODE_EXTRA_CA_CERTS"
+
+    def defaults(self) -> Settings:
+        guacd = {"host": "localhost", "port": 4822}
+        return {"host": EVERYWHERE, "port": 2616, "auth": "opennebula", "guacd": guacd}
+
+    def settings(self, zone: Zone) -> Settings:
+        port = zone.settings[OneFlow.stem].get(":port", ONEFLOW_PORT)
+        return {
+            "one_xmlrpc": zone.api,
+            "subscriber_endpoint": zone.events,
+            "oneflow_server": f"http://{_reached_at(zone.leader_host)}:{port}",
+            "default_zone": {"id": zone.zone_id, "name": zone.name, "endpoint": zone.api},
+        }
+
+    def keys(self, zone: Zone, present: Mapping[str, bytes]) -> Mapping[str, bytes]:
+        key = present.get("fireedge_key", b"").strip()
+        if len(key) != services.FIREEDGE_KEY_LENGTH or not key.isascii():
+            key = services.fireedge_key(zone.password).encode()
+        return {"sunstone_auth": zone.credentials, "fireedge_key": key}
+
+    def warnings(self, zone: Zone) -> Iterator[str]:
+        options = zone.config.events.options
+        change = f"Change it with 'onezone update {zone.zone_id}'"
+        if urlsplit(zone.endpoint).scheme != zone.config.api_scheme:
+            yield (
+                f"FireEdge calls the zone's ENDPOINT '{zone.endpoint}', but the API serves"
+                f" {zone.config.api_scheme}. {change}"
+            )
+        elif len(zone.servers) > 1 and zone.endpoint in zone.servers:
+            yield (
+                f"FireEdge calls the zone's ENDPOINT {zone.endpoint}, and fails when that server"
+                f" does. {change} to the floating IP or localhost"
+            )
+        if options.port != FIREEDGE_EVENT_PORT or (
+            _is_loopback(options.address) and not _is_loopback(zone.host)
+        ):
+            yield (
+                f"FireEdge gets no live updates: it subscribes at {zone.host}, port"
+                f" {FIREEDGE_EVENT_PORT}, where HM_MAD in oned.conf does not listen. See"
+                " --open-events"
+            )
+
+
+class OneFlow:
+    """Runs beside the leader only."""
+
+    stem = "oneflow-server"
+    authority_variable = "SSL_CERT_FILE"
+
+    def defaults(self) -> Settings:
+        return {":host": "127.0.0.1", ":port": ONEFLOW_PORT}
+
+    def settings(self, zone: Zone) -> Settings:
+        wanted = {":one_xmlrpc": zone.api, ":subscriber_endpoint": zone.events}
+        host = zone.settings[self.stem].get(":host", "localhost")
+        if _is_loopback(str(host)) and not _is_loopback(zone.leader_host):
+            # The FireEdges of the other servers must reach it.
+            wanted[":host"] = "::" if ":" in zone.leader_host else EVERYWHERE
+        return wanted
+
+    def keys(self, zone: Zone, present: Mapping[str, bytes]) -> Mapping[str, bytes]:  # noqa: ARG002
+        return {"oneflow_auth": zone.credentials}
+
+    def warnings(self, zone: Zone) -> Iterator[str]:
+        if not zone.config.events.options.port:
+            yield "OneFlow gets no events: HM_MAD in oned.conf turns them off with '-p 0'"
+        if len(zone.servers) > 1 and _is_loopback(zone.leader_host):
+            yield (
+                "OneFlow runs on the leader, and the zone has no floating IP: only the FireEdge on"
+                " the leader shows services"
+            )
+
+
+PROGRAMS: Mapping[str, Program] = {"fireedge": FireEdge(), "oneflow": OneFlow()}
+
+
+def _reached_at(address: str) -> str:
+    """Return the host of a URL for a port of this machine that listens on ``address``."""
+    host = {EVERYWHERE: "127.0.0.1", "::": "::1"}.get(address, address)
+    return f"[{host}]" if ":" in host else host
+
+
+def _is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"

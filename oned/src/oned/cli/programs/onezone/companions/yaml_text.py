@@ -1,0 +1,69 @@
+"""Changes top-level settings of a YAML file, and keeps its comments and other settings."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+
+import yaml
+
+from oned.errors import ConfigError
+
+
+def load(text: str, name: str) -> dict[str, object]:
+    """Return the settings of the file ``name``.
+
+    Raises:
+        ConfigError: it is not a YAML mapping.
+    """
+    try:
+        settings = yaml.safe_load(text)
+    except yaml.MarkedYAMLError as error:
+        # Its own text quotes the line, which may hold a secret.
+        line = error.problem_mark.line + 1 if error.problem_mark else 1
+        raise ConfigError(f"{name}, line {line}: not valid YAML: {error.problem}") from None
+    except (yaml.YAMLError, ValueError, RecursionError):
+        raise ConfigError(f"{name} is not valid YAML") from None
+    if settings is not None and not isinstance(settings, dict):
+        raise ConfigError(f"{name} must consist of settings, as in 'name: value'")
+    return settings or {}
+
+
+def with_settings(text: str, wanted: Mapping[str, object], name: str) -> str:
+    """Return ``text`` with the ``wanted`` values. Missing settings are appended.
+
+    Raises:
+        ConfigError: the text is not a YAML mapping, or the edit would change another setting.
+    """
+    old = load(text, name)
+    changed = {key: value for key, value in wanted.items() if old.get(key) != value}
+    root = yaml.compose(text, yaml.SafeLoader)
+    for key, value in reversed(root.value if old else []):
+        if key.value in changed:
+            written = f": {_one_line(changed[key.value])}"
+            text = text[: key.end_mark.index] + written + text[_end(value, text) :]
+    for key, value in changed.items():
+        if key not in old:
+            text += "\n" if text and not text.endswith("\n") else ""
+            text += f"{key}: {_one_line(value)}\n"
+    try:
+        if load(text, name) == old | changed:
+            return text
+    except ConfigError:
+        pass
+    raise ConfigError(
+        f"{name} cannot be edited: write {', '.join(changed)} at the start of a line, without"
+        " anchors, braces around the file or '...' at its end"
+    )
+
+
+def _one_line(value: object) -> str:
+    return json.dumps(value, ensure_ascii=False)
+
+
+def _end(node: yaml.Node, text: str) -> int:
+    """Return where a value's text ends. The mark of a block lies after the following comments."""
+    if isinstance(node, yaml.CollectionNode) and not node.flow_style:
+        last = node.value[-1]
+        return _end(last[1] if isinstance(node, yaml.MappingNode) else last, text)
+    return len(text[: node.end_mark.index].rstrip())
