@@ -2732,8 +2732,8 @@ spec:
                       type: string
               conditions:
                 description: Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing,
-                  Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused and Hibernated;
-                  in an imported zone also Activated.
+                  Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated,
+                  Reconciled, Reconciling and Stalled; in an imported zone also Activated.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -2774,6 +2774,8 @@ spec:
                     observedGeneration:
                       description: Generation of the spec that this describes.
                       type: integer
+            default:
+              observedGeneration: 0
         x-kubernetes-validations:
         - rule: size(self.metadata.name) <= 40
           message: 'metadata.name may have 40 characters at most: names of pods and volumes are made from

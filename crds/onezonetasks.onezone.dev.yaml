@@ -173,7 +173,8 @@ spec:
                 maxLength: 1024
                 type: string
               conditions:
-                description: The condition Succeeded, which is Unknown until the request has finished.
+                description: Succeeded, which is Unknown until the request has finished; Reconciled, Reconciling
+                  and Stalled.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -246,6 +247,8 @@ spec:
                 pattern: ^[0-9a-z]{1,8}(-[0-9a-f]{8}){2}(\.[0-9]+)?$
                 type: string
                 description: 'Restore: the history in the archive that it was started with.'
+            default:
+              observedGeneration: 0
         required:
         - spec
     subresources:

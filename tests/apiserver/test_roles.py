@@ -47,8 +47,7 @@ def ask(lab: Lab, namespace: str, name: str, **spec: Any) -> None:
         task = lab.api.find(path)
         if task is None:
             return True  # deleted by its time to live
-        conditions = task.get("status", {}).get("conditions", [])
-        return any(each["status"] != "Unknown" for each in conditions)
+        return "completedAt" in task["status"]
 
     wait_until(is_finished, f"finished: {name}", 90)
 

@@ -30,7 +30,7 @@ def wait_until_taken(namespace: str, name: str) -> dict[str, Any]:
         if message not in seen:
             seen.add(message)
             kube.step(f"  backup {name}: {message}")
-        return any(each["status"] != "Unknown" for each in status.get("conditions") or [])
+        return "completedAt" in status
 
     kube.wait_until(f"backup {name} is over", is_over, timeouts.BACKUP)
     status = dict(backup(namespace, name)["status"])

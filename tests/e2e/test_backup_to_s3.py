@@ -71,7 +71,9 @@ def wait_until_failed(namespace: str, name: str) -> str:
 
     def words() -> str:
         status = backup(namespace, name).get("status") or {}
-        over = [each["status"] for each in status.get("conditions") or []]
+        over = [
+            each["status"] for each in status.get("conditions", []) if each["type"] == "Succeeded"
+        ]
         assert over != ["True"], "it succeeded"
         return str(status["message"]) if over == ["False"] else ""
 

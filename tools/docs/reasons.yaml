@@ -42,6 +42,15 @@ conditions:
   Hibernated:
     healthy: 'False'
     means: '`spec.hibernated` is set, and no server runs.'
+  Reconciled:
+    healthy: 'True'
+    means: The spec is in force. Every kind has this condition and the next two, and exactly one of them is True. See [GitOps](../how-to/gitops.md).
+  Reconciling:
+    healthy: 'False'
+    means: The spec is coming into force.
+  Stalled:
+    healthy: 'False'
+    means: The spec is refused, or cannot come into force until you correct something.
   Activated:
     healthy: 'True'
     means: An imported or restored zone manages its hosts. Other zones do not have this condition.
@@ -54,6 +63,9 @@ reasons:
   Active:
     means: The imported or restored zone is active.
     do: Nothing.
+  AddressPending:
+    means: The leader Service is a LoadBalancer, and has no address yet.
+    do: 'If it lasts, check that the cluster has a load balancer: `kubectl describe service ZONE`.'
   AllReady:
     means: All servers are ready.
     do: Nothing.
@@ -66,6 +78,12 @@ reasons:
   ApiCertificateMissing:
     means: There is no usable certificate for HTTPS; the message says why.
     do: 'Create the Secret that `tls.secretRef` names, or check cert-manager: [TLS](../how-to/tls.md).'
+  ArchiveFailing:
+    means: The leader cannot read or write `spec.archive`.
+    do: See [OneZoneArchiveFailing](../runbooks/OneZoneArchiveFailing.md).
+  ArchiveStarting:
+    means: The leader is writing the archive's first base, or reading where the archive ends.
+    do: Nothing.
   AsDesired:
     means: The zone matches its spec.
     do: Nothing.
@@ -240,6 +258,9 @@ reasons:
   Preview:
     means: A task shows what it would do.
     do: Read `status.preview`, then set `spec.confirm`.
+  ReferenceMissing:
+    means: A Secret or ConfigMap that the spec names does not exist, or lacks a key.
+    do: Create what the message names; the operator continues automatically.
   RolloutWaiting:
     means: An update waits until another server is healthy.
     do: 'If it lasts, look at that server, or set the old image again: [Upgrade](../how-to/upgrade.md#if-the-new-version-does-not-start).'
@@ -259,7 +280,7 @@ reasons:
     means: A server is down or not ready.
     do: '`kubectl onezone status ZONE`, then `kubectl describe pod SERVER`: [Troubleshooting](../how-to/troubleshooting.md).'
   ServerNotStarting:
-    means: The pod of a new server does not start.
+    means: The pod of a new server does not start, or any server has not started for ten minutes.
     do: 'The message says why, for example `Unschedulable`: [Scale a zone](../how-to/operate-on-kubernetes.md#scale).'
   ServerStarting:
     means: A server is starting.
@@ -291,6 +312,9 @@ reasons:
   StatefulSetTerminating:
     means: The StatefulSet is being recreated; pods keep running.
     do: Nothing.
+  StepFailed:
+    means: Kubernetes or the zone refused a call of the operator, which keeps retrying it.
+    do: Correct what the message names, such as a quota, an admission policy or a missing role.
   Suspended:
     means: '`spec.backup.suspend` is set.'
     do: To resume backups, set it to false.
@@ -307,6 +331,9 @@ reasons:
   Unknown:
     means: No server answers the operator.
     do: '`kubectl get pods -l onezone.dev/zone=ZONE`: see [Troubleshooting](../how-to/troubleshooting.md).'
+  Unreadable:
+    means: The operator cannot parse the OneZone, or may not read one of its objects. It does not manage the zone.
+    do: Correct the field or the role that the message names, and check that the CRDs are of the operator's release.
   UpToDate:
     means: Everything matches the spec.
     do: Nothing.

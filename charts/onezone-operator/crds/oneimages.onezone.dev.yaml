@@ -250,6 +250,8 @@ spec:
                     observedGeneration:
                       description: Generation of the spec that this describes.
                       type: integer
+            default:
+              observedGeneration: 0
         required:
         - spec
     subresources:

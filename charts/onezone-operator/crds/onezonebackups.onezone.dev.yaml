@@ -179,7 +179,8 @@ spec:
                 maxLength: 1024
                 type: string
               conditions:
-                description: The condition Succeeded, which is Unknown until the request has finished.
+                description: Succeeded, which is Unknown until the request has finished; Reconciled, Reconciling
+                  and Stalled.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -333,6 +334,8 @@ spec:
               verified:
                 description: Whether a server started successfully on the backup.
                 type: boolean
+            default:
+              observedGeneration: 0
         required:
         - spec
         x-kubernetes-validations:

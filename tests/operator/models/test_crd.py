@@ -66,8 +66,10 @@ def test_every_field_is_described_and_every_rule_has_a_message(definition):
 
 
 @every_kind
-def test_status_has_no_defaults(definition):
-    for path, node in walk(schema(definition)["properties"]["status"]):
+def test_status_has_no_defaults_but_that_nothing_was_observed(definition):
+    status = schema(definition)["properties"]["status"]
+    assert status.pop("default") == {"observedGeneration": 0}
+    for path, node in walk(status):
         assert "default" not in node, path
 
 

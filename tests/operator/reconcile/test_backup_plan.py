@@ -65,6 +65,7 @@ def build_taken(name, moment, *, good=True, verified=True, **spec):
         "lastTransitionTime": moment,
     }
     status = {
+        "observedGeneration": 1,
         "startedAt": moment,
         "completedAt": moment,
         "location": f"file:///backups/zone/{name}.bck",

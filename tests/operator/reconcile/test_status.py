@@ -49,6 +49,9 @@ def test_healthy_zone():
         "BackupReady": "Unknown",
         "Paused": "False",
         "Hibernated": "False",
+        "Reconciled": "True",
+        "Reconciling": "False",
+        "Stalled": "False",
     }
     assert (status.leader, status.term, status.ready_servers) == ("zone-0", 4, "3/3")
     assert status.observed_generation == 3

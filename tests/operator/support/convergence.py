@@ -151,6 +151,8 @@ def check_truth(world: World) -> None:
     """Check that the status does not report convergence too early."""
     if world.says_converged() and not world.is_converged():
         raise ViolationError(f"called converged: {world.zone().status.plan} {world.members}")
+    if world.says_in_force() and not world.is_converged():
+        raise ViolationError(f"called reconciled: {world.zone().status.plan} {world.members}")
     if world.says_in_sync() and not world.is_in_sync():
         raise ViolationError("pods of an older template are said to be of the present one")
 
@@ -164,12 +166,15 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
     # The PVC of a pod that is gone takes a moment more.
     for _ in range(world.pod_stays + 2):
         world.step()
+    if not world.says_in_force():
+        await world.run_pass()  # The servers have loaded a new API certificate by now.
     before = world.writes, world.calls
     for _ in range(IDLE_PASSES):
         await world.run_pass()
         world.step(2)
     assert (world.writes, world.calls) == before, "a zone at rest is written"
     assert world.is_as_desired()
+    assert world.says_in_force() or world.zone().spec.storage.storage_class_name
     assert {member.name for member in world.voters()} == names
     assert len(world.members) == wanted
     assert world.zones_made == 1
@@ -309,6 +314,9 @@ def _check_status(world: World) -> None:
         "BackupReady": "Unknown" if zone.spec.backup is None else "True",
         "Paused": "False",
         "Hibernated": "False",
+        "Reconciled": str(not zone.spec.storage.storage_class_name),
+        "Reconciling": "False",
+        "Stalled": str(bool(zone.spec.storage.storage_class_name)),
     }
     assert status.observed_generation == zone.metadata.generation
     assert (status.replicas, status.leader) == (zone.spec.replicas, world.leader)

@@ -195,10 +195,17 @@ class World(Backups):
 
     def says_in_sync(self) -> bool:
         """Whether the status reports that every pod runs the current template."""
+        return self._says("ConfigInSync")
+
+    def says_in_force(self) -> bool:
+        """Whether the documented ``kubectl wait`` would end now."""
+        return self._says("Reconciled")
+
+    def _says(self, condition: str) -> bool:
         live = self.objects[(naming.KIND, ZONE)]
         status = live.get("status") or {}
         return any(
-            (each["type"], each["status"]) == ("ConfigInSync", "True")
+            (each["type"], each["status"]) == (condition, "True")
             for each in status.get("conditions", [])
             if each["observedGeneration"] == live["metadata"]["generation"]
         )

@@ -33,14 +33,15 @@ from onezone_operator.handlers.metrics import (
     note_backups,
     note_conditions,
 )
-from onezone_operator.kube.apply import write_status
+from onezone_operator.kube.apply import patch_status, write_status
 from onezone_operator.kube.events import create_event
 from onezone_operator.kube.interface import KubeApi
-from onezone_operator.kube.observe import observe_kubernetes, read_zone
+from onezone_operator.kube.observe import Observation, observe_kubernetes, read_zone
 from onezone_operator.models.observed import Manifest, ObservedZone
-from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.onezone import Metadata, OneZone
 from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.reporting.notices import notices_of_change
+from onezone_operator.reconcile.reporting.status import build_unreadable_status
 from onezone_operator.reconcile.steps import (
     ExpandVolume,
     Nothing,
@@ -103,12 +104,18 @@ class Reconciler:
             try:
                 zone = self._parse(raw)
             except ValidationError as error:
-                # The installed CRD must be of another version than the operator.
-                raise OperatorError(f"the OneZone is unreadable: {_first_error(error)}") from error
-            return await self._run(zone)
+                # The CRD is of another version, or cannot express one of the model's limits.
+                text = f"the OneZone is unreadable: {_first_error(error)}"
+                await self._report_unreadable(raw, text)
+                raise OperatorError(text) from error
+            try:
+                observation = await observe_kubernetes(self.kube, zone)
+            except (Forbidden, Invalid) as error:
+                await self._report_unreadable(raw, str(error))
+                raise
+            return await self._run(zone, observation)
 
-    async def _run(self, zone: OneZone) -> Outcome:
-        observation = await observe_kubernetes(self.kube, zone)
+    async def _run(self, zone: OneZone, observation: Observation) -> Outcome:
         addresses = {
             pod.name: pod.address for pod in observation.zone.pods if pod.address is not None
         }
@@ -183,6 +190,10 @@ class Reconciler:
         for notice in notices_of_change(zone.status, status):
             await self._record_event(zone, notice)
         return self._parse(written)
+
+    async def _report_unreadable(self, raw: Manifest, message: str) -> None:
+        if (status := build_unreadable_status(raw, message, self.clock())) is not None:
+            await patch_status(self.kube, Metadata.model_validate(raw["metadata"]), status)
 
     async def _record_event(self, zone: OneZone, notice: Notice) -> None:
         """Record an Event. A failure is only logged."""

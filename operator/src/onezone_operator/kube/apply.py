@@ -14,7 +14,7 @@ from onezone_operator import naming
 from onezone_operator.errors import Conflict, FactsChanged, NotFound
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.observed import Manifest, ObjectKey
-from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.onezone import Metadata, OneZone
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.resources.metadata import build_metadata
@@ -340,14 +340,16 @@ async def write_status(kube: KubeApi, zone: OneZone, status: OneZoneStatus) -> M
         {key: value for key, value in server.items() if value is not None}
         for server in content["servers"]
     ]
+    return await patch_status(kube, zone.metadata, content)
+
+
+async def patch_status(kube: KubeApi, zone: Metadata, content: Manifest) -> Manifest:
+    """Merge fields into a OneZone's status, unless it has changed since it was read."""
     return await kube.patch(
         naming.KIND,
         zone.namespace,
         zone.name,
-        {
-            "metadata": {"resourceVersion": zone.metadata.resource_version},
-            "status": content,
-        },
+        {"metadata": {"resourceVersion": zone.resource_version}, "status": content},
         manager=naming.STATUS_FIELD_MANAGER,
         subresource="status",
     )

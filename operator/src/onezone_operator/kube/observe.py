@@ -27,6 +27,7 @@ from onezone_operator.kube.certificates import (
 from onezone_operator.kube.configuration import observe_config
 from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.references import find_missing_reference
 from onezone_operator.models.observed import (
     Manifest,
     ObjectKey,
@@ -138,6 +139,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         backups=_relevant_backups(zone, tasks, backups),
         jobs=jobs,
         import_problem=await find_secret_problem(kube, zone),
+        missing_reference=await find_missing_reference(kube, zone),
         lacks_cert_manager=lacks,
         config=await observe_config(kube, zone),
     )

@@ -27,6 +27,9 @@ _Columns = tuple[tuple[str, str, str, int], ...]
 
 _HEADER = "# Generated from the models of onezone-operator: change those, then `make crds`.\n"
 
+_UNSEEN = {"observedGeneration": 0}
+"""The status until the operator writes one. kstatus takes a resource without any for current."""
+
 _KEPT = frozenset(
     {
         "type",
@@ -207,7 +210,7 @@ def build_crd(definition: Definition = ONEZONE) -> dict[str, Any]:
             "kind": {"type": "string"},
             "metadata": {"type": "object"},
             "spec": _with_default(_schema(definition.spec)),
-            "status": _without_defaults(_schema(definition.status)),
+            "status": _without_defaults(_schema(definition.status)) | {"default": _UNSEEN},
         },
     }
     if schema["properties"]["spec"].get("required"):

@@ -73,3 +73,7 @@ class Endpoint(Model):
 
     annotations: Annotated[StringMap, Field(max_length=32)] = Field(default_factory=dict)
     """Annotations of the Service, for other load balancers."""
+
+    @property
+    def is_load_balancer(self) -> bool:
+        return self.type == "LoadBalancer"

@@ -296,6 +296,7 @@ class ObservedZone:
         backups: the zone's backups and those that it or a task restores from, oldest first.
         jobs: the Jobs of the zone's backups and of its import.
         import_problem: why a pending import cannot use its Secrets.
+        missing_reference: which Secret or ConfigMap of the spec does not exist.
         lacks_cert_manager: a Certificate is needed, but its CRD is not installed.
         refusal: why Kubernetes has refused to expand a volume in this reconciliation.
         asks_again: whether a refused expansion may be retried now.
@@ -319,6 +320,7 @@ class ObservedZone:
     backups: tuple[OneZoneBackup, ...] = ()
     jobs: tuple[ObservedJob, ...] = ()
     import_problem: str = ""
+    missing_reference: str = ""
     lacks_cert_manager: bool = False
     refusal: str = ""
     asks_again: bool = False

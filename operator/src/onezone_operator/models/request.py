@@ -14,7 +14,7 @@ from onezone_operator.models.onezone import Metadata
 from onezone_operator.models.status import Condition
 
 SUCCEEDED = "Succeeded"
-"""The only condition: Unknown until the request has finished, then True or False."""
+"""The result: Unknown until the request has finished, then True or False."""
 
 
 class RequestMetadata(Metadata):
@@ -51,7 +51,8 @@ class RequestStatus(Model):
     conditions: Annotated[list[Condition], Field(json_schema_extra=map_list("type"))] = Field(
         default_factory=list
     )
-    """The condition Succeeded, which is Unknown until the request has finished."""
+    """Succeeded, which is Unknown until the request has finished; Reconciled, Reconciling and
+    Stalled."""
 
     @property
     def outcome(self) -> Condition | None:

@@ -179,8 +179,8 @@ class OneZoneStatus(Model):
         default_factory=list
     )
     """Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing, Degraded,
-    ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused and Hibernated; in an
-    imported zone also Activated."""
+    ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated, Reconciled,
+    Reconciling and Stalled; in an imported zone also Activated."""
 
     def condition(self, kind: str) -> Condition | None:
         """The condition of one type, None before it was first written."""

@@ -51,6 +51,7 @@ from onezone_operator.reconcile.objects.console import (
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
 from onezone_operator.reconcile.reporting.activation import advice, is_inactive
+from onezone_operator.reconcile.results import plan_results
 from onezone_operator.reconcile.servers.federation import plan_join
 from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers, plan_fence
 from onezone_operator.reconcile.servers.hibernation import plan_hibernation
@@ -117,7 +118,7 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
         return secret
     step = _plan_configured(zone, observed, now)
     if isinstance(step, Rest):
-        step = _plan_console(zone, observed) or step
+        step = _plan_console(zone, observed) or plan_results(zone, observed, now) or step
     if isinstance(step, Nothing):
         # Join last: a master that refuses, or does not answer, must block nothing else.
         diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))

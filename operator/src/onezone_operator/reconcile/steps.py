@@ -476,6 +476,8 @@ class ReportTask(Step):
     @property
     def notice(self) -> Notice | None:
         """An Event when the task starts or finishes, but not while it waits."""
+        if self.task.is_finished:
+            return None
         text = f"{self.task.name} ({self.task.spec.type}): {self.status.message}"
         if self.status.completed_at is not None:
             if self.status.outcome is not None and self.status.outcome.status == "True":
@@ -513,6 +515,8 @@ class ReportBackup(Step):
     @property
     def notice(self) -> Notice | None:
         """An Event when the backup finishes or is retried."""
+        if self.backup.is_finished:
+            return None
         text = f"{self.backup.name}: {self.status.message}"
         if self.status.completed_at is not None:
             if self.status.outcome is not None and self.status.outcome.status == "True":

@@ -228,17 +228,26 @@ def fail(task: OneZoneTask, message: str, now: datetime) -> ReportTask:
 
 
 def report(
-    task: OneZoneTask, message: str, now: datetime, *, preview: Sequence[str] | None = None
+    task: OneZoneTask,
+    message: str,
+    now: datetime,
+    *,
+    preview: Sequence[str] | None = None,
+    is_refused: bool = False,
 ) -> ReportTask | None:
     """Report what the task waits for, or its preview, unless its status already says so."""
     record: dict[str, Any] = {} if preview is None else {"preview": list(preview)}
     reason = "Waiting" if preview is None else "Preview"
-    step = _status_step(task, Verdict("Unknown", reason, message), now, **record)
+    step = _status_step(
+        task, Verdict("Unknown", reason, message), now, is_refused=is_refused, **record
+    )
     return None if step.status == task.status else step
 
 
-def _status_step(task: OneZoneTask, verdict: Verdict, now: datetime, **record: Any) -> ReportTask:
+def _status_step(
+    task: OneZoneTask, verdict: Verdict, now: datetime, *, is_refused: bool = False, **record: Any
+) -> ReportTask:
     if "preview" in record:
         record["preview"] = [each[:TEXT_MAX] for each in record["preview"]]
-    fields = task.status.model_dump() | record | progress(task, verdict, now)
+    fields = task.status.model_dump() | record | progress(task, verdict, now, is_refused=is_refused)
     return ReportTask(task, OneZoneTaskStatus.model_validate(fields))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Literal
@@ -12,6 +13,9 @@ from onezone_operator.models.status import Condition
 
 TEXT_MAX = 1024
 """Longest message in the status of a task or backup, in characters."""
+
+STANDINGS = ("Reconciled", "Reconciling", "Stalled")
+"""The conditions that every kind has."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,11 +45,66 @@ class Verdict:
         )
 
 
-def progress(request: Request, verdict: Verdict, now: datetime) -> dict[str, Any]:
-    """Return the fields of a task's or backup's status that report this verdict."""
+@dataclass(frozen=True, slots=True)
+class Standing:
+    """Whether a spec is in force, as three conditions of which exactly one is True.
+
+    kstatus reads Reconciling and Stalled. Reconciled is for ``kubectl wait``, which takes only one.
+    """
+
+    kind: str
+    reason: str
+    message: str
+
+    @classmethod
+    def reconciled(cls, reason: str, message: str) -> Standing:
+        """The spec is in force."""
+        return cls("Reconciled", reason, message)
+
+    @classmethod
+    def reconciling(cls, reason: str, message: str) -> Standing:
+        """The spec will come into force without anything being corrected."""
+        return cls("Reconciling", reason, message)
+
+    @classmethod
+    def stalled(cls, reason: str, message: str) -> Standing:
+        """The spec is refused, or cannot come into force until something is corrected."""
+        return cls("Stalled", reason, message)
+
+    @property
+    def verdicts(self) -> dict[str, Verdict]:
+        """The conditions by type. All have the reason; only the true one has the message."""
+        true = Verdict("True", self.reason, self.message)
+        return {it: true if it == self.kind else Verdict("False", self.reason) for it in STANDINGS}
+
+
+def as_conditions(
+    verdicts: Mapping[str, Verdict], before: Iterable[Condition], generation: int, now: datetime
+) -> list[Condition]:
+    """Build the conditions that replace ``before``."""
+    known = {each.type: each for each in before}
+    return [
+        it.as_condition(kind, known.get(kind), generation, now) for kind, it in verdicts.items()
+    ]
+
+
+def progress(
+    request: Request, verdict: Verdict, now: datetime, *, is_refused: bool = False
+) -> dict[str, Any]:
+    """Return the fields of a task's or backup's status that report this verdict.
+
+    ``is_refused`` stalls a request that has not failed, but cannot start as it is.
+    """
     generation, message = request.metadata.generation, verdict.message[:TEXT_MAX]
-    condition = replace(verdict, message=message).as_condition(
-        SUCCEEDED, request.status.outcome, generation, now
-    )
-    fields = {"observed_generation": generation, "message": message, "conditions": [condition]}
-    return fields if verdict.status == "Unknown" else {**fields, "completed_at": timestamp(now)}
+    if verdict.holds:
+        standing = Standing.reconciled(verdict.reason, message)
+    elif is_refused or verdict.status == "False":
+        standing = Standing.stalled(verdict.reason, message)
+    else:
+        standing = Standing.reconciling(verdict.reason, message)
+    verdicts = {SUCCEEDED: replace(verdict, message=message)} | standing.verdicts
+    conditions = as_conditions(verdicts, request.status.conditions, generation, now)
+    fields = {"observed_generation": generation, "message": message, "conditions": conditions}
+    if verdict.status == "Unknown":
+        return fields
+    return {**fields, "completed_at": request.status.completed_at or timestamp(now)}

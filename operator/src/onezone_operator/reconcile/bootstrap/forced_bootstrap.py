@@ -83,7 +83,8 @@ def plan_previews(
         if task.is_finished or task.is_started or task.spec.confirm or not task.shows_first:
             continue
         fault, sentences = _preview(zone, observed, diagnosis, task, now)
-        step = report(task, fault or CONFIRM, now, preview=() if fault else sentences)
+        is_refused = bool(fault) and not _is_passing(observed, diagnosis, task)
+        step = report(task, fault or CONFIRM, now, preview=sentences, is_refused=is_refused)
         if step is not None:
             return step
     return None
@@ -116,7 +117,7 @@ def _begin(
         return fail(task, f"The zone has a quorum ({diagnosis.health}): nothing to do", now)
     fault, sentences = _preview(zone, observed, diagnosis, task, now)
     if fault:
-        return report(task, fault, now)
+        return report(task, fault, now, is_refused=not _is_passing(observed, diagnosis, task))
     server = _choose_server(zone, observed, diagnosis, task)
     message = f"Rebuilding the zone from {server}"
     location, history = (
@@ -137,6 +138,12 @@ def _preview(
     if task.spec.type == "RecoverQuorum":
         return _recovery_preview(observed, diagnosis, task)
     return _restore_preview(zone, observed, diagnosis, task, now)
+
+
+def _is_passing(observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask) -> bool:
+    """Whether the task may be waiting for something that ends by itself."""
+    backup = observed.backup(_backup_name(task))
+    return diagnosis.health is Health.UNCERTAIN or (backup is not None and not backup.is_finished)
 
 
 def _recovery_preview(

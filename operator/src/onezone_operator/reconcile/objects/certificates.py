@@ -182,6 +182,26 @@ def certificate_trouble(observed: ObservedZone, now: datetime) -> tuple[str, str
     return None
 
 
+def find_unused_certificate(observed: ObservedZone) -> str | None:
+    """Return why the servers do not present the API certificate that the spec asks for yet."""
+    for (kind, name), live in observed.objects.items():
+        if kind == naming.CERTIFICATE_KIND and not any(
+            (each.get("type"), each.get("status")) == ("Ready", "True")
+            and each.get("observedGeneration") == live["metadata"].get("generation")
+            for each in (live.get("status") or {}).get("conditions") or []
+        ):
+            return f"Waiting until cert-manager has issued Certificate {name}"
+    wanted = observed.api_certificate
+    waiting = sorted(
+        name
+        for name, report in observed.reports.items()
+        if wanted is not None
+        and (used := report.certificates.get(_API)) is not None
+        and used.fingerprint != wanted.fingerprint
+    )
+    return _wait(waiting, "uses the new API certificate").message if waiting else None
+
+
 def _problem(found: ObservedApiCertificate, observed: ObservedZone) -> str:
     """What is wrong with the API's certificate, and what cert-manager says of it."""
     told = [

@@ -15,6 +15,7 @@ from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.reporting.activation import advice
+from onezone_operator.reconcile.reporting.standing import judge_standing
 from onezone_operator.reconcile.servers.fencing import fenced_servers
 from onezone_operator.reconcile.servers.hibernation import is_asleep
 from onezone_operator.reconcile.servers.rollout import outdated_pods
@@ -28,7 +29,7 @@ from onezone_operator.reconcile.steps import (
     Wait,
     WaitForCatchUp,
 )
-from onezone_operator.reconcile.verdict import Verdict
+from onezone_operator.reconcile.verdict import STANDINGS, Verdict
 from onezone_operator.resources.drift import template_difference
 
 CONDITIONS = (
@@ -45,6 +46,7 @@ CONDITIONS = (
     "BackupReady",
     "Paused",
     "Hibernated",
+    *STANDINGS,
 )
 
 
@@ -52,11 +54,24 @@ def judge(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step, now: datetime
 ) -> dict[str, Verdict]:
     """All conditions, in the order in which they are shown."""
+    verdicts = _judge_health(zone, observed, diagnosis, step, now)
+    activated = _activated(zone, diagnosis)
+    standing = judge_standing(
+        zone, observed, diagnosis, step, conditions=verdicts | activated, now=now
+    )
+    verdicts |= standing.verdicts
+    return {kind: verdicts[kind] for kind in CONDITIONS} | activated
+
+
+def _judge_health(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step, now: datetime
+) -> dict[str, Verdict]:
     zone, refusal = choose_config(zone, observed)
     quorate = _quorate(zone, observed, diagnosis)
     routing = _routing(zone, observed, diagnosis)
     servers = _all_servers_ready(zone, observed, diagnosis)
-    verdicts = {
+    return {
+        "Ready": _ready(quorate, routing, servers),
         "Quorate": quorate,
         "LeaderElected": _leader_elected(zone, observed, diagnosis),
         "RoutingInSync": routing,
@@ -74,8 +89,6 @@ def judge(
         else Verdict("False", "NotPaused"),
         "Hibernated": _hibernated(zone, observed),
     }
-    verdicts["Ready"] = _ready(quorate, routing, servers)
-    return {kind: verdicts[kind] for kind in CONDITIONS} | _activated(zone, diagnosis)
 
 
 def _activated(zone: OneZone, diagnosis: Diagnosis) -> dict[str, Verdict]:

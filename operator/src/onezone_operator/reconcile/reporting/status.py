@@ -10,9 +10,10 @@ from datetime import datetime, timedelta
 
 from onezone_operator import naming
 from onezone_operator.models.base import timestamp
-from onezone_operator.models.observed import Member, ObservedZone
+from onezone_operator.models.observed import Manifest, Member, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import (
+    Condition,
     DiagnosisStatus,
     OneZoneStatus,
     PastStep,
@@ -31,6 +32,7 @@ from onezone_operator.reconcile.servers.federation import build_federation_statu
 from onezone_operator.reconcile.servers.level import build_level_status
 from onezone_operator.reconcile.standby import build_standby_status
 from onezone_operator.reconcile.steps import Rest, Step, rounded_lag
+from onezone_operator.reconcile.verdict import STANDINGS, Standing, as_conditions
 
 HISTORY_MAX = 20
 """Steps that the status remembers; older ones are in the log."""
@@ -74,11 +76,24 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         standby=build_standby_status(diagnosis),
         import_=build_import_status(zone, observed),
         certificates=certificate_ends(observed),
-        conditions=[
-            verdict.as_condition(kind, zone.status.condition(kind), zone.metadata.generation, now)
-            for kind, verdict in verdicts.items()
-        ],
+        conditions=as_conditions(verdicts, zone.status.conditions, zone.metadata.generation, now),
     )
+
+
+def build_unreadable_status(live: Manifest, message: str, now: datetime) -> Manifest | None:
+    """Build the status patch for a zone that cannot be planned for; None if it is up to date.
+
+    The other conditions keep the generation that they describe.
+    """
+    generation, status = live["metadata"]["generation"], live.get("status") or {}
+    known = status.get("conditions") or []
+    before = [Condition.model_validate(each) for each in known if each["type"] in STANDINGS]
+    after = as_conditions(Standing.stalled("Unreadable", message).verdicts, before, generation, now)
+    if after == before:
+        return None
+    conditions = [each for each in known if each["type"] not in STANDINGS]
+    conditions += [each.model_dump(by_alias=True) for each in after]
+    return {"observedGeneration": generation, "conditions": conditions}
 
 
 def _history(before: OneZoneStatus, planned: PlanStatus, now: datetime) -> list[PastStep]:

@@ -1,0 +1,40 @@
+"""Finds a Secret or ConfigMap that the spec names and that does not exist.
+
+Servers start without most of these, so nothing else would report them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from onezone_operator import naming
+from onezone_operator.errors import NotFound
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.onezone import OneZone, OneZoneSpec
+
+
+async def find_missing_reference(kube: KubeApi, zone: OneZone) -> str:
+    """Name the first object or key that is missing; empty if none is."""
+    for path, kind, name, key in _references(zone.spec):
+        try:
+            live = await kube.get(kind, zone.namespace, name)
+        except NotFound:
+            return f"{path}: {kind} {name} does not exist"
+        if key and key not in (live.get("data") or {}):
+            return f"{path}: {kind} {name} has no key {key}"
+    return ""
+
+
+def _references(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
+    """Yield the field, the object's kind and name, and the key that it needs, if any."""
+    if spec.ldap is not None:
+        yield "spec.ldap.secretRef", "Secret", spec.ldap.secret_ref.name, "ldap_auth.conf"
+    if (scripts := spec.hooks.config_map_ref) is not None:
+        yield "spec.hooks.configMapRef", "ConfigMap", scripts.name, ""
+    if (authorities := spec.outbound.ca_secret_ref) is not None:
+        yield "spec.outbound.caSecretRef", "Secret", authorities.name, naming.AUTHORITY_KEY
+    for field, part in (("backup", spec.backup), ("archive", spec.archive)):
+        bucket = part.storage.s3 if part and part.storage else None
+        for secret in (bucket.credentials_secret_ref, bucket.ca_secret_ref) if bucket else ():
+            if secret is not None:
+                yield f"spec.{field}.storage.s3", "Secret", secret.name, ""

@@ -1,0 +1,37 @@
+"""Restates the result of a finished task or backup whose status would mislead kstatus.
+
+Either its spec has changed since, or it failed under an operator that did not write Stalled.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Any
+
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.request import Request
+from onezone_operator.reconcile.backup.backups import zone_backups
+from onezone_operator.reconcile.steps import ReportBackup, ReportTask, Step
+from onezone_operator.reconcile.verdict import Verdict, progress
+
+
+def plan_results(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
+    """Rewrite the next such status, with the same result."""
+    for task in observed.tasks:
+        if fields := _restated(task, now):
+            return ReportTask(task, task.status.model_copy(update=fields))
+    for backup in zone_backups(zone, observed):
+        if fields := _restated(backup, now):
+            return ReportBackup(backup, backup.status.model_copy(update=fields))
+    return None
+
+
+def _restated(request: Request, now: datetime) -> dict[str, Any] | None:
+    outcome = request.status.outcome
+    if outcome is None or not request.is_finished:
+        return None
+    is_complete = request.has_succeeded or len(request.status.conditions) > 1
+    if is_complete and request.status.observed_generation == request.metadata.generation:
+        return None
+    return progress(request, Verdict(outcome.status, outcome.reason, request.status.message), now)
