@@ -1,6 +1,6 @@
 """Publishes OpenNebula's events over ZeroMQ.
 
-The socket is an XPUB, which reports subscriptions. So an event that nobody wants is never built.
+Subscribers say which topics they want, so an event that nobody wants is never built.
 """
 
 from __future__ import annotations
@@ -11,9 +11,8 @@ from base64 import b64encode
 from collections.abc import Sequence
 
 import structlog
-import zmq
-import zmq.asyncio
 
+from oned.api.channels import zmtp
 from oned.config.publisher import Options
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hooks import call_events, state_events
@@ -26,10 +25,10 @@ REBIND_SECONDS = 1.0
 """Servers on one machine share the default port: when its holder stops, another one takes it."""
 WAITING_MAX = 64 * 2**20
 """Characters of the events that wait to be sent. Further ones are dropped."""
+SUBSCRIBERS_MAX = 10_000
+"""Connections to the port. FireEdge opens one for each page that shows live updates."""
 
-_SUBSCRIPTION_BYTES_MAX = 1024
 _SLICE_SECONDS = 0.005
-_SUBSCRIBE, _UNSUBSCRIBE = b"\x01", b"\x00"
 _log = structlog.get_logger()
 
 
@@ -39,7 +38,8 @@ class Publisher:
     def __init__(self, changes: Changes, feed: Feed) -> None:
         self._services, self._outbox, self._feed = changes.services, changes.outbox, feed
         self._options = changes.services.config.events.options
-        self._prefixes: set[str] = set()
+        self._prefixes: dict[str, set[zmtp.Subscriber]] = {}
+        self._connections: set[asyncio.Task[None]] = set()
         self._waiting: asyncio.Queue[tuple[StateEvent | CallEvent, int]] = asyncio.Queue()
         self._waiting_size = 0
         self._task: asyncio.Task[None] | None = None
@@ -55,7 +55,7 @@ class Publisher:
 
     def wants(self, method: str) -> bool:
         return call_events.has_event(method) and any(
-            self._is_wanted(call_events.topic(method, succeeded=each)) for each in (True, False)
+            self._audience(call_events.topic(method, succeeded=each)) for each in (True, False)
         )
 
     def called(self, event: CallEvent) -> None:
@@ -77,59 +77,72 @@ class Publisher:
             self._waiting_size += size
             self._waiting.put_nowait((event, size))
 
-    def _is_wanted(self, topic: str) -> bool:
-        return any(topic[:end] in self._prefixes for end in range(len(topic) + 1))
+    def _audience(self, topic: str) -> set[zmtp.Subscriber]:
+        return {it for end in range(len(topic) + 1) for it in self._prefixes.get(topic[:end], ())}
 
     async def _serve(self) -> None:
-        with zmq.asyncio.Context() as context, context.socket(zmq.XPUB) as port:
-            port.setsockopt(zmq.LINGER, 0)
-            port.setsockopt(zmq.SNDHWM, self._options.high_water_mark)
-            port.setsockopt(zmq.MAXMSGSIZE, _SUBSCRIPTION_BYTES_MAX)
-            port.setsockopt(zmq.TCP_KEEPALIVE, 1)
-            if error := await self._bind(port):
-                log = _log.info if self._options == Options() else _log.warning
-                log("waiting for the event port", port=self._options.port, reason=error)
-                while await self._bind(port):  # noqa: ASYNC110
-                    await asyncio.sleep(REBIND_SECONDS)
-            async with asyncio.TaskGroup() as tasks:
-                tasks.create_task(self._follow_subscriptions(port))
-                tasks.create_task(self._send_all(port))
+        if isinstance(port := await self._bind(), str):
+            log = _log.info if self._options == Options() else _log.warning
+            log("waiting for the event port", port=self._options.port, reason=port)
+            while isinstance(port := await self._bind(), str):  # noqa: ASYNC110
+                await asyncio.sleep(REBIND_SECONDS)
+        try:
+            await self._send_all()
+        finally:
+            port.close()
+            for task in self._connections:
+                task.cancel()
+            await asyncio.gather(*self._connections, return_exceptions=True)
 
-    async def _bind(self, port: zmq.asyncio.Socket) -> str:
-        """Try to listen. Return the error, if any."""
+    async def _bind(self) -> asyncio.Server | str:
+        """Listen, or return the error."""
         try:
             found = await asyncio.get_running_loop().getaddrinfo(
                 self._options.address, self._options.port, type=socket.SOCK_STREAM
             )
             family, address = min((each[0], str(each[4][0])) for each in found)  # IPv4 first
-            port.setsockopt(zmq.IPV6, family == socket.AF_INET6)
-            port.bind(f"tcp://{f'[{address}]' if ':' in address else address}:{self._options.port}")
-        except (OSError, zmq.ZMQError) as error:
+            listening = socket.create_server(
+                (address, self._options.port), family=family, dualstack_ipv6=address == "::"
+            )
+        except OSError as error:
             return str(error)
-        return ""
+        return await asyncio.start_server(self._accept, sock=listening)
 
-    async def _follow_subscriptions(self, port: zmq.asyncio.Socket) -> None:
-        while True:
-            message = await port.recv()
-            kind, prefix = message[:1], message[1:].decode("latin-1")
-            if kind == _SUBSCRIBE:
-                self._prefixes.add(prefix)
-            elif kind == _UNSUBSCRIBE:  # by the last subscriber of this prefix
-                self._prefixes.discard(prefix)
+    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if len(self._connections) >= SUBSCRIBERS_MAX:
+            writer.transport.abort()
+            return
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        subscriber = zmtp.Subscriber(reader, writer, self._options.high_water_mark, self._follow)
+        task = asyncio.create_task(subscriber.serve())
+        self._connections.add(task)
+        task.add_done_callback(self._connections.discard)
+
+    def _follow(self, subscriber: zmtp.Subscriber, prefix: str, is_added: bool) -> None:
+        was_wanted = bool(self._prefixes)
+        if is_added:
+            self._prefixes.setdefault(prefix, set()).add(subscriber)
+        else:
+            self._prefixes[prefix].remove(subscriber)
+            if not self._prefixes[prefix]:
+                del self._prefixes[prefix]
+        if bool(self._prefixes) != was_wanted:
             self._feed.subscribe(self._applied, SOURCES if self._prefixes else ())
             self._outbox.listener = self if self._prefixes else None
-            await asyncio.sleep(0)
 
-    async def _send_all(self, port: zmq.asyncio.Socket) -> None:
+    async def _send_all(self) -> None:
         now, deadline = self._services.sources.now, 0.0
         while True:
             event, size = await self._waiting.get()
             self._waiting_size -= size
             try:
-                if topics := list(filter(self._is_wanted, event.topics())):
+                if topics := list(filter(self._audience, event.topics())):
                     message = b64encode(event.message(self._outbox.view()).encode())
                     for topic in topics:
-                        await port.send_multipart([topic.encode(), message])
+                        encoded = zmtp.encode([topic.encode(), message])
+                        for subscriber in self._audience(topic):
+                            subscriber.send(encoded)
             except Exception:  # noqa: BLE001  # one bad event must not stop the publisher
                 _log.exception("an event cannot be published")
             if now() > deadline:

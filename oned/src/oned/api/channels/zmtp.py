@@ -1,0 +1,157 @@
+"""The publishing side of ZeroMQ's protocol ZMTP (rfc.zeromq.org/spec/37, and 15 for version 2).
+
+A subscriber never sends anything by itself, so it cannot tell that its server, a floating IP or a
+route has gone: it would wait forever. A PING with a TTL makes it reconnect after that much silence.
+But the next message cancels that timer, so every burst of messages must end with a PING. libzmq can
+only send them at an interval, which is why this module exists.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+PING_SECONDS = 1.0
+SILENCE_SECONDS = 5.0
+"""A subscriber reconnects when it has heard nothing for this long."""
+HANDSHAKE_SECONDS = 30.0
+FRAME_BYTES_MAX = 1024
+"""Of a frame from a subscriber."""
+SUBSCRIPTIONS_MAX = 100_000
+"""Of one subscriber. OneFlow has six for each VM that it waits for."""
+
+_MORE, _LONG, _COMMAND = 1, 2, 4
+_SHORT_MAX = 255
+_VERSION_2 = 1
+_SIGNATURE = b"\xff" + bytes(7) + b"\x01\x7f"
+_SECURITY = b"NULL".ljust(20, b"\0")
+_SUBSCRIBE, _CANCEL = b"\x01", b"\x00"
+
+
+class ProtocolError(Exception):
+    """The peer is no subscriber, or exceeds a limit."""
+
+
+def encode(frames: Sequence[bytes]) -> bytes:
+    """Return a message as it is sent."""
+    *first, last = frames
+    return b"".join([*(_frame(each, _MORE) for each in first), _frame(last, 0)])
+
+
+def _frame(body: bytes, flags: int) -> bytes:
+    if len(body) > _SHORT_MAX:
+        return bytes([flags | _LONG]) + len(body).to_bytes(8) + body
+    return bytes([flags, len(body)]) + body
+
+
+def _command(name: bytes, data: bytes) -> bytes:
+    return _frame(bytes([len(name)]) + name + data, _COMMAND)
+
+
+class Subscriber:
+    """One connection.
+
+    Args:
+        reader: its incoming stream.
+        writer: its outgoing stream.
+        high_water_mark: messages that may wait for it. Further ones are dropped.
+        subscribed: called with a prefix of topics, and whether it was added or removed.
+    """
+
+    def __init__(
+        self,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+        high_water_mark: int,
+        subscribed: Callable[[Subscriber, str, bool], None],
+    ) -> None:
+        self._reader, self._writer = reader, writer
+        self._high_water_mark, self._subscribed = high_water_mark, subscribed
+        self._prefixes: set[str] = set()
+        self._waiting: deque[bytes] = deque()
+        self._has_message = asyncio.Event()
+
+    def send(self, message: bytes) -> None:
+        """Queue a message that ``encode`` returned."""
+        if len(self._waiting) < self._high_water_mark:
+            self._waiting.append(message)
+            self._has_message.set()
+
+    async def serve(self) -> None:
+        """Run until the connection ends, and then remove its subscriptions."""
+        try:
+            async with asyncio.timeout(HANDSHAKE_SECONDS):
+                knows_ping = await self._greet()
+            ttl = round(SILENCE_SECONDS * 10).to_bytes(2)
+            async with asyncio.TaskGroup() as tasks:
+                tasks.create_task(self._send_all(_command(b"PING", ttl) if knows_ping else b""))
+                tasks.create_task(self._receive_all())
+        except* (OSError, EOFError, ProtocolError):
+            pass
+        finally:
+            self._writer.transport.abort()
+            for prefix in self._prefixes:
+                self._subscribed(self, prefix, False)
+
+    async def _greet(self) -> bool:
+        """Exchange greetings, and return whether the peer speaks ZMTP 3.1, which has PING."""
+        read, write = self._reader.readexactly, self._writer.write
+        write(_SIGNATURE + b"\x03")
+        signature = await read(len(_SIGNATURE))
+        if signature[0] != _SIGNATURE[0] or not signature[-1] & 1:
+            raise ProtocolError
+        (major,) = await read(1)
+        if major == _VERSION_2:
+            write(b"\x01" + _frame(b"", 0))  # the socket type PUB, and an empty identity
+            await read(1)
+            await self._read_frame()
+            return False
+        write(b"\x01" + _SECURITY + bytes(32))
+        rest = await read(1 + len(_SECURITY) + 32)
+        if not rest.startswith(_SECURITY, 1):
+            raise ProtocolError
+        write(_command(b"READY", b"\x0bSocket-Type\0\0\0\x04XPUB"))
+        flags, ready = await self._read_frame()
+        if not (flags & _COMMAND and ready.startswith(b"\x05READY")):
+            raise ProtocolError
+        return (major, rest[0]) >= (3, 1)
+
+    async def _read_frame(self) -> tuple[int, bytes]:
+        (flags,) = await self._reader.readexactly(1)
+        size = int.from_bytes(await self._reader.readexactly(8 if flags & _LONG else 1))
+        if size > FRAME_BYTES_MAX:
+            raise ProtocolError
+        return flags, await self._reader.readexactly(size)
+
+    async def _receive_all(self) -> None:
+        while True:
+            flags, body = await self._read_frame()
+            if flags & _COMMAND and body:
+                kind, data = body[1 : 1 + body[0]], body[1 + body[0] :]
+            else:
+                kind, data = body[:1], body[1:]
+            if kind in (b"SUBSCRIBE", _SUBSCRIBE, b"CANCEL", _CANCEL):
+                self._change(data.decode("latin-1"), is_added=kind in (b"SUBSCRIBE", _SUBSCRIBE))
+            elif kind == b"PING":
+                self.send(_command(b"PONG", data[2:]))
+            await asyncio.sleep(0)
+
+    def _change(self, prefix: str, *, is_added: bool) -> None:
+        if is_added != (prefix in self._prefixes):
+            if is_added and len(self._prefixes) >= SUBSCRIPTIONS_MAX:
+                raise ProtocolError
+            self._prefixes ^= {prefix}
+            self._subscribed(self, prefix, is_added)
+
+    async def _send_all(self, ping: bytes) -> None:
+        while not self._writer.is_closing():
+            message = self._waiting.popleft() if self._waiting else b""
+            self._writer.write(message if self._waiting else message + ping)
+            await self._writer.drain()
+            if not self._waiting:
+                self._has_message.clear()
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(PING_SECONDS):
+                        await self._has_message.wait()
