@@ -45,7 +45,7 @@ def test_a_page_outlives_the_leader_that_serves_it(demo, visit):
     admin.sees(f"{name} does not answer")
     admin.inspect("zone-degraded")
     admin.go("vms/0", "demo-vm-0")
-    admin.button("Power off").click()
+    admin.confirm("Power off")
     admin.has_state("Poweroff")
     assert page.evaluate("window.isSamePage")
 
@@ -60,8 +60,10 @@ def test_without_a_quorum_one_can_log_in_and_read_the_runbook(demo, visit):
     admin.page.get_by_role("link", name="Runbook").first.click()
     admin.sees("OneZoneQuorumLost")
     admin.go("vms/1", "demo-vm-1")
-    admin.button("Power off").click()
-    admin.sees("Cannot process request", ".notice.bad")
+    admin.confirm("Power off")
+    admin.sees("Waiting for the zone to have a leader", "dialog")
+    admin.sees("The zone cannot take changes now", "dialog")
+    admin.button("Cancel").click()
     demo.start()
     expect(admin.page.locator(".banner")).to_be_empty()
     admin.has_state("Running")
@@ -69,7 +71,7 @@ def test_without_a_quorum_one_can_log_in_and_read_the_runbook(demo, visit):
     admin.has_state("Healthy")
 
 
-def test_an_action_of_a_leader_that_loses_its_quorum_is_unknown_at_first(demo, visit):
+def test_an_action_of_a_leader_that_loses_its_quorum_is_carried_out_once(demo, visit):
     vm, followers = demo.run_vm("doubtful"), demo.followers()
     admin = visit(demo.url_of(demo.leader()), demo.session)
     admin.go(f"vms/{vm}", "doubtful")
@@ -78,28 +80,39 @@ def test_an_action_of_a_leader_that_loses_its_quorum_is_unknown_at_first(demo, v
         demo.send(SIGSTOP, *followers)
         route.continue_()
 
-    admin.page.route("**/action", stop_followers)
-    admin.button("Power off").click()
-    admin.sees("Outcome unknown", "#notices")
-    admin.inspect("unknown-outcome")
+    admin.page.route("**/submit", stop_followers, times=1)
+    admin.confirm("Reboot")
+    admin.sees("The answer was lost", "dialog")
     demo.send(SIGCONT, *followers)
-    admin.sees("The answer was lost, and", "#notices")
-    is_done = "it was carried out" in admin.page.locator("#notices").inner_text()
-    assert is_done == ("poweroff by" in demo.call("vm.log", vm))
-    admin.has_state("Poweroff" if is_done else "Running")
+    admin.sees("Accepted", "#notices")
+    assert demo.call("vm.log", vm).count("reboot by") == 1
 
 
-@pytest.mark.parametrize(("arrives", "verdict"), [(True, "was"), (False, "has not been")])
-def test_a_lost_creation_is_looked_up_and_not_repeated(demo, visit, arrives, verdict):
-    admin, name, sent = visit(demo.url, demo.session), f"lost-{arrives}", []
+@pytest.mark.parametrize("arrives", [True, False])
+def test_a_creation_whose_answer_is_lost_makes_one_vm(demo, visit, arrives):
+    admin, name = visit(demo.url, demo.session), f"lost-{arrives}"
 
     def lose(route):
-        sent.append(route.fetch() if arrives else None)
+        if arrives:
+            route.fetch()
+            demo.send(SIGKILL, demo.leader())
         route.abort()
 
-    admin.page.route("**/action", lose)
+    admin.page.route("**/submit", lose, times=1)
     admin.go("vms/new?template=0", "Hold it")
     admin.page.get_by_label("Name", exact=True).fill(name)
     admin.button("Create VM").click()
-    admin.sees(f"it {verdict} carried out", "#notices")
-    assert (len(sent), demo.call("vmpool.info", -2, -1, -1, -1).count(name)) == (1, arrives)
+    expect(admin.page.locator("h1")).to_have_text(name)
+    assert demo.call("vmpool.info", -2, -1, -1, -1).count(f"<NAME>{name}<") == 1
+
+
+def test_a_page_of_the_former_release_can_still_act(demo, visit):
+    vm, page = demo.run_vm("former"), visit(demo.url, demo.session).page
+    page.get_by_role("heading", name="Zone").first.wait_for()
+    post = """([path, body]) => fetch(path, {
+      method: "POST", body: JSON.stringify(body), headers: { "X-OneZone-Console": "1" },
+    }).then((it) => it.json())"""
+    action = {"action": "poweroff", "id": vm}
+    assert not page.evaluate(post, ["outcome", action])["took_effect"]
+    assert page.evaluate(post, ["action", action]) == {"id": vm, "notes": []}
+    assert page.evaluate(post, ["outcome", action])["took_effect"]

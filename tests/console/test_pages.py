@@ -24,7 +24,8 @@ def test_every_page_is_accessible_and_fits_a_phone(demo, visit):
     for path, text in {
         "zone": "serves this page",
         "vms": "demo-vm-2",
-        "vms/0": "before the upgrade",
+        "vms/0": "Addresses",
+        "vms/0/snapshots": "before the upgrade",
         f"vms/{pending}": "sim-0, sim-1, sim-2",
         "vms/0/screen": "No screen to show",
         "vms/new": "Hold it",
@@ -66,15 +67,17 @@ def test_lists_are_searched_by_keyboard_and_follow_changes(demo, visit):
 
 def test_a_vm_is_operated_and_its_host_is_flushed(demo, visit):
     vm, admin = demo.run_vm("operated"), visit(demo.url, demo.session)
-    admin.go(f"vms/{vm}", "operated")
-    admin.confirm("Take snapshot")
+    admin.go(f"vms/{vm}/snapshots", "operated")
+    admin.confirm("Take system snapshot")
+    admin.has_state("Running")
     admin.confirm("Revert")
     admin.confirm("Delete")
-    admin.sees("None. A snapshot")
-    host = admin.page.locator(".facts a")
+    admin.sees("None. A system snapshot")
+    admin.go(f"vms/{vm}", "Addresses")
+    host = admin.page.locator(".facts a[href^='#/hosts']")
     first = host.inner_text()
     admin.button("Migrate").click()
-    admin.page.get_by_label("suitable host").wait_for()
+    admin.page.get_by_label("Host", exact=True).wait_for()
     admin.inspect("migrate")
     admin.page.get_by_role("dialog").get_by_role("button", name="Migrate").click()
     expect(host).not_to_have_text(first)
@@ -86,9 +89,10 @@ def test_a_vm_is_operated_and_its_host_is_flushed(demo, visit):
     admin.button("Enable").click()
     admin.has_state("On")
     admin.go(f"vms/{vm}", "operated")
-    for button, state in [("Power off", "Poweroff"), ("Start", "Running")]:
-        admin.button(button).click()
-        admin.has_state(state)
+    admin.confirm("Power off")
+    admin.has_state("Poweroff")
+    admin.button("Start").click()
+    admin.has_state("Running")
     admin.page.get_by_text("More").click()
     admin.confirm("Terminate")
     admin.has_state("Done")
@@ -114,7 +118,8 @@ def test_a_tenant_finds_nothing_of_another(demo, visit):
         f"vms/{theirs}": "Not authorized",
         "operations": "Nothing is in progress",
         f"vms/{theirs}/screen": "Not authorized",
-        f"vms/new?template={template}": "No templates yet",
+        "vms/new": "No templates yet",
+        f"vms/new?template={template}": "You may not use template",
         "zone": "Not authorized",
         "images": "No images yet",
         "hosts/0": "Not authorized",
@@ -148,15 +153,15 @@ def test_names_full_of_html_stay_text(demo, visit):
         f"vms/new?template={template}": HTML,
         f"runbook?name={HTML}": "No such runbook",
         f'vms?search=">{HTML}&group={HTML}': "Nothing matches",
-        f"vms/{vm}": HTML,
+        f"vms/{vm}/snapshots": HTML,
     }.items():
         admin.go(path, text)
         expect(admin.page.locator("main img, main script")).to_have_count(0)
-    admin.button("Take snapshot").click()
+    admin.button("Take system snapshot").click()
     admin.page.get_by_label("Name", exact=True).fill(HTML)
     admin.page.keyboard.press("Enter")
     admin.sees(HTML, "#notices")
-    admin.sees(HTML, "[data-key=Snapshots]")
+    admin.sees(HTML, "[data-key='System snapshots']")
     expect(admin.page).to_have_title(f"{HTML} · OneZone")
     expect(admin.page.locator("body img:not(.brand img), body script")).to_have_count(0)
     admin.inspect("html")

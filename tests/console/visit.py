@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from pathlib import Path
 
 from playwright.sync_api import Locator, Page, expect
@@ -59,6 +60,27 @@ class Visit:
         """Press a button, and the one of the same name in its dialog."""
         self.button(name).click()
         self.page.get_by_role("dialog").get_by_role("button", name=name).click()
+
+    def fill_in(self, name: str, fields: dict[str, str] | None = None, opener: str = "") -> None:
+        """Open a dialog, answer its fields by their labels, and wait until it is accepted."""
+        self.button(opener or name).click()
+        dialog = self.page.get_by_role("dialog")
+        for label, value in (fields or {}).items():
+            self.answer(label, value, dialog)
+        dialog.get_by_role("button", name=name, exact=True).click()
+        expect(dialog).to_have_count(0)
+
+    def answer(self, label: str, value: str, within: Locator | None = None) -> None:
+        """Type into a field, tick it with YES, or choose the option that begins with the value."""
+        field = (within or self.page.locator("main")).get_by_label(label, exact=True)
+        kind = field.evaluate("it => it.type")
+        if kind == "select-one":
+            option = field.locator("option", has_text=re.compile(f"^{re.escape(value)}"))
+            field.select_option(option.first.evaluate("it => it.value"))
+        elif kind == "checkbox":
+            field.set_checked(value == "YES")
+        else:
+            field.fill(value)
 
     def inspect(self, name: str) -> None:
         """Check the page wide and narrow, light and dark. ONEZONE_SCREENSHOTS keeps pictures."""

@@ -124,7 +124,7 @@ async def test_receipts_are_each_users_own_and_go_with_the_user(admin, alice, vm
     [
         (
             "User [2] : user [2] limit of 4096 reached for MEMORY quota in VM.",
-            "This would exceed the user's quota for memory, which is 4 GB.",
+            "This would exceed your quota for memory, which is 4 GB.",
         ),
         (
             "User [2] : group [100] limit of 3 reached for LEASES quota in NETWORK with ID: 7.",

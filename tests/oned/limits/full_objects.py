@@ -152,7 +152,10 @@ def devices(zone):
     )
 
 
-@covers("vm vmpool template", "vms vm placement screen vm-graphs operations templates template")
+@covers(
+    "vm vmpool template",
+    "vms vm placement screen vm-graphs vm-backups vm-firewall operations templates template",
+)
 def virtual_machines(zone):
     actions = each("SCHED_ACTION=[ACTION=reboot, TIME=+9000{}]", ACTIONS_MAX - 1)
     text = f"{CAPACITY} {devices(zone)} {actions} {filler(spec.SIZE_MAX // 3, 3400)}"
@@ -211,7 +214,7 @@ def virtual_machines(zone):
     ):
         zone.admin(f"vm.{method}", vm, *arguments)
         zone.running(vm)
-    for name in ("vm", "screen", "vm-graphs", "operations"):
+    for name in ("vm", "screen", "vm-graphs", "vm-backups", "vm-firewall", "operations"):
         zone.view(name, id=vm)
     zone("vm.action", "poweroff", vm)
     for method, *arguments in (

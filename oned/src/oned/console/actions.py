@@ -1,4 +1,4 @@
-"""What the console's buttons do: one or more API calls, made as the user."""
+"""The buttons of release 0.3's pages, which may stay open during an upgrade."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from typing import Annotated
 from lxml import etree
 from msgspec import Meta, Struct
 
+from oned.console.forms.vm_inputs import check_unprivileged
 from oned.console.viewer import Viewer
 from oned.console.views.base import Id, Json
 from oned.console.views.vms import user_inputs
 from oned.errors import TemplateError
-from oned.model.access.callers import ONEADMIN
 from oned.model.calls.failures import Code, Failure, wrong_parameter
 from oned.resources.vms.methods import actions as vm_actions
 from oned.template import Template
@@ -84,21 +84,14 @@ def _answers(viewer: Viewer, template: etree._Element, given: dict[str, str]) ->
     questions, extra = user_inputs(template), Template()
     if unknown := given.keys() - questions.keys():
         raise wrong_parameter(f"The template has no user input {min(unknown)[:40]}")
-    privileged = set[str]()
-    if str(ONEADMIN) not in {template.findtext("UID"), template.findtext("GID")}:
-        privileged = {"AS_UID", "AS_GID", *viewer.services.config.restricted_attributes["VM"]}
     for name, question in questions.items():
         is_fixed = question.kind == "fixed"
         value = question.default if is_fixed else given.get(name, question.default)
         if not is_fixed and not question.accepts(value):
             raise wrong_parameter(f"{name} needs a value of this type: {question.expected}".strip())
-        if value and name in privileged:
-            raise wrong_parameter(
-                f"A user input of this template of {template.findtext('UNAME')} would set the"
-                f" restricted attribute {name} with your rights"
-            )
         try:
             if value:
+                check_unprivileged(viewer, template, name)
                 extra.add(name, question.encode(value))
         except TemplateError as error:
             raise wrong_parameter(f"{name}: {error}") from None

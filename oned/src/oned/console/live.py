@@ -20,7 +20,16 @@ from oned.api.channels.http_access import Refusal
 from oned.api.services import Services
 from oned.console.ticks import TICK_SECONDS
 from oned.console.viewer import LoggedOut, Viewer
-from oned.console.views import account, graphs, infrastructure, operations, pools, vms, zone
+from oned.console.views import (
+    account,
+    graphs,
+    infrastructure,
+    operations,
+    pools,
+    vm_parts,
+    vms,
+    zone,
+)
 from oned.console.views.base import Json, Query, Shared, View
 from oned.errors import StorageError
 from oned.model.calls.failures import NO_DATABASE, Failure
@@ -37,6 +46,8 @@ VIEWS: dict[str, type[View]] = {
     "operations": operations.OperationsView,
     "vm": vms.VmView,
     "placement": vms.PlacementView,
+    "vm-backups": vm_parts.BackupsView,
+    "vm-firewall": vm_parts.FirewallView,
     "screen": vms.ScreenView,
     "template": vms.TemplateView,
 }

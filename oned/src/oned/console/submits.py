@@ -65,6 +65,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
     shown: Json = {"title": form.TITLE, "fields": [], "warning": "", "notes": [], "quotas": []}
     fields: list[Field] = []
     try:
+        await form.load()
         fields = list(form.asked.values())
         shown |= {"fields": [each.describe() for each in fields], "warning": form.warning()}
         shown["notes"] = form.notes()
@@ -149,6 +150,7 @@ def _has_receipts(viewer: Viewer, submit: Submit, *, at_master: bool) -> bool:
 
 
 async def _checked_call(form: Form) -> ApiCall:
+    await form.load()
     if unknown := form.typed.keys() - form.asked.keys():
         raise Refused("", f"This form does not ask for {min(unknown)[:40]}")
     for name, field in form.asked.items():

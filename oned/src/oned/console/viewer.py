@@ -21,6 +21,7 @@ from oned.model.accounts import users
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, wrong_parameter
 from oned.model.common.lists import Stream
+from oned.resources.accounts import receipts
 from oned.resources.accounts.logouts import LOGOUTS
 from oned.resources.vms.methods import views
 from oned.transactions.fair_scheduling import Work, pause
@@ -155,4 +156,4 @@ class Viewer:
             raise wrong_parameter(fault.faultString) from None
         if not is_done:
             raise Failure(Code(code), result.removeprefix(f"[{name}] "))
-        return int(result)
+        return receipts.first_id(result)

@@ -55,6 +55,9 @@ class Form:
     def __init__(self, viewer: Viewer, oid: int, item: int, typed: Mapping[str, str]) -> None:
         self.viewer, self.id, self.item, self.typed = viewer, oid, item, typed
 
+    async def load(self) -> None:
+        """Read what ``fields`` needs, if that takes pauses."""
+
     def fields(self) -> Iterable[Field]:
         """Return the questions. They may depend on ``typed``."""
         return ()

@@ -96,6 +96,7 @@ def _rows(
     if oid <= ONEADMIN:
         return
     viewer.read(f"one.{word}.info", oid)
+    whose = "your" if (word, oid) == ("user", viewer.uid) else f"the {word}'s"
     reader = viewer.services.database.reader
     own = usage_rows.joined(reader, holder, oid, holder.table.body(reader, oid))
     for need in own.needs(usage, holder.load_defaults(reader) or quotas.Quotas()):
@@ -103,7 +104,7 @@ def _rows(
         if limit >= 0 or (not need.key and need.metric in _ALWAYS_SHOWN):
             yield {
                 "name": plain.quota_name(need.item, need.key, need.metric),
-                "holder": word,
+                "holder": whose,
                 "is_size": plain.is_size(need.metric),
                 "used": float(need.used),
                 "more": float(need.more),

@@ -56,7 +56,8 @@ def _quota(found: re.Match[str]) -> str:
     holder, limit, metric, item, key = found.groups("")
     amount = size(float(limit)) if is_size(metric) else f"{float(limit):.10g}"
     name = quota_name(item, key, metric)
-    return f"This would exceed the {holder}'s quota for {name}, which is {amount}"
+    whose = "your" if holder == "own" else f"the {holder}'s"
+    return f"This would exceed {whose} quota for {name}, which is {amount}"
 
 
 def _right(found: re.Match[str]) -> str:
@@ -71,15 +72,23 @@ def _state(found: re.Match[str]) -> str:
 
 
 _REWRITES: tuple[tuple[str, str | Callable[[re.Match[str]], str]], ...] = (
+    (r"^User \[(\d+)\] : user \[\1\] limit", r"own [\1] limit"),
     (r"^User \[\d+\] : ", ""),
     (r'^Error (?:allocating a new [\w ]+\.|performing action "[^"]*":) ', ""),
     (
-        r"(user|group) \[\d+\] limit of ([\d.]+) reached for (\w+) quota in (\w+)\D*([\d,]*)",
+        r"(own|user|group) \[\d+\] limit of ([\d.]+) reached for (\w+) quota in (\w+)\D*([\d,]*)",
         _quota,
     ),
     (r"Not authorized to perform (USE|MANAGE|ADMIN|CREATE) (\w+)(?: \[(\d+)\])?", _right),
     (r"^\w+ is locked\. \[\d+\]", "It is locked. Unlock it first"),
-    (r"This action is not available for state (\w+)", _state),
+    (r"^(?:DISK|NIC) \d+: ", ""),
+    (r"^It must be in poweroff to restore.*", "Power the VM off first"),
+    (r"^.*(?:not available for|wrong|a VM in) state ([A-Z_]+)\.?$", _state),
+    (r"Migrate (?:it )?without --live", "Migrate it with a pause"),
+    (r": onevm snapshot-delete \d+ ID", ""),
+    (r"Use onevm disk-snapshot-create instead", "Take a disk snapshot instead"),
+    (r"give its --disk-id", "choose it alone"),
+    (r"Cannot set (\w+) to \d+ while the VM runs", r"\1 cannot change so while the VM runs"),
     (r"Error getting ([\w ]+) \[(\d+)\]", r"There is no \1 \2"),
     (r"Invalid NAME, char '(.)' is not allowed", r"A name cannot contain \1"),
     (r"Invalid NAME, it cannot be empty", "A name is needed"),

@@ -21,6 +21,7 @@ const CONTROLS = {
   text: { draw: input("text") },
   password: { draw: (field, common) => h("input", { ...common, type: "password", value: field.value, autocomplete: "new-password" }) },
   fixed: { draw: (field, common) => input("text")(field, { ...common, readonly: true }) },
+  hidden: { draw: input("hidden") },
   lines: { draw: (field, common) => h("textarea", { ...common, rows: 3, spellcheck: "false" }, field.value) },
   file: { draw: (field, common) => h("input", { ...common, type: "file" }), read: ([it]) => it.files[0]?.name ?? "" },
   number: {
@@ -80,6 +81,7 @@ export function drawField(field, prefix, problem) {
     id, name: field.name, "aria-required": field.is_required && "true", "aria-invalid": Boolean(problem) && "true",
     "aria-describedby": `${id}-hint ${id}-problem`,
   });
+  if (field.control === "hidden") return control;
   const label = field.control === "check" ? h("label.check", control, field.label) : [h("label", { id: `${id}-label`, for: id }, field.label), control];
   return h(`div.field.is-${field.control}`, { "data-key": `${field.name} ${field.control}` },
     label,

@@ -65,7 +65,7 @@ async function run(title, target, { waiting, isShown } = {}) {
 
 function quota({ name, holder, is_size, used, more, limit }) {
   const amount = (number) => (is_size ? bytes(number * MB) : count(number));
-  const after = limit === null ? h("small", "no limit") : meter(used + more, limit, `${amount(used + more)} of the ${holder}'s ${amount(limit)}`);
+  const after = limit === null ? h("small", "no limit") : meter(used + more, limit, `${amount(used + more)} of ${holder} ${amount(limit)}`);
   return h("li", { "data-key": name }, h("span", name.charAt(0).toUpperCase() + name.slice(1)), h("b", `+${amount(more)}`), after);
 }
 
@@ -75,29 +75,32 @@ let serial = 0;
 function mount(target, described, { subject, ended, cancel }) {
   const [element, prefix] = [h("form.generated", { novalidate: true }), `form${++serial}`];
   const touched = new Set();
-  let [shown, refusal, status, isSending, asked, typing] = [described, described.refusal, "", false, 0];
+  let [shown, refusal, status] = [described, described.refusal, ""];
+  let [isSending, isOutdated, asked, typing] = [false, false, 0, 0];
   const title = () => [shown.title, subject].filter(Boolean).join(": ");
   const values = (fields) => Object.fromEntries(fields.map((it) => [it.name, valueOf(element, it)]));
 
   function draw() {
     const { fields, warning, notes, quotas } = shown;
-    const blamed = fields.find((it) => it.name === refusal?.field);
-    const isBlocked = shown.refusal && !fields.length;
+    const explained = { "aria-describedby": `${prefix}-warning ${prefix}-problem` };
+    const visible = fields.filter((it) => it.control !== "hidden");
+    const blamed = visible.find((it) => it.name === refusal?.field);
+    const isBlocked = shown.refusal && !visible.length;
     const sections = [...new Set(fields.map((it) => it.section))].map((section) =>
       h(section ? "fieldset" : "div.fields", { "data-key": section }, section && h("legend", section),
         fields.filter((it) => it.section === section).map((it) =>
           drawField({ ...it, value: String(target.values?.[it.name] ?? it.value) }, prefix, it === blamed && refusal.text))));
     patch(element,
       cancel && h("h2", title()),
-      warning && !isBlocked && h("p", { "data-key": "warning" }, warning),
       sections,
+      warning && !isBlocked && h(visible.length ? "p.callout.warn" : "p", { id: `${prefix}-warning`, "data-key": "warning" }, warning),
       !isBlocked && notes.map((note) => h("p.callout.info", { "data-key": "note" }, note)),
       quotas.length > 0 && h("section.quota", h("h3", "Quota that this uses"), h("ul", quotas.map(quota))),
-      h("p.problem", { "data-key": "problem", role: "alert" }, !blamed && refusal?.text),
+      h("p.problem", { id: `${prefix}-problem`, "data-key": "problem", role: "alert" }, !blamed && refusal?.text),
       h("p.muted.status", { "data-key": "status", role: "status" }, status),
       h("div.buttons", { "data-key": "buttons" },
-        cancel && h("button", { type: "button", autofocus: !fields.length, onclick: cancel }, isBlocked || isSending ? "Close" : "Cancel"),
-        !isBlocked && h(`button.${warning ? "danger" : "primary"}`, { "aria-disabled": isSending && "true" }, shown.title)));
+        cancel && h("button", { type: "button", autofocus: !visible.length, onclick: cancel, ...explained }, isBlocked || isSending ? "Close" : "Cancel"),
+        !isBlocked && h(`button.${warning ? "danger" : "primary"}`, { "aria-disabled": isSending && "true", ...explained }, shown.title)));
   }
 
   async function refresh() {
@@ -105,13 +108,14 @@ function mount(target, described, { subject, ended, cancel }) {
     const given = values(shown.fields.filter((it) => touched.has(it.name) && it.control !== "password"));
     const answer = await describe({ ...target, values: { ...target.values, ...given } });
     if (mine !== asked || answer.isMissing) return;
-    refusal = answer.refusal;
+    [refusal, isOutdated] = [answer.refusal, false];
     if (answer.fields.length) shown = answer; // A passing refusal must not take away what was typed.
     draw();
   }
 
   element.addEventListener("input", ({ target: { name, tagName, type } }) => {
     touched.add(name);
+    isOutdated = true;
     clearTimeout(typing);
     if (!isSending) typing = setTimeout(refresh, tagName === "SELECT" || type === "checkbox" ? 0 : TYPING_MS);
   });
@@ -120,8 +124,14 @@ function mount(target, described, { subject, ended, cancel }) {
     event.preventDefault();
     if (isSending) return;
     clearTimeout(typing);
-    [isSending, refusal] = [true, null];
-    asked++;
+    isSending = true;
+    const wasHarmless = !shown.warning;
+    if (isOutdated) await refresh(); // The last change may bring other fields, or a warning to read first.
+    if (!element.isConnected || (wasHarmless && shown.warning)) {
+      isSending = false;
+      return draw();
+    }
+    refusal = null;
     const files = Object.fromEntries([...element.querySelectorAll("[type=file]")].map((it) => [it.name, it.files[0]]));
     const given = values(shown.fields);
     draw();

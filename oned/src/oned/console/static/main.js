@@ -11,6 +11,8 @@ import { datastores, images, network, networks } from "./pages/resources.js";
 import { runbook } from "./pages/runbook.js";
 import { screen } from "./pages/screen.js";
 import { vm } from "./pages/vm.js";
+import { vmHardware } from "./pages/vm_hardware.js";
+import { vmBackups, vmSchedule, vmSnapshots } from "./pages/vm_history.js";
 import { vms } from "./pages/vms.js";
 import { zone } from "./pages/zone.js";
 import { callout, heading, icon, link } from "./widgets.js";
@@ -23,6 +25,7 @@ import { callout, heading, icon, link } from "./widgets.js";
 const PAGES = {
   zone, vms, hosts, datastores, images, networks, operations, quotas, runbook,
   "vms/new": create, "vms/:": vm, "vms/:/screen": screen, "hosts/:": host, "networks/:": network,
+  "vms/:/hardware": vmHardware, "vms/:/snapshots": vmSnapshots, "vms/:/backups": vmBackups, "vms/:/schedule": vmSchedule,
 };
 const wayOut = () => h("p", link("vms", "Go to the virtual machines"));
 const MISSING = { views: () => ({}), render: () => [heading("No such page"), wayOut()] };

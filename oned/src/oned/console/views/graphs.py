@@ -7,8 +7,10 @@ from itertools import pairwise
 from statistics import fmean
 from typing import NamedTuple
 
-from oned.console.views.base import Json, View, number
+from oned.console.views.base import Json, View, number, numbers
 from oned.model import samples
+from oned.resources.vms.capacity import sizing
+from oned.resources.vms.model import Vm
 
 POINTS_MAX = 180
 
@@ -79,8 +81,21 @@ class GraphsView(View):
             for sample in await self.viewer.streamed(method, self.query.id)
             if (time := int(sample.findtext("TIMESTAMP", "0"))) >= start
         ]
-        shown = {}
+        shown: Json = {"capacity": self._capacity()}
         for name, series in wanted.items():
-            points = [(float(time), number(it.findtext(series.path)) or 0.0) for time, it in recent]
+            points = [
+                (float(time), value)
+                for time, it in recent
+                if (value := number(it.findtext(series.path))) is not None
+            ]
             shown[name] = thinned(rates(points) if series.is_counter else points)
         return shown
+
+    def _capacity(self) -> Json:
+        """Return the most that can be used, in the units of the samples."""
+        call, oid = self.viewer.call(), self.query.id
+        if self.query.view == "host-graphs":
+            host = self.viewer.document("one.host.info", oid)
+            return numbers(host, cpu="HOST_SHARE/TOTAL_CPU", memory_kb="HOST_SHARE/TOTAL_MEM")
+        size = sizing.size_of(call.load(Vm, oid))
+        return {"cpu": 100 * size.vcpus, "memory_kb": 1024 * size.memory_mb}

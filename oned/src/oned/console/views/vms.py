@@ -7,7 +7,8 @@ from collections.abc import Hashable, Iterator
 
 from lxml import etree
 
-from oned.console.views import summaries
+from oned.console.viewer import Viewer
+from oned.console.views import summaries, vm_parts
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.calls import access
 from oned.model.calls.call import Call
@@ -18,7 +19,10 @@ from oned.resources.vms import lifecycle
 from oned.resources.vms.guest import tunnels
 from oned.resources.vms.lifecycle import store
 from oned.resources.vms.lifecycle.rights import rights
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules.model import SCHEDULES
+from oned.template import warnings
 from oned.template.user_inputs import UserInput
 
 LOG_ENTRIES = 200
@@ -67,50 +71,54 @@ class _OfVm(View):
 
 
 class VmView(_OfVm):
+    def stamp(self) -> Hashable:
+        return super().stamp(), self.viewer.versions(SCHEDULES.name)
+
     async def read(self) -> Json:
         viewer, oid = self.viewer, self.query.id
-        vm, call = viewer.vm(oid), viewer.call()
-        return summaries.vm_row(vm) | {
-            **texts(vm, group_name="GNAME", lock="LOCK/LOCKED"),
-            "actions": sorted(_offered(call, call.load(Vm, oid))),
-            "disks": [
-                numbers(disk, id="DISK_ID", size_mb="SIZE")
-                | texts(disk, image="IMAGE", target="TARGET", datastore="DATASTORE")
-                for disk in vm.iterfind("TEMPLATE/DISK")
-            ],
-            "nics": [
-                numbers(nic, id="NIC_ID", network_id="NETWORK_ID")
-                | texts(nic, network="NETWORK", mac="MAC", parent="PARENT")
-                | {"addresses": summaries.addresses(nic), "is_pci": nic.tag == "PCI"}
-                for nic in summaries.nics(vm)
-            ],
-            "snapshots": [
-                numbers(snapshot, id="SNAPSHOT_ID", time="TIME") | texts(snapshot, name="NAME")
-                for snapshot in vm.iterfind("TEMPLATE/SNAPSHOT")
-            ],
-            "log": log_entries(viewer.document("one.vm.log", oid)),
+        shown, call = viewer.vm(oid), viewer.call()
+        vm, log = call.load(Vm, oid), viewer.document("one.vm.log", oid)
+        own = {name: f"USER_TEMPLATE/{name.upper()}" for name in ("description", "labels")}
+        return summaries.vm_row(shown) | {
+            **texts(shown, group_name="GNAME", lock="LOCK/LOCKED", **own),
+            **texts(shown, warnings=f"USER_TEMPLATE/{warnings.ATTRIBUTE}"),
+            **texts(shown, context="TEMPLATE/CONTEXT/TARGET"),
+            "actions": sorted(_offered(call, vm)),
+            "vcpus": hardware.vcpus(vm),
+            "disks": list(vm_parts.disks(vm)),
+            "nics": list(vm_parts.nics(shown)),
+            "pci": list(vm_parts.pci_devices(shown)),
+            "snapshots": vm_parts.snapshots(vm),
+            "has_local_disks": vm_parts.has_local_disks(viewer, vm),
+            "backups": len(vm.backups.images),
+            "schedule": vm_parts.scheduled_actions(viewer, vm),
+            "log": log_entries(log),
+            "log_entries": len(log),
         }
+
+
+async def placement(viewer: Viewer, oid: int) -> Json:
+    """Return the hosts that fit a VM, and the others grouped by the reason that excludes them."""
+    found = await viewer.streamed("one.vm.why", oid)
+    by_reason: dict[str, list[Json]] = defaultdict(list)
+    for host in found.iterfind("HOST"):
+        by_reason[host.findtext("REASON") or ""].append(
+            numbers(host, id="ID") | texts(host, name="NAME")
+        )
+    return {
+        "notes": [note.text for note in found.iterfind("NOTE")],
+        **numbers(found, best="CHOICE/HOST_ID"),
+        "suitable": by_reason.pop("", []),
+        "excluded": [
+            {"reason": reason, "count": len(hosts), "hosts": hosts[:NAMES_FOR_A_REASON]}
+            for reason, hosts in by_reason.items()
+        ],
+    }
 
 
 class PlacementView(_OfVm):
-    """The hosts that fit a VM, and the others grouped by the reason that excludes them."""
-
     async def read(self) -> Json:
-        found = await self.viewer.streamed("one.vm.why", self.query.id)
-        by_reason: dict[str, list[Json]] = defaultdict(list)
-        for host in found.iterfind("HOST"):
-            by_reason[host.findtext("REASON") or ""].append(
-                numbers(host, id="ID") | texts(host, name="NAME")
-            )
-        return {
-            "notes": [note.text for note in found.iterfind("NOTE")],
-            **numbers(found, best="CHOICE/HOST_ID"),
-            "suitable": by_reason.pop("", []),
-            "excluded": [
-                {"reason": reason, "count": len(hosts), "hosts": hosts[:NAMES_FOR_A_REASON]}
-                for reason, hosts in by_reason.items()
-            ],
-        }
+        return await placement(self.viewer, self.query.id)
 
 
 class ScreenView(_OfVm):

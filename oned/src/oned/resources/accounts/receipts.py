@@ -17,6 +17,7 @@ from oned.model.calls.registry import Method
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
+from oned.template import types
 
 KEY = r"[0-9]{10}-[0-9a-f]{16}"
 """The time of the first attempt and a random part, so that keys sort by age."""
@@ -25,6 +26,8 @@ KEPT = 128
 """Receipts that are stored for a user. A key that is older than all of them is refused."""
 
 TOO_OLD = "This request is too old to tell whether it was carried out. Check, and send a new one"
+
+_ID = types.Integer()
 
 
 class Receipts(NamedTuple):
@@ -59,6 +62,11 @@ def answer_to(reader: Reader, uid: int, key: str) -> int | None:
     return answer
 
 
+def first_id(answer: object) -> int:
+    """Return the ID with which an answer begins, or -1. Other answers may be secrets."""
+    return _ID.read(str(answer).partition(" ")[0], -1)
+
+
 def once(method: Method, key: str) -> Method:
     """Return a write method that takes effect at most once for this key."""
 
@@ -67,8 +75,8 @@ def once(method: Method, key: str) -> Method:
         if (earlier := answer_to(call.reader, call.author.uid, key)) is not None:
             raise AlreadyDone(earlier)
         answer = method.handler(call, *arguments)
-        if call.changes:  # Other answers than IDs may be secrets.
-            _record(call, key, answer if isinstance(answer, int) else -1)
+        if call.changes:
+            _record(call, key, first_id(answer))
         return answer
 
     return replace(method, handler=handle)

@@ -3,7 +3,7 @@
 import { socketUrl } from "../connection.js";
 import { h, patch } from "../dom.js";
 import { badge, command, empty } from "../widgets.js";
-import { vmHeading } from "./vm.js";
+import { vmHeading, vmViews } from "./vm.js";
 
 const RECONNECT_MS = 1000;
 const SHIFT = [0xffe1, "ShiftLeft"];
@@ -68,16 +68,16 @@ function display({ has }) {
 }
 
 export const screen = {
-  views: ({ id }) => ({ main: { view: "vm", id }, access: { view: "screen", id } }),
+  views: (page) => ({ ...vmViews(page), access: { view: "screen", id: page.id } }),
 
-  render(page, { main, access }) {
-    if (!main || !access) return main && vmHeading(page, main);
+  render(page, { main, open, access }) {
+    if (!main || !access) return main && vmHeading(page, main, open);
     let content = access.refusal && empty("vms", "No screen to show", h("p", `${access.refusal}.`));
     if (!content && !access.has_novnc) {
       content = empty("vms", "noVNC is not installed",
         h("p", "Install it on each server, or set CONSOLE/NOVNC in oned.conf to its directory."), command("sudo apt-get install novnc"));
     }
-    return [vmHeading(page, main), content ? h("div.card", content) : display(page)];
+    return [vmHeading(page, main, open), content ? h("div.card", content) : display(page)];
   },
 
   drawn(page, { access }) {

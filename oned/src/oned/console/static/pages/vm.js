@@ -1,134 +1,105 @@
-// One virtual machine: its actions, devices, load, snapshots and log.
+// One virtual machine: the heading of all its pages, and its overview.
 
-import { act, actionButton, ask } from "../actions.js";
 import { h } from "../dom.js";
-import { MB, bytes, capacity, moment, plural } from "../format.js";
+import { MB, bytes, count, moment, plural, words } from "../format.js";
+import { formButton } from "../forms.js";
 import { graphs, period } from "../graphs.js";
-import { callout, card, facts, heading, link, mono, named, state, table } from "../widgets.js";
+import { menu } from "../menu.js";
+import { badge, callout, card, facts, heading, link, mono, muted, state } from "../widgets.js";
 import { progress } from "./operations.js";
 import { hostOf } from "./vms.js";
 
-const UNSAVED = "The guest gets no chance to save its data.";
-const DELETES = "This deletes the VM and its non-persistent disks for good.";
-const MAIN_ACTIONS = { release: ["Release"], resume: ["Start"], retry: ["Retry"], poweroff: ["Power off"], reboot: ["Reboot"] };
-const MORE_ACTIONS = {
-  hold: ["Hold"],
-  suspend: ["Suspend"],
-  stop: ["Stop"],
-  undeploy: ["Undeploy"],
-  "reboot-hard": ["Reset", UNSAVED],
-  "poweroff-hard": ["Force off", UNSAVED],
-  terminate: ["Terminate", DELETES],
-  "terminate-hard": ["Force terminate", DELETES],
-};
+const MAIN_ACTIONS = { release: "Release", resume: "Start", retry: "Retry", poweroff: "Power off", reboot: "Reboot", migrate: "Migrate" };
+const MORE_ACTIONS = { hold: "Hold", suspend: "Suspend", stop: "Stop", undeploy: "Undeploy" };
+const RISKY_ACTIONS = { "reboot-hard": "Reset", "poweroff-hard": "Force off", terminate: "Terminate", "terminate-hard": "Force terminate" };
+const LOCKS = { 1: "Nobody can change or use it", 2: "Nobody can change it", 3: "Administrators cannot migrate or recover it" };
+const OTHER_LABELS = { backup: "Back up", "snapshot-create": "Take system snapshot", "disk-snapshot-create": "Take disk snapshot" };
 
-/** The heading that a VM's pages share. */
-export function vmHeading(page, vm) {
-  const buttons = (actions) =>
+/** An action as its button names it. */
+export const actionLabel = (action) => ({ ...MAIN_ACTIONS, ...RISKY_ACTIONS, ...OTHER_LABELS })[action] ?? words(action);
+
+/** A button for one of the forms of a VM, or of its `item`. The form says why it cannot work, if so. */
+export const vmButton = (vm, label, form, { item, values, subject = vm.name, ...options } = {}) =>
+  vm.state !== "DONE" && formButton(label, { form: `vm-${form}`, id: vm.id, item, values }, { subject, ...options });
+
+/** A card with buttons beside its title. */
+export const panel = (title, buttons, ...content) =>
+  h("section.card", { "data-key": title }, h("header.panel", h("h2", title), h("div.buttons", buttons)), content);
+
+export const vmViews = ({ id }) => ({ main: { view: "vm", id }, open: { view: "operations", id } });
+
+/** The heading and tabs that a VM's pages share, and what is going on with it. */
+export function vmHeading(page, vm, open) {
+  const buttons = (actions, style) =>
     Object.entries(actions)
       .filter(([action]) => vm.actions.includes(action) && !(action === "resume" && vm.state === "RUNNING"))
-      .map(([action, [label, warning]]) =>
-        actionButton(page.live, label, vm.name, { action, id: vm.id }, { warning, style: warning ? "risky" : "" }));
-  const more = buttons(MORE_ACTIONS);
-  const tab = (path, label) => h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label);
-  const startMigration = () => {
-    page.has.migrates = true;
-    page.redraw();
+      .map(([action, label]) => vmButton(vm, label, action, { style }));
+  const tab = (name, label, number) => {
+    const path = `vms/${vm.id}${name}`;
+    return h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label, number > 0 && [" ", h("span.count", count(number))]);
   };
+  const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description", "describe"), !vm.lock && vmButton(vm, "Lock", "lock")];
   return [
     heading(vm.name, { parent: ["vms", "Virtual machines"], beside: state(vm) },
-      buttons(MAIN_ACTIONS),
-      page.kind.canMigrate && vm.actions.includes("migrate") && h("button", { "data-key": "migrate", onclick: startMigration }, "Migrate"),
-      more.length > 0 && h("details.menu", h("summary.button", "More"), h("div", more))),
-    h("nav.tabs", { "aria-label": "This VM" }, tab(`vms/${vm.id}`, "Overview"), tab(`vms/${vm.id}/screen`, "Screen")),
+      buttons(MAIN_ACTIONS), menu("More", edits, buttons(MORE_ACTIONS), buttons(RISKY_ACTIONS, "risky"))),
+    h("nav.tabs", { "aria-label": "This VM" },
+      tab("", "Overview"), tab("/hardware", "Hardware"), tab("/snapshots", "Snapshots", vm.snapshots.length), tab("/backups", "Backups", vm.backups),
+      tab("/schedule", "Schedule", vm.schedule.filter((it) => it.is_pending).length), tab("/screen", "Screen")),
+    vm.error && callout("bad", "Last error", h("p.text", vm.error)),
+    vm.lock && callout("info", "This VM is locked", h("p", `${LOCKS[vm.lock] ?? LOCKS[1]} until it is unlocked.`), h("div.buttons", vmButton(vm, "Unlock", "unlock", { style: "small" }))),
+    open?.rows.map((it) => callout(it.has_failed ? "bad" : "info", `${it.has_failed ? "Failed" : "In progress"}: ${it.kind}`, h("p", `Step ${it.step}`, it.host && ` on ${it.host}`), progress(it))),
   ];
 }
 
 export const vm = {
-  canMigrate: true,
-
-  views({ id, has, live, ...page }) {
-    const needsPlacement = has.migrates || live.answers.main?.data?.state === "PENDING";
-    return {
-      main: { view: "vm", id },
-      load: { view: "vm-graphs", id, seconds: period(page) },
-      open: { view: "operations", id },
-      ...(needsPlacement && { placement: { view: "placement", id } }),
-    };
-  },
+  views: (page) => ({
+    ...vmViews(page),
+    load: { view: "vm-graphs", id: page.id, seconds: period(page) },
+    ...(page.live.answers.main?.data?.state === "PENDING" && { placement: { view: "placement", id: page.id } }),
+  }),
 
   render(page, { main, load, open, placement }) {
     if (!main) return null;
-    if (page.has.migrates && placement) migrate(page, main, placement);
     return [
-      vmHeading(page, main),
-      main.error && callout("bad", "Last error", h("p.text", main.error)),
-      main.lock && callout("info", "This VM is locked", h("p", "Unlock it with ", h("code", `onevm unlock ${main.id}`), ".")),
+      vmHeading(page, main, open),
       main.state === "PENDING" && callout("warn", "Why it is pending", h("p.text", main.reason || "The scheduler has not placed it yet."), placement && reasons(placement)),
-      open?.rows.map((it) => callout(it.has_failed ? "bad" : "info", `${it.has_failed ? "Failed" : "In progress"}: ${it.kind}`, h("p", `Step ${it.step}`, it.host && ` on ${it.host}`), progress(it))),
-      h("div.card", { "data-key": "facts" }, facts({
-        ID: main.id, Owner: `${main.owner} / ${main.group_name}`, Host: hostOf(page, main), Size: capacity(main), Created: moment(main.created),
-      })),
+      main.is_leaving && callout("warn", "It waits for another host", h("p.text", main.reason || "The scheduler will move it.")),
+      main.warnings && callout("warn", "Parts of its template do not apply", h("p.text", main.warnings)),
+      nextAction(main),
+      summary(page, main),
       (main.host || load?.cpu.length > 0) && graphs(page, load),
-      h("div.columns", { "data-key": "devices" }, card("Disks", disks(main.disks)), card("Network", nics(main.nics))),
-      card("Snapshots", snapshots(page, main)),
-      card("Log", h("ol.log", { tabindex: 0, "aria-label": "Log" }, main.log.toReversed().map((it) =>
-        h(`li.severity-${it.severity.replace(/\W/g, "")}`, h("time", moment(it.time)), h("span.text", it.message))))),
+      card("Log",
+        h("ol.log", { tabindex: 0, "aria-label": "Log" }, main.log.toReversed().map((it) =>
+          h(`li.severity-${it.severity.replace(/\W/g, "")}`, h("time", moment(it.time)), h("span.text", it.message)))),
+        main.log_entries > main.log.length && h("p.muted", `The newest ${main.log.length} of ${count(main.log_entries)} entries.`)),
     ];
   },
 };
+
+function nextAction({ id, schedule }) {
+  const [next, ...others] = schedule.filter((it) => it.is_pending);
+  return next && callout("info", "Scheduled",
+    h("p", `${actionLabel(next.action)} on ${moment(next.time)}`, others.length > 0 && [", and ", link(`vms/${id}/schedule`, plural(others.length, "more action"))], "."));
+}
+
+function summary(page, it) {
+  const labels = it.labels.split(",").map((label) => label.trim()).filter(Boolean);
+  const space = it.disks.reduce((sum, disk) => sum + disk.size_mb, 0);
+  const hardware = (text) => link(`vms/${it.id}/hardware`, text);
+  return h("div.card", { "data-key": "facts" },
+    it.description && h("p.text", it.description),
+    facts({
+      ID: it.id, Owner: `${it.owner} / ${it.group_name}`, Host: hostOf(page, it),
+      Size: `${plural(it.vcpus, "vCPU")} · ${bytes(it.memory_mb * MB)}`,
+      Storage: hardware(it.disks.length ? `${plural(it.disks.length, "disk")} · ${bytes(space * MB)}` : "None"),
+      Created: moment(it.created),
+      Addresses: it.addresses.length ? it.addresses.map((address) => h("div", mono(address))) : it.nics.length ? muted("None") : hardware("No network"),
+      Labels: labels.length > 0 && h("div.buttons", labels.map((label) => badge("plain", label))),
+    }));
+}
 
 const reasons = ({ notes, excluded }) =>
   h("ul.reasons",
     notes.map((note) => h("li", note)),
     excluded.map(({ reason, count, hosts }) =>
       h("li", h("b", hosts.map((it) => it.name).join(", "), count > hosts.length && ` and ${count - hosts.length} more`), `: ${reason}`)));
-
-async function migrate(page, it, placement) {
-  page.has.migrates = false;
-  const { suitable, best } = placement;
-  const canBeLive = it.actions.includes("live-migrate");
-  const hosts = suitable.map(({ id, name }) => h("option", { value: id, selected: id === best }, name));
-  const title = `Migrate: ${it.name}`;
-  const content = suitable.length
-    ? [
-        h("label", `To one of ${plural(suitable.length, "suitable host")}`, h("select", { name: "host" }, hosts)),
-        canBeLive && h("label.check", h("input", { type: "checkbox", name: "live", checked: true }), "Live, while the guest keeps running"),
-      ]
-    : [h("p", "No other host can take this VM."), reasons({ ...placement, notes: [] })];
-  const form = await ask({ title, content, confirm: suitable.length > 0 && "Migrate" });
-  if (form) act(page.live, title, { action: form.has("live") ? "live-migrate" : "migrate", id: it.id, target: Number(form.get("host")) });
-}
-
-function disks(rows) {
-  const columns = { Image: (it) => named(it.image || "Volatile disk", it.datastore), Device: (it) => mono(it.target), Size: (it) => bytes(it.size_mb * MB) };
-  return rows.length ? table(columns, rows) : h("p.muted", "No disks.");
-}
-
-function nics(rows) {
-  const kind = (it) => (it.parent ? `Alias of ${it.parent}` : it.is_pci && "PCI");
-  const network = (it) => it.network && named(link(`networks/${it.network_id}`, it.network), kind(it));
-  const columns = { Network: network, Addresses: (it) => it.addresses.map((address) => h("div", mono(address))), MAC: (it) => mono(it.mac) };
-  return rows.length ? table(columns, rows) : h("p.muted", "No network interfaces.");
-}
-
-function snapshots(page, it) {
-  const button = (label, action, snapshot, warning) =>
-    it.actions.includes(action) && actionButton(page.live, label, snapshot.name, { action, id: it.id, target: snapshot.id }, { warning, style: "small" });
-  const columns = {
-    Name: (snapshot) => snapshot.name,
-    Taken: (snapshot) => moment(snapshot.time),
-    Actions: (snapshot) => h("div.buttons",
-      button("Revert", "snapshot-revert", snapshot, "The VM loses all changes to its memory and disks since this snapshot."),
-      button("Delete", "snapshot-delete", snapshot, "The VM can no longer be reverted to this snapshot.")),
-  };
-  const take = async () => {
-    const title = `Take snapshot: ${it.name}`;
-    const form = await ask({ title, content: h("label", "Name", h("input", { name: "name", maxlength: 128 })), confirm: "Take snapshot" });
-    if (form) act(page.live, title, { action: "snapshot-create", id: it.id, name: form.get("name") });
-  };
-  return [
-    it.actions.includes("snapshot-create") && h("button.small.corner", { onclick: take }, "Take snapshot"),
-    it.snapshots.length ? table(columns, it.snapshots) : h("p.muted", "None. A snapshot saves the memory and disks of a running VM."),
-  ];
-}

@@ -1,0 +1,124 @@
+"""Takes and restores a VM's backups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from functools import cached_property
+
+from oned.console.forms.base import ApiCall
+from oned.console.forms.fields import Field, Option, Refused, declared
+from oned.console.forms.vm_base import VmForm, as_vector, backup_datastore, disk_name
+from oned.model.access.permissions import Right
+from oned.model.common import verbs
+from oned.resources.images import Image
+from oned.resources.vms.attributes import schedules
+from oned.resources.vms.attributes.backups import SCHEMA
+from oned.resources.vms.backups import settings
+from oned.resources.vms.lifecycle import engine
+from oned.resources.vms.operations import backup
+from oned.template import types
+
+_ALL = "-1"
+
+
+class BackUp(VmForm):
+    """By default, only administrators may start a backup, but owners may schedule one."""
+
+    NAME, TITLE = "vm-backup", "Back up"
+
+    def fields(self) -> Iterator[Field]:
+        yield backup_datastore(self.viewer, self.vm.backups.config.get("LAST_DATASTORE_ID", ""))
+        if self.vm.backups.chain >= 0:
+            yield Field("RESET", "Begin a new chain with a full backup", types.BOOLEAN, "NO")
+
+    def notes(self) -> list[str]:
+        saved = settings.selected(self.vm)
+        notes = [f"It saves {', '.join(map(disk_name, saved)) or 'no disk'}."]
+        if left := [it for it in settings.eligible(self.vm) if it not in saved]:
+            notes[0] += f" The backup settings leave out {', '.join(map(disk_name, left))}."
+        if not self.may("backup"):
+            notes.append("It runs as a scheduled action, as soon as the zone has room for it.")
+        return notes
+
+    def call(self) -> ApiCall:
+        datastore, reset = self.number("DATASTORE_ID"), self.flag("RESET")
+        if self.may("backup"):
+            return ApiCall("one.vm.backup", self.id, datastore, reset)
+        if self.vm.lifecycle_state not in backup.BackUp.KIND.begins_in:
+            raise engine.wrong_state("backup", self.vm)
+        now, arguments = self.viewer.services.now(), f"{datastore},{reset:d}"
+        action = {"ACTION": schedules.BACKUP, "ARGS": arguments, "TIME": str(now)}
+        return ApiCall("one.vm.schedadd", self.id, as_vector(schedules.NAME, action))
+
+
+class ChangeSettings(VmForm):
+    NAME, TITLE = "vm-backup-settings", "Change backup settings"
+
+    def fields(self) -> Iterator[Field]:
+        def field(name: str, label: str, default: str, hint: str = "", **labels: str) -> Field:
+            kind = declared(SCHEMA, name)
+            words = kind.words if isinstance(kind, types.Choice) else ()
+            options = [Option(it, labels.get(it, it)) for it in words] or None
+            present = kind.canonical(self.vm.backups.config.get(name, "")) or default
+            return Field(name, label, kind, present, hint, is_required=True, options=options)
+
+        yield field("MODE", "Mode", "FULL", FULL="Full", INCREMENT="Incremental")
+        yield field("KEEP_LAST", "Backups to keep", "0", "Older ones are deleted. 0 keeps all.")
+        yield field(
+            "FS_FREEZE",
+            "While the disks are read",
+            "NONE",
+            NONE="The guest keeps writing",
+            AGENT="Its agent freezes the file systems",
+            SUSPEND="The guest is paused",
+        )
+        yield field("BACKUP_VOLATILE", "Include volatile disks", "NO")
+
+    def call(self) -> ApiCall:
+        config = as_vector("BACKUP_CONFIG", self.values)
+        return ApiCall("one.vm.updateconf", self.id, config, verbs.APPEND)
+
+
+class Restore(VmForm):
+    """``item`` is the backup's image."""
+
+    NAME, TITLE = "vm-restore", "Restore"
+
+    @cached_property
+    def _image(self) -> Image:
+        return self.viewer.call().load_authorized(Image, self.item, Right.USE, lock=False)
+
+    @cached_property
+    def _disks(self) -> dict[str, str]:
+        saved = self._image.backup_disk_ids
+        disks = settings.eligible(self.vm) if saved else settings.selected(self.vm)
+        return {
+            it["DISK_ID"]: disk_name(it) for it in disks if not saved or int(it["DISK_ID"]) in saved
+        }
+
+    def fields(self) -> Iterator[Field]:
+        if not self.may("restore"):
+            raise Refused(
+                "",
+                "You may not overwrite this VM's disks with a backup, unless an administrator adds"
+                " “restore” to your VM_MANAGE_OPERATIONS. The backup's own page can restore it as"
+                " a new template",
+            )
+        if len(chain := self._image.increments) > 1:
+            options = [
+                Option(str(it.id), f"{datetime.fromtimestamp(it.date, UTC):%F %T} UTC", f"#{it.id}")
+                for it in reversed(chain)
+            ]
+            yield Field("INCREMENT_ID", "Point in time", is_required=True, options=options)
+        disks = [Option(_ALL, "All of the backup"), *map(Option, self._disks, self._disks.values())]
+        yield Field("DISK_ID", "Disks", is_required=True, options=disks, blames=r"\bdisk\b")
+
+    def warning(self) -> str:
+        chosen = self.values["DISK_ID"]
+        names = [name for number, name in self._disks.items() if chosen in {_ALL, number}]
+        return f"This overwrites {', '.join(names)}. All changes since the backup are lost."
+
+    def call(self) -> ApiCall:
+        increment, disk = self.number("INCREMENT_ID"), self.number("DISK_ID")
+        return ApiCall("one.vm.restore", self.id, self.item, increment, disk)

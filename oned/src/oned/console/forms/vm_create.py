@@ -1,0 +1,211 @@
+"""Creates a VM from a template. Only what the user changes or the template lacks is sent."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from functools import cached_property
+
+from lxml import etree
+
+from oned.console import ssh_keys
+from oned.console.forms import vm_inputs
+from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.fields import Field, Option, declared
+from oned.console.forms.vm_base import (
+    OF_NETWORKS,
+    SIZES,
+    image_options,
+    network_options,
+    size_field,
+)
+from oned.console.views.vms import user_inputs
+from oned.model.access.permissions import Right
+from oned.model.accounts.users import User
+from oned.model.calls.failures import action_error
+from oned.resources import images
+from oned.resources.templates import template_details
+from oned.resources.templates.vm_templates import VmTemplate, is_for_routers
+from oned.resources.vms import attributes
+from oned.resources.vms.storage import disks
+from oned.template import Template, Vector, types
+from oned.template.user_inputs import UserInput
+
+_KEY = "SSH_PUBLIC_KEY"
+_OWNERS_KEY = f"$USER[{_KEY}]"
+_NONE, _UNCHANGED = "none", "template"
+_DISK_SIZE = declared(attributes.DISK, "SIZE")
+_OF_FORMER_NETWORK = (
+    *("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME", "NETWORK_MODE", "AR_ID"),
+    *("SCHED_REQUIREMENTS", "SCHED_RANK", "IP", "IP6", "MAC"),
+)
+
+
+class CreateVm(Form):
+    """``id`` is the template."""
+
+    NAME, TITLE = "vm-create", "Create VM"
+
+    @cached_property
+    def source(self) -> VmTemplate:
+        found = self.viewer.call().load_authorized(VmTemplate, self.id, Right.USE, lock=False)
+        if is_for_routers(found):
+            raise action_error("This template is for virtual routers, and cannot create a VM")
+        return found
+
+    @cached_property
+    def _document(self) -> etree._Element:
+        return self.viewer.document("one.template.info", self.id)
+
+    @cached_property
+    def _questions(self) -> dict[str, UserInput]:
+        return user_inputs(self._document)
+
+    @cached_property
+    def _own_key(self) -> str:
+        return self.viewer.call().load(User, self.viewer.uid).template.get(_KEY)
+
+    def _devices(self, name: str) -> list[Vector]:
+        """Empty vectors, which marketplace templates have, are no devices."""
+        return [it for it in self.source.template.vectors(name) if attributes.items(name, it)]
+
+    def fields(self) -> Iterator[Field]:
+        yield Field("NAME", "Name", hint=f"If it is empty: {self.source.name} and the VM's ID")
+        yield from self._size_fields()
+        yield from self._disk_fields()
+        yield from self._network_fields()
+        if _KEY not in self._questions:
+            hint = "Those of your account." if self._own_key else "Your account has none yet."
+            hint += " With them, you can log in to a guest that has cloud-init or one-context."
+            keys = Field(_KEY, "SSH public keys", ssh_keys.Keys(), self._own_key, hint)
+            yield replace(keys, control="lines", section="Access")
+        for name, question in self._questions.items():
+            if name not in SIZES:
+                default = question.default or (self._own_key if name == _KEY else "")
+                yield vm_inputs.field(name, question._replace(default=default), "Template")
+        yield Field("HOLD", "Hold it: do not start it yet", types.BOOLEAN, "NO", section="Start")
+
+    def _size_fields(self) -> Iterator[Field]:
+        template = self.source.template
+        for name in SIZES:
+            stored = declared(attributes.VM, name).canonical(template.get(name))
+            if name == "VCPU" and not stored and "TOPOLOGY" in template:
+                continue  # They follow from the topology.
+            field = size_field(name, stored or ("" if name == "MEMORY" else "1"), "Size")
+            question = self._questions.get(name)
+            yield vm_inputs.limited(field, question) if question else field
+
+    def _disk_fields(self) -> Iterator[Field]:
+        given = self._devices("DISK")
+        if not given:
+            options = image_options(self.viewer, images.Type.OS)
+            yield Field("IMAGE_ID", "Image", options=options, blames="(?i)image", section="Disk")
+            given = self._chosen_disk(self.typed.get("IMAGE_ID", ""))
+        shown = Template()
+        for disk in given:
+            shown.add("DISK", disk)
+        template_details.extend(self.viewer.call(), shown, self.source.uid)
+        for number, disk in enumerate(shown.vectors("DISK")):
+            if disk.get("PERSISTENT") != "YES" and not disks.is_cdrom(disk):
+                yield Field(
+                    f"DISK{number}",
+                    "Disk size" if len(given) == 1 else f"Size of disk {number}",
+                    _DISK_SIZE,
+                    _DISK_SIZE.canonical(disk.get("SIZE", "")),
+                    f"A copy of {disk['IMAGE']}" if "IMAGE" in disk else "",
+                    blames=rf"DISK {number}:|SYSTEM_DISK_SIZE",
+                    section="Disk",
+                )
+
+    @staticmethod
+    def _chosen_disk(image_id: str) -> list[Vector]:
+        return [Vector({"IMAGE_ID": image_id})] if image_id.isdecimal() else []
+
+    def _network_fields(self) -> Iterator[Field]:
+        nics, networks = self._devices("NIC"), network_options(self.viewer)
+        for number, nic in enumerate(nics[: attributes.NICS_MAX] or [Vector()]):
+            options, default = type(networks)(networks), ""
+            if own := _network_of(nic):
+                options.insert(0, Option(_UNCHANGED, "As in the template", own))
+            if len(nics) <= 1:  # Without one of several, the boot order could mean another.
+                options.append(Option(_NONE, "No network"))
+                default = _NONE if not nics and "PCI" in self.source.template else ""
+            yield Field(
+                f"NIC{number}",
+                "Network" if len(nics) <= 1 else f"Network {number}",
+                default=default,
+                is_required=True,
+                options=options,
+                blames=rf"NIC {number}:" if len(nics) > 1 else OF_NETWORKS,
+                section="Network",
+            )
+
+    def notes(self) -> list[str]:
+        if self.typed.get("NIC0", self.asked["NIC0"].preset) != _NONE:
+            return []
+        return ["The VM will not be in a virtual network. You can attach one later."]
+
+    def call(self) -> ApiCall:
+        extra = Template()
+        for name in SIZES:
+            stored = declared(attributes.VM, name).canonical(self.source.template.get(name))
+            if self.values.get(name, "") not in {"", stored or ("1" if name == "VCPU" else "")}:
+                extra.add(name, self.values[name])
+        for name, question in self._questions.items():
+            if answer := self.values.get(f"input {name}"):
+                vm_inputs.check_unprivileged(self.viewer, self._document, name)
+                extra.add(name, question.encode(answer))
+        self._replace(extra, "DISK", list(self._disks()))
+        self._replace(extra, "NIC", list(self._nics()))
+        self._add_context(extra)
+        name, hold = self.values["NAME"], self.flag("HOLD")
+        return ApiCall("one.template.instantiate", self.id, name, hold, extra.to_text())
+
+    def _replace(self, extra: Template, name: str, vectors: list[Vector]) -> None:
+        if vectors != self._devices(name):
+            for each in vectors or [Vector()]:  # An empty one removes the template's.
+                extra.add(name, each)
+
+    def _disks(self) -> Iterator[Vector]:
+        given = self._devices("DISK")
+        if not given and self.number("IMAGE_ID") >= 0:
+            given = self._chosen_disk(self.values["IMAGE_ID"])
+        for number, disk in enumerate(given):
+            size = self.values.get(name := f"DISK{number}")
+            is_changed = size and size != self.asked[name].default
+            yield Vector({**disk, "SIZE": str(size)}) if is_changed else disk
+
+    def _nics(self) -> Iterator[Vector]:
+        for number, nic in enumerate(self._devices("NIC") or [Vector()]):
+            choice = self.values.get(name := f"NIC{number}", _UNCHANGED)
+            if choice == _UNCHANGED:
+                yield nic
+            elif choice not in {_NONE, ""}:
+                kept = {key: it for key, it in nic.items() if key not in _OF_FORMER_NETWORK}
+                yield Vector(kept | {"NETWORK_ID": str(self.number(name))})
+
+    def _add_context(self, extra: Template) -> None:
+        """Let the guest configure its NICs and keys. A VM cannot get a context later."""
+        stored = self.source.template.vector("CONTEXT") or Vector()
+        context = dict(stored)
+        if not (stored and self._devices("NIC")):
+            context.setdefault("NETWORK", "YES")
+        if _KEY in self.values:
+            present, keys = context.get(_KEY, ""), self.values[_KEY]
+            variable = _OWNERS_KEY
+            if keys != self.asked[_KEY].kind.canonical(self._own_key):
+                # Through a variable, since one within the keys' own text would be replaced.
+                variable = f"${_KEY}" if keys else ""
+                extra.add(_KEY, keys)
+            if _OWNERS_KEY in present:
+                context[_KEY] = present.replace(_OWNERS_KEY, variable)
+            elif keys:
+                context[_KEY] = f"{present}\n{variable}".strip()
+        if context != dict(stored):
+            extra.add("CONTEXT", Vector(context))
+
+
+def _network_of(nic: Mapping[str, str]) -> str:
+    if nic.get("NETWORK_MODE", "").lower() == "auto":
+        return "chosen by the scheduler"
+    return f"network {nic['NETWORK_ID']}" if nic.get("NETWORK_ID") else nic.get("NETWORK", "")

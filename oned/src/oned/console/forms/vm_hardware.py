@@ -1,0 +1,189 @@
+"""A VM's size, disks and NICs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.console.forms import plain
+from oned.console.forms.base import ApiCall
+from oned.console.forms.fields import Field, Option, declared, options_of
+from oned.console.forms.vm_base import (
+    OF_NETWORKS,
+    SIZES,
+    VmForm,
+    as_vector,
+    disk_name,
+    image_options,
+    network_options,
+    size_field,
+)
+from oned.console.views.vm_parts import security_groups
+from oned.model.calls.failures import action_error
+from oned.resources import images
+from oned.resources.networks import filtering
+from oned.resources.vms import attributes
+from oned.resources.vms.capacity import sizing
+from oned.resources.vms.storage import disks
+
+_NEW = "new"
+_NEW_DISK_MB = "10240"
+_OF_SPACE = r"(?i)SYSTEM_DISK_SIZE|\bsize\b|space"
+_NIC = attributes.VECTORS["NIC"]
+
+
+class Resize(VmForm):
+    NAME, TITLE = "vm-resize", "Resize"
+
+    def fields(self) -> Iterator[Field]:
+        size = sizing.size_of(self.vm)
+        for name, value in zip(SIZES, (size.vcpus, size.cpu, size.memory_mb), strict=True):
+            yield size_field(name, str(value))
+
+    def call(self) -> ApiCall:
+        changed = [name for name in SIZES if self.values[name] != self.asked[name].default]
+        return ApiCall("one.vm.resize", self.id, self.template(*changed).to_text())
+
+
+def _bus(default: str, *options: Option) -> Field:
+    kind, choices = declared(attributes.DISK, "DEV_PREFIX"), [Option("", "Default"), *options]
+    return Field("DEV_PREFIX", "Bus", kind, default, options=choices, blames="IDE|SATA")
+
+
+class AttachDisk(VmForm):
+    NAME, TITLE = "vm-disk-attach", "Attach disk"
+
+    @property
+    def _is_new(self) -> bool:
+        return self.typed.get("IMAGE_ID", _NEW) == _NEW
+
+    def fields(self) -> Iterator[Field]:
+        options = image_options(self.viewer, images.Type.OS, images.Type.DATABLOCK)
+        options.insert(0, Option(_NEW, "A new, empty disk"))
+        yield Field("IMAGE_ID", "Content", is_required=True, options=options, blames="(?i)image")
+        if self._is_new:
+            kind = declared(attributes.DISK, "SIZE")
+            yield Field("SIZE", "Size", kind, _NEW_DISK_MB, is_required=True, blames=_OF_SPACE)
+            kind = declared(attributes.VOLATILE_DISK, "FORMAT")
+            yield Field("FORMAT", "Format", kind, "qcow2", is_required=True)
+            yield Field("FS", "File system", declared(attributes.VOLATILE_DISK, "FS"))
+        yield _bus("vd" if self._is_new else "", Option("vd", "VirtIO"), Option("sd", "SCSI"))
+
+    def notes(self) -> list[str]:
+        if not self._is_new:
+            return []
+        note = "The disk is volatile: it is deleted with the VM, and has no disk snapshots."
+        if not self.vm.backups.has_volatile:
+            note += " Backups leave it out unless you change their settings."
+        return [note]
+
+    def call(self) -> ApiCall:
+        content = {"TYPE": "fs"} if self._is_new else {"IMAGE_ID": str(self.number("IMAGE_ID"))}
+        disk = content | self.given("SIZE", "FORMAT", "FS", "DEV_PREFIX")
+        return ApiCall("one.vm.attach", self.id, as_vector("DISK", disk))
+
+
+class AttachIso(VmForm):
+    NAME, TITLE = "vm-iso-attach", "Attach ISO"
+
+    def fields(self) -> Iterator[Field]:
+        options = image_options(self.viewer, images.Type.CDROM)
+        hint = "" if options else "Upload one as a CD-ROM on the Images page."
+        yield Field("IMAGE_ID", "ISO image", hint=hint, is_required=True, options=options)
+        yield _bus("", Option("sd", "SCSI"))
+
+    def call(self) -> ApiCall:
+        disk = self.given("IMAGE_ID", "DEV_PREFIX")
+        return ApiCall("one.vm.attach", self.id, as_vector("DISK", disk))
+
+
+class ResizeDisk(VmForm):
+    NAME, TITLE = "vm-disk-resize", "Resize disk"
+
+    def fields(self) -> Iterator[Field]:
+        present = int(self.device("DISK")["SIZE"])
+        hint = (
+            f"It has {plain.size(present)}, and can only grow. Extend the guest's file system too."
+        )
+        kind, proposed = declared(attributes.DISK, "SIZE"), str((present // 1024 + 1) * 1024)
+        yield Field("SIZE", "New size", kind, proposed, hint, is_required=True, blames=_OF_SPACE)
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.diskresize", self.id, self.item, self.values["SIZE"])
+
+
+class DetachDisk(VmForm):
+    NAME, TITLE = "vm-disk-detach", "Detach disk"
+
+    def warning(self) -> str:
+        disk = self.device("DISK")
+        if disks.is_cdrom(disk) or disk.get("PERSISTENT") == "YES":
+            return f"The guest loses {disk_name(disk)}, so unmount it first. The image stays."
+        return f"This deletes {disk_name(disk)} with its data and snapshots, for good."
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.detach", self.id, self.item)
+
+
+class AttachNic(VmForm):
+    NAME, TITLE = "vm-nic-attach", "Attach NIC"
+
+    def fields(self) -> Iterator[Field]:
+        networks = network_options(self.viewer)
+        blames = "(?!)" if self.typed.get("IP") else OF_NETWORKS
+        yield Field("NETWORK_ID", "Network", is_required=True, options=networks, blames=blames)
+        hint = "If it is empty, the network chooses one."
+        yield Field("IP", "IPv4 address", declared(_NIC, "IP"), hint=hint, blames="(?i)address")
+
+    def call(self) -> ApiCall:
+        nic = self.given("NETWORK_ID", "IP")
+        return ApiCall("one.vm.attachnic", self.id, as_vector("NIC", nic))
+
+
+class DetachNic(VmForm):
+    NAME, TITLE = "vm-nic-detach", "Detach NIC"
+
+    def warning(self) -> str:
+        nic = self.device("NIC", "NIC_ALIAS")
+        what = "this NIC, its aliases" if nic.get("ALIAS_IDS") else "this interface"
+        return f"The guest loses {what} and its connections. Other VMs may get the addresses."
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.detachnic", self.id, self.item)
+
+
+def _group(options: list[Option]) -> Field:
+    blames = r"\bSG\b|SECGROUP|(?i:security group)"
+    return Field("GROUP_ID", "Security group", is_required=True, options=options, blames=blames)
+
+
+class AttachGroup(VmForm):
+    NAME, TITLE = "vm-sg-attach", "Add security group"
+
+    def fields(self) -> Iterator[Field]:
+        present = set(map(str, filtering.group_ids(self.device("NIC"))))
+        yield _group(
+            options_of(
+                self.viewer,
+                "one.secgrouppool.info",
+                keep=lambda it: it.findtext("ID") not in present,
+            )
+        )
+
+    def notes(self) -> list[str]:
+        return ["Traffic passes if any group of the NIC allows it."]
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.attachsg", self.id, self.item, self.number("GROUP_ID"))
+
+
+class DetachGroup(VmForm):
+    NAME, TITLE = "vm-sg-detach", "Remove security group"
+    WARNING = "The NIC no longer follows the rules of this group. That may lock you out."
+
+    def fields(self) -> Iterator[Field]:
+        if not (groups := security_groups(self.viewer, self.device("NIC"))):
+            raise action_error("The NIC has no security group")
+        yield _group([Option(str(it["id"]), it["name"]) for it in groups])
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.detachsg", self.id, self.item, self.number("GROUP_ID"))

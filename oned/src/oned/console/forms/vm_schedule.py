@@ -1,0 +1,87 @@
+"""A VM's scheduled actions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+
+from oned.console.forms.base import FORMS, ApiCall
+from oned.console.forms.fields import Field, Option, declared
+from oned.console.forms.vm_base import VmForm, as_vector, backup_datastore
+from oned.console.forms.vm_snapshots import disk_field
+from oned.resources.vms.attributes.schedules import BACKUP, NAME, SCHEMA, SNAPSHOT_ACTIONS
+from oned.resources.vms.schedules.model import End, Repeat
+from oned.template import types
+
+_HOUR = 3600
+_FIRST = "poweroff"
+_REPEATS = {
+    "": "Once",
+    "hour": "Every hour",
+    "day": "Every day",
+    "week": "Every week",
+    "month": "Every month",
+}
+
+
+def title(action: str) -> str:
+    """Name an action as its button does."""
+    return FORMS[f"vm-{action}"].TITLE
+
+
+class Schedule(VmForm):
+    NAME, TITLE = "vm-schedule", "Schedule action"
+
+    @property
+    def _action(self) -> str:
+        return self.typed.get("ACTION", _FIRST)
+
+    def fields(self) -> Iterator[Field]:
+        kind, now = declared(SCHEMA, "ACTION"), self.viewer.services.now()
+        assert isinstance(kind, types.Choice)
+        offered = [it for it in kind.words if "snapshot_id" not in SNAPSHOT_ACTIONS.get(it, ())]
+        options = sorted((Option(it, title(it)) for it in offered), key=lambda it: it.label)
+        yield Field("ACTION", "Action", kind, _FIRST, is_required=True, options=options)
+        if self._action == BACKUP:
+            yield backup_datastore(self.viewer)
+        if "disk_id" in SNAPSHOT_ACTIONS.get(self._action, ()):
+            yield disk_field(self)
+        later = str(now - now % _HOUR + 2 * _HOUR)
+        yield Field("TIME", "Time", types.Integer(), later, is_required=True, control="time")
+        repeats = [Option(*it) for it in _REPEATS.items()]
+        hint = "Repeats follow UTC, and ignore daylight saving time."
+        yield Field("REPEAT", "Repeat", types.Choice(*_REPEATS), hint=hint, options=repeats)
+
+    def warning(self) -> str:
+        warning = FORMS[f"vm-{self.values['ACTION'] or _FIRST}"].WARNING
+        return warning and f"At that time, nobody is asked again. {warning}"
+
+    def notes(self) -> list[str]:
+        has_passed = 0 <= self.number("TIME") <= self.viewer.services.now()
+        return ["This time has passed, so the action runs at once."] if has_passed else []
+
+    def call(self) -> ApiCall:
+        action = self.given("ACTION", "TIME") | self._series()
+        if arguments := self.values.get("DATASTORE_ID") or self.values.get("DISK_ID"):
+            action["ARGS"] = arguments
+        return ApiCall("one.vm.schedadd", self.id, as_vector(NAME, action))
+
+    def _series(self) -> dict[str, str]:
+        if not self.values["REPEAT"]:
+            return {}
+        first = datetime.fromtimestamp(self.number("TIME"), UTC)
+        period, days = {
+            "hour": (Repeat.HOURLY, "1"),
+            "day": (Repeat.WEEKLY, "0,1,2,3,4,5,6"),
+            "week": (Repeat.WEEKLY, str(first.isoweekday() % 7)),
+            "month": (Repeat.MONTHLY, str(first.day)),
+        }[self.values["REPEAT"]]
+        return {"REPEAT": f"{period:d}", "DAYS": days, "END_TYPE": f"{End.NEVER:d}"}
+
+
+class Unschedule(VmForm):
+    NAME, TITLE = "vm-unschedule", "Delete"
+    WARNING = "The action will not run again."
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.scheddelete", self.id, self.item)

@@ -1,0 +1,122 @@
+"""A VM's name, description, lock and host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.console.forms import dry_runs, plain
+from oned.console.forms.base import ApiCall
+from oned.console.forms.fields import Field, Option, Refused
+from oned.console.forms.vm_base import VmForm
+from oned.console.views.base import Json
+from oned.console.views.vms import placement
+from oned.model.common import verbs
+from oned.model.vm_states import State
+from oned.template import Template, types
+
+_REASONS_SHOWN = 5
+
+
+class Rename(VmForm):
+    NAME, TITLE = "vm-rename", "Rename"
+
+    def fields(self) -> Iterator[Field]:
+        yield Field("NAME", "Name", default=self.vm.name, is_required=True)
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.rename", self.id, self.values["NAME"])
+
+
+class Describe(VmForm):
+    NAME, TITLE = "vm-describe", "Edit description"
+
+    def fields(self) -> Iterator[Field]:
+        shown = self.viewer.vm(self.id)
+        text, labels = (
+            shown.findtext(f"USER_TEMPLATE/{it}", "") for it in ("DESCRIPTION", "LABELS")
+        )
+        yield Field("DESCRIPTION", "Description", default=text, control="lines")
+        yield Field("LABELS", "Labels", default=labels, hint="Separated by commas")
+
+    def call(self) -> ApiCall:
+        template = Template()
+        for name, value in self.values.items():
+            if value or name in self.vm.template:
+                template.add(name, value)
+        return ApiCall("one.vm.update", self.id, template.to_text(), verbs.APPEND)
+
+
+class Lock(VmForm):
+    NAME, TITLE = "vm-lock", "Lock"
+
+    def fields(self) -> Iterator[Field]:
+        options = [
+            Option("2", "All changes, such as power off and terminate"),
+            Option("1", "All changes, and any use"),
+            Option("3", "Only what needs an administrator's rights"),
+        ]
+        yield Field("LEVEL", "Prevent", is_required=True, options=options)
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.lock", self.id, self.number("LEVEL"))
+
+
+class Unlock(VmForm):
+    NAME, TITLE = "vm-unlock", "Unlock"
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.unlock", self.id)
+
+
+def _some(excluded: Json) -> str:
+    first, others = excluded["hosts"][0]["name"], excluded["count"] - 1
+    return f"{first} and {others} more" if others else str(first)
+
+
+class Migrate(VmForm):
+    NAME, TITLE = "vm-migrate", "Migrate"
+
+    _hosts: list[Option]
+    _not_live = ""
+    """Why a running VM can only be migrated with a pause."""
+
+    async def load(self) -> None:
+        found = await placement(self.viewer, self.id)
+        hosts = sorted(found["suitable"], key=lambda it: it["id"] != found["best"])
+        self._hosts = [Option(str(it["id"]), it["name"]) for it in hosts]
+        if not hosts:
+            reasons = [f"{_some(it)}: {it['reason']}." for it in found["excluded"]]
+            if more := reasons[_REASONS_SHOWN:]:
+                reasons[_REASONS_SHOWN:] = [f"Other hosts have {len(more)} other reasons."]
+            raise Refused("", " ".join(["No other host can take this VM.", *reasons]))
+        if self._runs:
+            target = types.Integer().read(self.typed.get("HOST_ID", ""), hosts[0]["id"])
+            live = await dry_runs.decide(self.viewer, self._move(target, is_live=True))
+            cold = await dry_runs.decide(self.viewer, self._move(target, is_live=False))
+            if live.failure and not cold.failure:
+                self._not_live = plain.words(live.failure.text)
+
+    @property
+    def _runs(self) -> bool:
+        return self.vm.lifecycle_state.without_backup is State.RUNNING
+
+    def fields(self) -> Iterator[Field]:
+        hint = "Those that can take it, the scheduler's choice first"
+        yield Field("HOST_ID", "Host", hint=hint, is_required=True, options=self._hosts)
+        if self._runs:
+            default, label = (
+                "NO" if self._not_live else "YES",
+                "Live, while the guest keeps running",
+            )
+            yield Field("LIVE", label, types.BOOLEAN, default, self._not_live, blames=r"\blive\b")
+
+    def warning(self) -> str:
+        is_paused = self._runs and not self.flag("LIVE")
+        return "The guest is paused until its memory and disks have moved." if is_paused else ""
+
+    def call(self) -> ApiCall:
+        return self._move(self.number("HOST_ID"), is_live=self.flag("LIVE"))
+
+    def _move(self, host_id: int, *, is_live: bool) -> ApiCall:
+        checks_capacity = True
+        return ApiCall("one.vm.migrate", self.id, host_id, is_live, checks_capacity)

@@ -1,0 +1,97 @@
+"""A VM's system snapshots, which ``item`` names, and the snapshots of its disk ``item``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import ClassVar
+
+from oned.console.forms.base import ApiCall
+from oned.console.forms.fields import Field, Option
+from oned.console.forms.vm_base import VmForm, disk_name
+from oned.console.views.vm_parts import has_local_disks
+from oned.model.calls.failures import action_error
+from oned.resources.vms.storage import disks
+
+_NAME = Field("NAME", "Name", blames=r"(?i)\bname\b")
+
+
+def disk_field(form: VmForm) -> Field:
+    """Choose a writable disk. Volatile ones, which have no snapshots, come last."""
+    writable = [it for it in form.vm.spec.vectors("DISK") if not disks.is_read_only(it)]
+    if not writable:
+        raise action_error("The VM has no writable disk")
+    writable.sort(key=lambda it: not disks.has_image(it))
+    options = [Option(it["DISK_ID"], disk_name(it)) for it in writable]
+    return Field("DISK_ID", "Disk", is_required=True, options=options, blames="volatile|datastore")
+
+
+class TakeSystemSnapshot(VmForm):
+    NAME, TITLE = "vm-snapshot-create", "Take system snapshot"
+
+    def fields(self) -> Iterator[Field]:
+        yield _NAME
+
+    def notes(self) -> list[str]:
+        notes = [
+            (
+                "The guest is paused while its memory and disks are saved. As long as the snapshot"
+                " exists, you cannot resize or revert a disk, or restore a backup."
+            )
+        ]
+        if has_local_disks(self.viewer, self.vm):
+            notes.append(
+                "The disks are on the host, so the VM then cannot migrate live, and flushing the"
+                " host leaves it there. A disk snapshot has none of these limits."
+            )
+        return notes
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.snapshotcreate", self.id, self.values["NAME"])
+
+
+class RevertSystemSnapshot(VmForm):
+    NAME, TITLE = "vm-snapshot-revert", "Revert"
+    WARNING = "The VM loses all changes to its memory and disks since this snapshot."
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.snapshotrevert", self.id, self.item)
+
+
+class DeleteSystemSnapshot(VmForm):
+    NAME, TITLE = "vm-snapshot-delete", "Delete"
+    WARNING = "The VM can no longer be reverted to this snapshot."
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.snapshotdelete", self.id, self.item)
+
+
+class TakeDiskSnapshot(VmForm):
+    NAME, TITLE = "vm-disk-snapshot-create", "Take disk snapshot"
+
+    def fields(self) -> Iterator[Field]:
+        yield disk_field(self)
+        yield _NAME
+
+    def call(self) -> ApiCall:
+        disk, name = self.number("DISK_ID"), self.values["NAME"]
+        return ApiCall("one.vm.disksnapshotcreate", self.id, disk, name)
+
+
+class _OfDiskSnapshot(VmForm):
+    METHOD: ClassVar[str]
+
+    def fields(self) -> Iterator[Field]:
+        yield Field("SNAPSHOT_ID", "Snapshot", control="hidden")
+
+    def call(self) -> ApiCall:
+        return ApiCall(self.METHOD, self.id, self.item, self.number("SNAPSHOT_ID"))
+
+
+class RevertDiskSnapshot(_OfDiskSnapshot):
+    NAME, TITLE, METHOD = "vm-disk-snapshot-revert", "Revert", "one.vm.disksnapshotrevert"
+    WARNING = "The disk loses all changes since this snapshot. Other disks stay as they are."
+
+
+class DeleteDiskSnapshot(_OfDiskSnapshot):
+    NAME, TITLE, METHOD = "vm-disk-snapshot-delete", "Delete", "one.vm.disksnapshotdelete"
+    WARNING = "The disk can no longer be reverted to this snapshot."

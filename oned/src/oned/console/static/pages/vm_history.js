@@ -1,0 +1,106 @@
+// A VM's snapshots, backups and scheduled actions.
+
+import { h } from "../dom.js";
+import { MB, bytes, moment, plural } from "../format.js";
+import { badge, callout, facts, link, mono, muted, named, pager, state, table } from "../widgets.js";
+import { actionLabel, panel, vmButton, vmHeading, vmViews } from "./vm.js";
+
+const small = { style: "small" };
+const WEEKDAYS = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
+const [ONCE, WEEKLY, MONTHLY, HOURLY] = [-1, 0, 1, 3];
+const [END_COUNT, END_DATE] = [1, 2];
+
+const deviceOf = (vm, id) => vm.disks.find((it) => it.id === id)?.target ?? `disk ${id}`;
+
+export const vmSnapshots = {
+  views: vmViews,
+
+  render(page, { main, open }) {
+    if (!main) return null;
+    const [system, ofDisks] = [main.snapshots.filter((it) => !("disk" in it)), main.snapshots.filter((it) => "disk" in it)];
+    const name = (it) => it.name || `Snapshot ${it.id}`;
+    const buttons = (it, form, target) => h("div.buttons", ["Revert", "Delete"].map((label) =>
+      vmButton(main, label, `${form}-${label.toLowerCase()}`, { ...target, subject: name(it), label: `${label} ${name(it)}`, style: label === "Delete" ? "small.risky" : "small" })));
+    const ofDisk = {
+      Name: (it) => named(name(it), it.is_active && "The disk descends from it"),
+      Disk: (it) => mono(deviceOf(main, it.disk)),
+      Taken: (it) => moment(it.time),
+      Actions: (it) => buttons(it, "disk-snapshot", { item: it.disk, values: { SNAPSHOT_ID: it.id } }),
+    };
+    const ofSystem = { Name: (it) => named(name(it)), Taken: (it) => moment(it.time), Actions: (it) => buttons(it, "snapshot", { item: it.id }) };
+    return [
+      vmHeading(page, main, open),
+      panel("Disk snapshots", vmButton(main, "Take disk snapshot", "disk-snapshot-create", small),
+        ofDisks.length ? table(ofDisk, ofDisks, (it) => `${it.disk} ${it.id}`) : h("p.muted", "None. A disk snapshot saves the content of one disk.")),
+      panel("System snapshots", vmButton(main, "Take system snapshot", "snapshot-create", small),
+        system.length ? table(ofSystem, system) : h("p.muted", "None. A system snapshot saves the memory and all disks of a running VM."),
+        system.length > 0 && main.has_local_disks &&
+          callout("warn", "This VM cannot migrate live", h("p", "Its system snapshots are inside disks on its host. Flushing that host leaves the VM there."))),
+    ];
+  },
+};
+
+export const vmBackups = {
+  views: (page) => ({ ...vmViews(page), backups: { view: "vm-backups", id: page.id, offset: page.offset } }),
+
+  render(page, { main, open, backups }) {
+    if (!main || !backups) return main && vmHeading(page, main, open);
+    const columns = {
+      Backup: (it) => (it.name ? named(link(`images/${it.id}`, moment(it.time)), it.name) : muted(`Image ${it.id}, which you may not use`)),
+      State: (it) => it.name && state(it),
+      Content: (it) => it.name && [it.disks.map((id) => deviceOf(main, id)).join(", "), it.points > 1 && muted(` · ${plural(it.points, "point")} in time`)],
+      Size: (it) => it.name && bytes(it.size_mb * MB),
+      Datastore: (it) => it.datastore,
+      Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, label: `Restore ${it.name}` })),
+    };
+    const scheduled = main.schedule.filter((it) => it.action === "backup");
+    const isDue = scheduled.some((it) => it.is_pending && it.time <= page.live.now() + 1);
+    const refused = scheduled.findLast((it) => it.message && it.done > (backups.rows[0]?.time ?? 0));
+    return [
+      vmHeading(page, main, open),
+      (backups.under_way || isDue) && callout("info", backups.under_way === "running" ? "A backup is being taken" : "A backup waits for its turn"),
+      refused && callout("bad", "A scheduled backup was refused", h("p.text", refused.message)),
+      panel("Backups", vmButton(main, "Back up", "backup", { style: "small.primary" }),
+        backups.total ? table(columns, backups.rows) : h("p.muted", "None yet. A backup copies the disks to another datastore, and outlives the VM."),
+        pager(page, backups.total)),
+      panel("Settings", vmButton(main, "Change settings", "backup-settings", small), facts({
+        Mode: backups.is_incremental ? "Incremental" : "Full",
+        Kept: backups.keep_last ? `The last ${backups.keep_last}` : "All",
+        Disks: backups.saved.join(", ") || "None",
+        "Left out": backups.left_out.length > 0 && badge("warn", backups.left_out.join(", ")),
+        "Backup job": backups.job >= 0 && String(backups.job),
+        Next: link(`vms/${main.id}/schedule`, scheduled.filter((it) => it.is_pending).map((it) => moment(it.time))[0] ?? "Not scheduled"),
+      })),
+    ];
+  },
+};
+
+function repeats({ period, days, end_type, end_value }) {
+  if (period === ONCE) return "Once";
+  const numbers = [...new Set(days.split(",").map(Number))];
+  let text = `On day ${numbers.join(", ")} of each ${period === MONTHLY ? "month" : "year"} (UTC)`;
+  if (period === HOURLY) text = numbers[0] === 1 ? "Every hour" : `Every ${numbers[0]} hours`;
+  if (period === WEEKLY) text = numbers.length === WEEKDAYS.length ? "Every day" : `Every ${numbers.map((it) => WEEKDAYS[it]).join(", ")} (UTC)`;
+  return [text, end_type === END_COUNT && `, ${plural(end_value, "more time")}`, end_type === END_DATE && `, until ${moment(end_value)}`];
+}
+
+export const vmSchedule = {
+  views: vmViews,
+
+  render(page, { main, open }) {
+    if (!main) return null;
+    const columns = {
+      Action: (it) => named(actionLabel(it.action), it.args && `Arguments: ${it.args}`),
+      Next: (it) => (it.is_pending ? moment(it.time) : muted("Never again")),
+      Repeat: repeats,
+      "Last run": (it) => [it.done > 0 && moment(it.done), it.message && h("small.note.whole.risky", it.message)],
+      Actions: (it) => h("div.buttons",
+        vmButton(main, "Delete", "unschedule", { item: it.id, style: "small.risky", subject: `scheduled “${actionLabel(it.action)}”`, label: `Delete scheduled ${actionLabel(it.action)}` })),
+    };
+    return [
+      vmHeading(page, main, open),
+      panel("Scheduled actions", vmButton(main, "Schedule action", "schedule", small),
+        main.schedule.length ? table(columns, main.schedule) : h("p.muted", "None. The zone can start, stop, snapshot or back up the VM at set times.")),
+    ];
+  },
+};

@@ -1,0 +1,155 @@
+"""The devices, snapshots, scheduled actions and backups of a VM, for its pages."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Mapping
+from contextlib import suppress
+
+from lxml import etree
+
+from oned.console.viewer import Viewer
+from oned.console.views import summaries
+from oned.console.views.base import Json, View, numbers, texts
+from oned.model.access.permissions import Right
+from oned.model.calls.failures import Failure
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image
+from oned.resources.networks import filtering
+from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.vms.backups import settings
+from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules.model import SCHEDULES
+from oned.resources.vms.storage.disks import is_cdrom, is_read_only
+from oned.transactions.fair_scheduling import pause
+
+_SHOWN_OF_ACTIONS = ("id", "action", "args", "time", "period", "days", "end_type", "end_value")
+
+
+def disks(vm: Vm) -> Iterator[Json]:
+    for disk in vm.spec.vectors("DISK"):
+        yield {
+            "id": int(disk["DISK_ID"]),
+            "size_mb": int(disk.get("SIZE") or 0),
+            **{key.lower(): disk.get(key, "") for key in ("IMAGE", "IMAGE_ID", "TARGET", "FORMAT")},
+            "datastore": disk.get("DATASTORE", ""),
+            "is_cdrom": is_cdrom(disk),
+            "is_read_only": is_read_only(disk),
+            "is_persistent": disk.get("PERSISTENT") == "YES",
+            "is_swap": disk.get("TYPE", "").lower() == "swap",
+        }
+
+
+def security_groups(viewer: Viewer, nic: Mapping[str, str]) -> list[Json]:
+    """Name a NIC's groups. One that the user may not see has only its number."""
+    call, groups = viewer.call(), []
+    for oid in sorted(filtering.group_ids(nic)):
+        name = f"#{oid}"
+        with suppress(Failure):
+            name = call.load_authorized(SecurityGroup, oid, Right.USE, lock=False).name
+        groups.append({"id": oid, "name": name})
+    return groups
+
+
+def nics(vm: etree._Element) -> Iterator[Json]:
+    for nic in summaries.nics(vm):
+        yield (
+            numbers(nic, id="NIC_ID", network_id="NETWORK_ID")
+            | texts(nic, name="NAME", network="NETWORK", mac="MAC", parent="PARENT")
+            | {"addresses": summaries.addresses(nic), "is_pci": nic.tag == "PCI"}
+        )
+
+
+def pci_devices(vm: etree._Element) -> Iterator[Json]:
+    for device in vm.iterfind("TEMPLATE/PCI"):
+        found = texts(device, address="SHORT_ADDRESS", vendor="VENDOR", device="DEVICE")
+        yield numbers(device, id="PCI_ID") | texts(device, kind="CLASS") | found
+
+
+def snapshots(vm: Vm) -> list[Json]:
+    """Both kinds, oldest first. A system snapshot has no ``disk``."""
+    found: list[Json] = [
+        {"id": int(it["SNAPSHOT_ID"]), "name": it.get("NAME", ""), "time": int(it.get("TIME") or 0)}
+        for it in vm.spec.vectors("SNAPSHOT")
+    ]
+    for disk, tree in vm.snapshots.items():
+        found += [
+            {"id": it.id, "name": it.name, "time": it.date, "disk": disk, "size_mb": it.size}
+            | {"is_active": it.id == tree.active}
+            for it in tree.snapshots
+        ]
+    return sorted(found, key=lambda it: it["time"])
+
+
+def has_local_disks(viewer: Viewer, vm: Vm) -> bool:
+    """Whether a migration to another host has to copy the VM's directory."""
+    datastore = vm.record and viewer.call().peek(Datastore, vm.record.ds_id)
+    return datastore is not None and not datastore.backend.shares_directories
+
+
+def scheduled_actions(viewer: Viewer, vm: Vm) -> list[Json]:
+    """Those that have yet to run come first, by their time."""
+    rows = SCHEDULES.find(viewer.call().reader, vm=vm.oid) if vm.sched_actions else []
+    return [
+        {name: getattr(it, name) for name in (*_SHOWN_OF_ACTIONS, "done", "message", "is_pending")}
+        for it in sorted(rows, key=lambda it: (not it.is_pending, it.time))
+    ]
+
+
+class FirewallView(View):
+    """The security groups of each NIC, and whether the host enforces them."""
+
+    def stamp(self) -> Hashable:
+        return self.shared.journal.of(Vm.KIND.table, self.query.id), self.viewer.every(2)
+
+    async def read(self) -> Json:
+        nics = {}
+        for nic in self.viewer.document("one.vm.firewall", self.query.id):
+            groups = {filtering.GROUPS: nic.findtext(filtering.GROUPS, "")}
+            found = {"groups": security_groups(self.viewer, groups)}
+            nics[nic.findtext("NIC_ID", "")] = found | texts(nic, status="STATUS")
+            await pause()
+        return nics
+
+
+class BackupsView(View):
+    """A page of a VM's backups, newest first, and how the next one is taken."""
+
+    def stamp(self) -> Hashable:
+        own = self.shared.journal.of(Vm.KIND.table, self.query.id)
+        return own, self.viewer.versions(Image.KIND.table, BACKUPS.name)
+
+    async def read(self) -> Json:
+        call, query = self.viewer.call(), self.query
+        vm = call.load_authorized(Vm, query.id, Right.USE, lock=False)
+        config, rows = vm.backups, []
+        for oid in sorted(config.images, reverse=True)[query.offset :][: query.limit]:
+            row: Json = {"id": oid}
+            with suppress(Failure):
+                row |= _backup(call.load_authorized(Image, oid, Right.USE, lock=False))
+            rows.append(row)
+            await pause()
+        saved = settings.selected(vm)
+        under_way = BACKUPS.get(call.reader, vm.oid)
+        return {
+            "rows": rows,
+            "total": len(config.images),
+            "under_way": under_way and ("waiting" if under_way.is_waiting else "running"),
+            "is_incremental": config.is_incremental,
+            "keep_last": config.keep_last,
+            "job": config.job,
+            "saved": [it["TARGET"] for it in saved],
+            "left_out": [it["TARGET"] for it in settings.eligible(vm) if it not in saved],
+        }
+
+
+def _backup(image: Image) -> Json:
+    return {
+        "name": image.name,
+        "time": image.increments[-1].date if image.increments else image.regtime,
+        "points": len(image.increments) or 1,
+        "size_mb": image.size,
+        "datastore": image.datastore,
+        "disks": sorted(image.backup_disk_ids),
+        "group": summaries.IMAGE_GROUPS.get(image.state, "busy"),
+    }
