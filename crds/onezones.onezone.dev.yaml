@@ -49,19 +49,37 @@ spec:
               rule: '!has(self.standby) || !has(self.bootstrap)'
             - message: spec takes only one of standby and federation
               rule: '!has(self.standby) || !has(self.federation)'
-            - message: the buckets of standby and archive need the same endpoint, region and Secrets
+            - message: the buckets of standby and archive need the same endpoint, region and Secrets or
+                identity
               rule: '!has(self.standby) || !has(self.standby.storage.s3) || !has(self.archive) || !has(self.archive.storage.s3)
                 || (has(self.standby.storage.s3.endpoint) ? has(self.archive.storage.s3.endpoint) && self.standby.storage.s3.endpoint
-                == self.archive.storage.s3.endpoint : !has(self.archive.storage.s3.endpoint)) && (has(self.standby.storage.s3.region)
+                == self.archive.storage.s3.endpoint : !(has(self.archive.storage.s3.endpoint))) && (has(self.standby.storage.s3.region)
                 ? has(self.archive.storage.s3.region) && self.standby.storage.s3.region == self.archive.storage.s3.region
-                : !has(self.archive.storage.s3.region)) && (has(self.standby.storage.s3.credentialsSecretRef)
-                ? has(self.archive.storage.s3.credentialsSecretRef) && self.standby.storage.s3.credentialsSecretRef.name
-                == self.archive.storage.s3.credentialsSecretRef.name : !has(self.archive.storage.s3.credentialsSecretRef))
-                && (has(self.standby.storage.s3.caSecretRef) ? has(self.archive.storage.s3.caSecretRef)
-                && self.standby.storage.s3.caSecretRef.name == self.archive.storage.s3.caSecretRef.name
-                : !has(self.archive.storage.s3.caSecretRef)) && (has(self.standby.storage.s3.caSecretRef)
-                ? has(self.archive.storage.s3.caSecretRef) && self.standby.storage.s3.caSecretRef.key
-                == self.archive.storage.s3.caSecretRef.key : !has(self.archive.storage.s3.caSecretRef))'
+                : !(has(self.archive.storage.s3.region))) && (has(self.standby.storage.s3.credentialsSecretRef)
+                && has(self.standby.storage.s3.credentialsSecretRef.name) ? has(self.archive.storage.s3.credentialsSecretRef)
+                && has(self.archive.storage.s3.credentialsSecretRef.name) && self.standby.storage.s3.credentialsSecretRef.name
+                == self.archive.storage.s3.credentialsSecretRef.name : !(has(self.archive.storage.s3.credentialsSecretRef)
+                && has(self.archive.storage.s3.credentialsSecretRef.name))) && (has(self.standby.storage.s3.caSecretRef)
+                && has(self.standby.storage.s3.caSecretRef.name) ? has(self.archive.storage.s3.caSecretRef)
+                && has(self.archive.storage.s3.caSecretRef.name) && self.standby.storage.s3.caSecretRef.name
+                == self.archive.storage.s3.caSecretRef.name : !(has(self.archive.storage.s3.caSecretRef)
+                && has(self.archive.storage.s3.caSecretRef.name))) && (has(self.standby.storage.s3.caSecretRef)
+                && has(self.standby.storage.s3.caSecretRef.key) ? has(self.archive.storage.s3.caSecretRef)
+                && has(self.archive.storage.s3.caSecretRef.key) && self.standby.storage.s3.caSecretRef.key
+                == self.archive.storage.s3.caSecretRef.key : !(has(self.archive.storage.s3.caSecretRef)
+                && has(self.archive.storage.s3.caSecretRef.key))) && (has(self.standby.storage.s3.webIdentity)
+                && has(self.standby.storage.s3.webIdentity.roleArn) ? has(self.archive.storage.s3.webIdentity)
+                && has(self.archive.storage.s3.webIdentity.roleArn) && self.standby.storage.s3.webIdentity.roleArn
+                == self.archive.storage.s3.webIdentity.roleArn : !(has(self.archive.storage.s3.webIdentity)
+                && has(self.archive.storage.s3.webIdentity.roleArn))) && (has(self.standby.storage.s3.webIdentity)
+                && has(self.standby.storage.s3.webIdentity.audience) ? has(self.archive.storage.s3.webIdentity)
+                && has(self.archive.storage.s3.webIdentity.audience) && self.standby.storage.s3.webIdentity.audience
+                == self.archive.storage.s3.webIdentity.audience : !(has(self.archive.storage.s3.webIdentity)
+                && has(self.archive.storage.s3.webIdentity.audience))) && (has(self.standby.storage.s3.webIdentity)
+                && has(self.standby.storage.s3.webIdentity.stsEndpoint) ? has(self.archive.storage.s3.webIdentity)
+                && has(self.archive.storage.s3.webIdentity.stsEndpoint) && self.standby.storage.s3.webIdentity.stsEndpoint
+                == self.archive.storage.s3.webIdentity.stsEndpoint : !(has(self.archive.storage.s3.webIdentity)
+                && has(self.archive.storage.s3.webIdentity.stsEndpoint)))'
             properties:
               replicas:
                 default: 3
@@ -1561,9 +1579,820 @@ spec:
                     maxLength: 253
                     type: string
                     description: PriorityClass of the pods.
+                  affinity:
+                    description: Affinity to nodes and to other pods.
+                    type: object
+                    properties:
+                      nodeAffinity:
+                        description: Nodes for all pods of the zone.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: What a node must match.
+                            required:
+                            - nodeSelectorTerms
+                            type: object
+                            properties:
+                              nodeSelectorTerms:
+                                description: The terms.
+                                maxItems: 8
+                                type: array
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  description: Conditions that a node must all meet.
+                                  required:
+                                  - matchExpressions
+                                  type: object
+                                  properties:
+                                    matchExpressions:
+                                      description: The conditions.
+                                      maxItems: 8
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                      items:
+                                        description: One condition on a node's labels.
+                                        required:
+                                        - key
+                                        - operator
+                                        type: object
+                                        x-kubernetes-validations:
+                                        - message: Exists and DoesNotExist have no values, and the other
+                                            operators need some
+                                          rule: (self.operator in ['Exists', 'DoesNotExist']) != (has(self.values)
+                                            && size(self.values) > 0)
+                                        - message: Gt and Lt need one value, a whole number
+                                          rule: '!(self.operator in [''Gt'', ''Lt'']) || has(self.values)
+                                            && size(self.values) == 1 && self.values[0].matches(''^[0-9]{1,18}$'')'
+                                        properties:
+                                          key:
+                                            description: Key of the label. The chart's allowed.nodeLabels
+                                              must list it.
+                                            maxLength: 317
+                                            minLength: 1
+                                            type: string
+                                          operator:
+                                            description: How its value is compared.
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                            type: string
+                                          values:
+                                            description: Values to compare with.
+                                            maxItems: 64
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                            items:
+                                              maxLength: 63
+                                              pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                              type: string
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: What a node should match.
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            items:
+                              description: A preference for some nodes.
+                              required:
+                              - weight
+                              - preference
+                              type: object
+                              properties:
+                                weight:
+                                  description: Added to the score of a node that matches.
+                                  maximum: 100
+                                  minimum: 1
+                                  type: integer
+                                preference:
+                                  description: The nodes.
+                                  required:
+                                  - matchExpressions
+                                  type: object
+                                  properties:
+                                    matchExpressions:
+                                      description: The conditions.
+                                      maxItems: 8
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                      items:
+                                        description: One condition on a node's labels.
+                                        required:
+                                        - key
+                                        - operator
+                                        type: object
+                                        x-kubernetes-validations:
+                                        - message: Exists and DoesNotExist have no values, and the other
+                                            operators need some
+                                          rule: (self.operator in ['Exists', 'DoesNotExist']) != (has(self.values)
+                                            && size(self.values) > 0)
+                                        - message: Gt and Lt need one value, a whole number
+                                          rule: '!(self.operator in [''Gt'', ''Lt'']) || has(self.values)
+                                            && size(self.values) == 1 && self.values[0].matches(''^[0-9]{1,18}$'')'
+                                        properties:
+                                          key:
+                                            description: Key of the label. The chart's allowed.nodeLabels
+                                              must list it.
+                                            maxLength: 317
+                                            minLength: 1
+                                            type: string
+                                          operator:
+                                            description: How its value is compared.
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                            type: string
+                                          values:
+                                            description: Values to compare with.
+                                            maxItems: 64
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                            items:
+                                              maxLength: 63
+                                              pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                              type: string
+                      podAffinity:
+                        description: Pods that the servers run close to.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: Terms that must all be met.
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            items:
+                              description: The failure domains in which some pods run.
+                              required:
+                              - labelSelector
+                              - topologyKey
+                              type: object
+                              properties:
+                                labelSelector:
+                                  description: The pods.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels with exactly these values.
+                                      maxProperties: 32
+                                      type: object
+                                      additionalProperties:
+                                        maxLength: 63
+                                        pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                        type: string
+                                    matchExpressions:
+                                      description: Set-based conditions on labels.
+                                      maxItems: 32
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                      items:
+                                        description: One condition on labels.
+                                        required:
+                                        - key
+                                        - operator
+                                        type: object
+                                        x-kubernetes-validations:
+                                        - message: In and NotIn need values, Exists and DoesNotExist have
+                                            none
+                                          rule: (self.operator == 'In' || self.operator == 'NotIn') ==
+                                            (has(self.values) && size(self.values) > 0)
+                                        properties:
+                                          key:
+                                            description: Key of the label.
+                                            maxLength: 317
+                                            minLength: 1
+                                            type: string
+                                          operator:
+                                            description: How its value is compared.
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            type: string
+                                          values:
+                                            description: Values of In and NotIn.
+                                            maxItems: 32
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                            items:
+                                              maxLength: 63
+                                              pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                              type: string
+                                topologyKey:
+                                  description: Node label that defines a failure domain. The chart's allowed.nodeLabels
+                                    must list it.
+                                  maxLength: 317
+                                  minLength: 1
+                                  type: string
+                                namespaces:
+                                  description: Namespaces of the pods; the zone's own when absent. The
+                                    chart's allowed.affinityNamespaces must list the others.
+                                  maxItems: 8
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                  items:
+                                    maxLength: 63
+                                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                    type: string
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: Terms that should be met.
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            items:
+                              description: A preference concerning some pods.
+                              required:
+                              - weight
+                              - podAffinityTerm
+                              type: object
+                              properties:
+                                weight:
+                                  description: Its weight in the score of a node.
+                                  maximum: 100
+                                  minimum: 1
+                                  type: integer
+                                podAffinityTerm:
+                                  description: The pods.
+                                  required:
+                                  - labelSelector
+                                  - topologyKey
+                                  type: object
+                                  properties:
+                                    labelSelector:
+                                      description: The pods.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels with exactly these values.
+                                          maxProperties: 32
+                                          type: object
+                                          additionalProperties:
+                                            maxLength: 63
+                                            pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                            type: string
+                                        matchExpressions:
+                                          description: Set-based conditions on labels.
+                                          maxItems: 32
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                          items:
+                                            description: One condition on labels.
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                            x-kubernetes-validations:
+                                            - message: In and NotIn need values, Exists and DoesNotExist
+                                                have none
+                                              rule: (self.operator == 'In' || self.operator == 'NotIn')
+                                                == (has(self.values) && size(self.values) > 0)
+                                            properties:
+                                              key:
+                                                description: Key of the label.
+                                                maxLength: 317
+                                                minLength: 1
+                                                type: string
+                                              operator:
+                                                description: How its value is compared.
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                                type: string
+                                              values:
+                                                description: Values of In and NotIn.
+                                                maxItems: 32
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                                items:
+                                                  maxLength: 63
+                                                  pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                                  type: string
+                                    topologyKey:
+                                      description: Node label that defines a failure domain. The chart's
+                                        allowed.nodeLabels must list it.
+                                      maxLength: 317
+                                      minLength: 1
+                                      type: string
+                                    namespaces:
+                                      description: Namespaces of the pods; the zone's own when absent.
+                                        The chart's allowed.affinityNamespaces must list the others.
+                                      maxItems: 8
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                      items:
+                                        maxLength: 63
+                                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                        type: string
+                      podAntiAffinity:
+                        description: Pods that the servers stay away from.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: Terms that must all be met.
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            items:
+                              description: The failure domains in which some pods run.
+                              required:
+                              - labelSelector
+                              - topologyKey
+                              type: object
+                              properties:
+                                labelSelector:
+                                  description: The pods.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels with exactly these values.
+                                      maxProperties: 32
+                                      type: object
+                                      additionalProperties:
+                                        maxLength: 63
+                                        pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                        type: string
+                                    matchExpressions:
+                                      description: Set-based conditions on labels.
+                                      maxItems: 32
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                      items:
+                                        description: One condition on labels.
+                                        required:
+                                        - key
+                                        - operator
+                                        type: object
+                                        x-kubernetes-validations:
+                                        - message: In and NotIn need values, Exists and DoesNotExist have
+                                            none
+                                          rule: (self.operator == 'In' || self.operator == 'NotIn') ==
+                                            (has(self.values) && size(self.values) > 0)
+                                        properties:
+                                          key:
+                                            description: Key of the label.
+                                            maxLength: 317
+                                            minLength: 1
+                                            type: string
+                                          operator:
+                                            description: How its value is compared.
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            type: string
+                                          values:
+                                            description: Values of In and NotIn.
+                                            maxItems: 32
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                            items:
+                                              maxLength: 63
+                                              pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                              type: string
+                                topologyKey:
+                                  description: Node label that defines a failure domain. The chart's allowed.nodeLabels
+                                    must list it.
+                                  maxLength: 317
+                                  minLength: 1
+                                  type: string
+                                namespaces:
+                                  description: Namespaces of the pods; the zone's own when absent. The
+                                    chart's allowed.affinityNamespaces must list the others.
+                                  maxItems: 8
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                  items:
+                                    maxLength: 63
+                                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                    type: string
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: Terms that should be met.
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            items:
+                              description: A preference concerning some pods.
+                              required:
+                              - weight
+                              - podAffinityTerm
+                              type: object
+                              properties:
+                                weight:
+                                  description: Its weight in the score of a node.
+                                  maximum: 100
+                                  minimum: 1
+                                  type: integer
+                                podAffinityTerm:
+                                  description: The pods.
+                                  required:
+                                  - labelSelector
+                                  - topologyKey
+                                  type: object
+                                  properties:
+                                    labelSelector:
+                                      description: The pods.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels with exactly these values.
+                                          maxProperties: 32
+                                          type: object
+                                          additionalProperties:
+                                            maxLength: 63
+                                            pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                            type: string
+                                        matchExpressions:
+                                          description: Set-based conditions on labels.
+                                          maxItems: 32
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                          items:
+                                            description: One condition on labels.
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                            x-kubernetes-validations:
+                                            - message: In and NotIn need values, Exists and DoesNotExist
+                                                have none
+                                              rule: (self.operator == 'In' || self.operator == 'NotIn')
+                                                == (has(self.values) && size(self.values) > 0)
+                                            properties:
+                                              key:
+                                                description: Key of the label.
+                                                maxLength: 317
+                                                minLength: 1
+                                                type: string
+                                              operator:
+                                                description: How its value is compared.
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                                type: string
+                                              values:
+                                                description: Values of In and NotIn.
+                                                maxItems: 32
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                                items:
+                                                  maxLength: 63
+                                                  pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                                  type: string
+                                    topologyKey:
+                                      description: Node label that defines a failure domain. The chart's
+                                        allowed.nodeLabels must list it.
+                                      maxLength: 317
+                                      minLength: 1
+                                      type: string
+                                    namespaces:
+                                      description: Namespaces of the pods; the zone's own when absent.
+                                        The chart's allowed.affinityNamespaces must list the others.
+                                      maxItems: 8
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                      items:
+                                        maxLength: 63
+                                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                        type: string
+                  topologySpreadConstraints:
+                    description: Constraints on the servers, in addition to that of spread.
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      description: A topology spread constraint of the servers.
+                      required:
+                      - topologyKey
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'minDomains needs whenUnsatisfiable: DoNotSchedule'
+                        rule: '!has(self.minDomains) || self.whenUnsatisfiable == ''DoNotSchedule'''
+                      properties:
+                        maxSkew:
+                          default: 1
+                          description: Greatest difference between the numbers of pods in two domains.
+                          maximum: 1000
+                          minimum: 1
+                          type: integer
+                        topologyKey:
+                          description: Node label that defines a failure domain. The chart's allowed.nodeLabels
+                            must list it.
+                          maxLength: 317
+                          minLength: 1
+                          type: string
+                        whenUnsatisfiable:
+                          default: DoNotSchedule
+                          description: Whether it is a requirement or a preference.
+                          enum:
+                          - DoNotSchedule
+                          - ScheduleAnyway
+                          type: string
+                        labelSelector:
+                          description: The pods that are counted; the zone's servers when absent.
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Set-based conditions on labels.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        minDomains:
+                          maximum: 1000
+                          minimum: 1
+                          type: integer
+                          description: Number of domains that must exist.
+                        nodeAffinityPolicy:
+                          enum:
+                          - Honor
+                          - Ignore
+                          type: string
+                          description: Whether nodes that nodeSelector and nodeAffinity exclude are left
+                            out; Honor by default.
+                        nodeTaintsPolicy:
+                          default: Honor
+                          description: Whether tainted nodes are left out. With Ignore, a drained node
+                            may keep its server from running elsewhere.
+                          enum:
+                          - Honor
+                          - Ignore
+                          type: string
                 default:
                   spread: Required
                   topologyKey: kubernetes.io/hostname
+              pods:
+                description: Labels, annotations, variables, volumes and the user of all pods. A change
+                  restarts the servers one by one.
+                type: object
+                properties:
+                  labels:
+                    description: Labels. The chart's allowed.podLabels must list them.
+                    maxProperties: 32
+                    type: object
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                  annotations:
+                    description: Annotations. The chart's allowed.podAnnotations must list them.
+                    maxProperties: 32
+                    type: object
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                  serviceAccountAnnotations:
+                    description: Annotations of the zone's ServiceAccount, such as a cloud's workload
+                      identity. The chart's allowed.serviceAccountAnnotations must list them.
+                    maxProperties: 32
+                    type: object
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                  env:
+                    description: Environment variables. Those that configure the servers or load code
+                      are refused.
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                    items:
+                      description: An environment variable.
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: give only one of value and valueFrom
+                        rule: '!has(self.value) || !has(self.valueFrom)'
+                      properties:
+                        name:
+                          description: Its name. The chart's allowed.environment must list it.
+                          maxLength: 128
+                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                          type: string
+                        value:
+                          maxLength: 4096
+                          pattern: ^[^\x00]*$
+                          type: string
+                          description: Its value.
+                        valueFrom:
+                          description: Where its value is read when a container starts.
+                          type: object
+                          x-kubernetes-validations:
+                          - message: valueFrom needs one of secretKeyRef, configMapKeyRef and fieldRef
+                            rule: '[has(self.secretKeyRef), has(self.configMapKeyRef), has(self.fieldRef)].exists_one(it,
+                              it)'
+                          properties:
+                            secretKeyRef:
+                              description: A Secret that the chart's allowed.secrets lists.
+                              required:
+                              - name
+                              - key
+                              type: object
+                              properties:
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  type: string
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  pattern: ^\.?[-A-Za-z0-9_][-A-Za-z0-9_.]*$
+                                  type: string
+                                optional:
+                                  type: boolean
+                                  description: Start the pod even if it is missing.
+                            configMapKeyRef:
+                              description: A ConfigMap that the chart's allowed.configMaps lists.
+                              required:
+                              - name
+                              - key
+                              type: object
+                              properties:
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  type: string
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  pattern: ^\.?[-A-Za-z0-9_][-A-Za-z0-9_.]*$
+                                  type: string
+                                optional:
+                                  type: boolean
+                                  description: Start the pod even if it is missing.
+                            fieldRef:
+                              description: A field of the pod.
+                              required:
+                              - fieldPath
+                              type: object
+                              properties:
+                                fieldPath:
+                                  description: Path of the field.
+                                  enum:
+                                  - metadata.name
+                                  - metadata.namespace
+                                  - metadata.uid
+                                  - spec.nodeName
+                                  - spec.serviceAccountName
+                                  - status.hostIP
+                                  - status.podIP
+                                  type: string
+                  volumes:
+                    description: Volumes, which every container mounts.
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                    items:
+                      description: A volume, and where containers mount it.
+                      required:
+                      - name
+                      - mountPath
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a volume needs one of configMap, secret, persistentVolumeClaim and emptyDir;
+                          other types, such as hostPath and projected, are not allowed
+                        rule: '[has(self.configMap), has(self.secret), has(self.persistentVolumeClaim),
+                          has(self.emptyDir)].exists_one(it, it)'
+                      - message: mountPath must be a directory below /mnt, such as /mnt/scripts
+                        rule: self.mountPath.matches('^/mnt(/[A-Za-z0-9_][-A-Za-z0-9_.]*)+$')
+                      properties:
+                        name:
+                          description: Its name. In the pod, it has the prefix extra-.
+                          maxLength: 57
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        mountPath:
+                          description: A directory below /mnt.
+                          maxLength: 200
+                          pattern: ^/mnt(/[A-Za-z0-9_][-A-Za-z0-9_.]*)+$
+                          type: string
+                        readOnly:
+                          default: false
+                          description: Mount it read-only.
+                          type: boolean
+                        configMap:
+                          description: A ConfigMap.
+                          required:
+                          - name
+                          type: object
+                          properties:
+                            name:
+                              description: Name of the ConfigMap. The chart's allowed.configMaps must
+                                list it.
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              type: string
+                            optional:
+                              type: boolean
+                              description: Start the pod even if it is missing.
+                        secret:
+                          description: A Secret.
+                          required:
+                          - secretName
+                          type: object
+                          properties:
+                            secretName:
+                              description: Name of the Secret. The chart's allowed.secrets must list it.
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              type: string
+                            optional:
+                              type: boolean
+                              description: Start the pod even if it is missing.
+                        persistentVolumeClaim:
+                          description: A PVC. Pods on several nodes mount it, so it must be ReadWriteMany
+                            or ReadOnlyMany.
+                          required:
+                          - claimName
+                          type: object
+                          properties:
+                            claimName:
+                              description: Name of the PVC. The chart's allowed.persistentVolumeClaims
+                                must list it.
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              type: string
+                        emptyDir:
+                          description: An empty directory.
+                          type: object
+                          properties:
+                            sizeLimit:
+                              anyOf:
+                              - type: integer
+                              - type: string
+                              default: 64Mi
+                              description: The pod is evicted if it stores more.
+                              maxLength: 32
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: must be a quantity such as 500m, 1 or 10Gi
+                                rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                  runAsUser:
+                    maximum: 2147483647
+                    minimum: 1
+                    type: integer
+                    description: 'User ID, and the group that owns the volumes (fsGroup). Absent: 10001,
+                      or none with the chart''s value platformAssignsUsers.'
+                  runAsGroup:
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                    description: 'Group ID. Absent: the user ID.'
               updateStrategy:
                 description: How and when running servers are changed.
                 type: object
@@ -1663,8 +2492,10 @@ spec:
                         description: S3 bucket to store backups in.
                         required:
                         - bucket
-                        - credentialsSecretRef
                         type: object
+                        x-kubernetes-validations:
+                        - message: s3 needs one of credentialsSecretRef and webIdentity
+                          rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                         properties:
                           bucket:
                             description: Name of the bucket, which must exist.
@@ -1698,8 +2529,35 @@ spec:
                                 maxLength: 253
                                 minLength: 1
                                 type: string
+                          webIdentity:
+                            description: Use the ServiceAccount's identity instead of keys. Needs an image
+                              of 0.4 or later.
+                            type: object
+                            properties:
+                              roleArn:
+                                maxLength: 2048
+                                pattern: ^arn:[A-Za-z0-9:+=,.@_/-]+$
+                                type: string
+                                description: 'The role to assume. The chart''s allowed.roles must list
+                                  it. Absent: a webhook injects the token, AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE,
+                                  as on EKS.'
+                              audience:
+                                default: sts.amazonaws.com
+                                description: Audience of the token for roleArn. The chart's allowed.tokenAudiences
+                                  must list it.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              stsEndpoint:
+                                maxLength: 512
+                                pattern: ^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$
+                                type: string
+                                description: 'URL of the token service. Absent: the store''s endpoint,
+                                  or else Amazon''s service in the bucket''s region. The chart''s allowed.tokenServices
+                                  must list it.'
                           caSecretRef:
-                            description: CA certificate of the store; the CAs of the image when absent.
+                            description: CA certificate of the store and its token service; the CAs of
+                              the image when absent.
                             required:
                             - name
                             type: object
@@ -1787,8 +2645,10 @@ spec:
                         description: S3 bucket to store backups in.
                         required:
                         - bucket
-                        - credentialsSecretRef
                         type: object
+                        x-kubernetes-validations:
+                        - message: s3 needs one of credentialsSecretRef and webIdentity
+                          rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                         properties:
                           bucket:
                             description: Name of the bucket, which must exist.
@@ -1822,8 +2682,35 @@ spec:
                                 maxLength: 253
                                 minLength: 1
                                 type: string
+                          webIdentity:
+                            description: Use the ServiceAccount's identity instead of keys. Needs an image
+                              of 0.4 or later.
+                            type: object
+                            properties:
+                              roleArn:
+                                maxLength: 2048
+                                pattern: ^arn:[A-Za-z0-9:+=,.@_/-]+$
+                                type: string
+                                description: 'The role to assume. The chart''s allowed.roles must list
+                                  it. Absent: a webhook injects the token, AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE,
+                                  as on EKS.'
+                              audience:
+                                default: sts.amazonaws.com
+                                description: Audience of the token for roleArn. The chart's allowed.tokenAudiences
+                                  must list it.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              stsEndpoint:
+                                maxLength: 512
+                                pattern: ^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$
+                                type: string
+                                description: 'URL of the token service. Absent: the store''s endpoint,
+                                  or else Amazon''s service in the bucket''s region. The chart''s allowed.tokenServices
+                                  must list it.'
                           caSecretRef:
-                            description: CA certificate of the store; the CAs of the image when absent.
+                            description: CA certificate of the store and its token service; the CAs of
+                              the image when absent.
                             required:
                             - name
                             type: object
@@ -1911,8 +2798,10 @@ spec:
                         description: S3 bucket to store backups in.
                         required:
                         - bucket
-                        - credentialsSecretRef
                         type: object
+                        x-kubernetes-validations:
+                        - message: s3 needs one of credentialsSecretRef and webIdentity
+                          rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                         properties:
                           bucket:
                             description: Name of the bucket, which must exist.
@@ -1946,8 +2835,35 @@ spec:
                                 maxLength: 253
                                 minLength: 1
                                 type: string
+                          webIdentity:
+                            description: Use the ServiceAccount's identity instead of keys. Needs an image
+                              of 0.4 or later.
+                            type: object
+                            properties:
+                              roleArn:
+                                maxLength: 2048
+                                pattern: ^arn:[A-Za-z0-9:+=,.@_/-]+$
+                                type: string
+                                description: 'The role to assume. The chart''s allowed.roles must list
+                                  it. Absent: a webhook injects the token, AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE,
+                                  as on EKS.'
+                              audience:
+                                default: sts.amazonaws.com
+                                description: Audience of the token for roleArn. The chart's allowed.tokenAudiences
+                                  must list it.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              stsEndpoint:
+                                maxLength: 512
+                                pattern: ^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$
+                                type: string
+                                description: 'URL of the token service. Absent: the store''s endpoint,
+                                  or else Amazon''s service in the bucket''s region. The chart''s allowed.tokenServices
+                                  must list it.'
                           caSecretRef:
-                            description: CA certificate of the store; the CAs of the image when absent.
+                            description: CA certificate of the store and its token service; the CAs of
+                              the image when absent.
                             required:
                             - name
                             type: object
@@ -2085,8 +3001,10 @@ spec:
                             description: S3 bucket to store backups in.
                             required:
                             - bucket
-                            - credentialsSecretRef
                             type: object
+                            x-kubernetes-validations:
+                            - message: s3 needs one of credentialsSecretRef and webIdentity
+                              rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                             properties:
                               bucket:
                                 description: Name of the bucket, which must exist.
@@ -2120,8 +3038,35 @@ spec:
                                     maxLength: 253
                                     minLength: 1
                                     type: string
+                              webIdentity:
+                                description: Use the ServiceAccount's identity instead of keys. Needs
+                                  an image of 0.4 or later.
+                                type: object
+                                properties:
+                                  roleArn:
+                                    maxLength: 2048
+                                    pattern: ^arn:[A-Za-z0-9:+=,.@_/-]+$
+                                    type: string
+                                    description: 'The role to assume. The chart''s allowed.roles must
+                                      list it. Absent: a webhook injects the token, AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE,
+                                      as on EKS.'
+                                  audience:
+                                    default: sts.amazonaws.com
+                                    description: Audience of the token for roleArn. The chart's allowed.tokenAudiences
+                                      must list it.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  stsEndpoint:
+                                    maxLength: 512
+                                    pattern: ^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$
+                                    type: string
+                                    description: 'URL of the token service. Absent: the store''s endpoint,
+                                      or else Amazon''s service in the bucket''s region. The chart''s
+                                      allowed.tokenServices must list it.'
                               caSecretRef:
-                                description: CA certificate of the store; the CAs of the image when absent.
+                                description: CA certificate of the store and its token service; the CAs
+                                  of the image when absent.
                                 required:
                                 - name
                                 type: object
@@ -2184,8 +3129,10 @@ spec:
                             description: S3 bucket to store backups in.
                             required:
                             - bucket
-                            - credentialsSecretRef
                             type: object
+                            x-kubernetes-validations:
+                            - message: s3 needs one of credentialsSecretRef and webIdentity
+                              rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                             properties:
                               bucket:
                                 description: Name of the bucket, which must exist.
@@ -2219,8 +3166,35 @@ spec:
                                     maxLength: 253
                                     minLength: 1
                                     type: string
+                              webIdentity:
+                                description: Use the ServiceAccount's identity instead of keys. Needs
+                                  an image of 0.4 or later.
+                                type: object
+                                properties:
+                                  roleArn:
+                                    maxLength: 2048
+                                    pattern: ^arn:[A-Za-z0-9:+=,.@_/-]+$
+                                    type: string
+                                    description: 'The role to assume. The chart''s allowed.roles must
+                                      list it. Absent: a webhook injects the token, AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE,
+                                      as on EKS.'
+                                  audience:
+                                    default: sts.amazonaws.com
+                                    description: Audience of the token for roleArn. The chart's allowed.tokenAudiences
+                                      must list it.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  stsEndpoint:
+                                    maxLength: 512
+                                    pattern: ^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$
+                                    type: string
+                                    description: 'URL of the token service. Absent: the store''s endpoint,
+                                      or else Amazon''s service in the bucket''s region. The chart''s
+                                      allowed.tokenServices must list it.'
                               caSecretRef:
-                                description: CA certificate of the store; the CAs of the image when absent.
+                                description: CA certificate of the store and its token service; the CAs
+                                  of the image when absent.
                                 required:
                                 - name
                                 type: object

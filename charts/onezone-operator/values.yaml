@@ -34,11 +34,11 @@ watchNamespaces: []
 allowed:
   # allowed.images: images of servers, beside onedImage in every version.
   images: []
-  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, LDAP, imports, S3 and SSH keys and pulling images.
+  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, spec.pods, LDAP, imports, S3 and SSH keys and pulling images.
   secrets: ["onezone-*"]
-  # allowed.configMaps: ConfigMaps of the zone's namespace with hook scripts, which run in the servers' pods.
+  # allowed.configMaps: ConfigMaps of the zone's namespace, for spec.pods and for hook scripts, which run in the servers' pods.
   configMaps: ["onezone-*"]
-  # allowed.persistentVolumeClaims: PVCs of the zone's namespace that store backups, or a database to import.
+  # allowed.persistentVolumeClaims: PVCs of the zone's namespace for backups, a database to import, or spec.pods.
   persistentVolumeClaims: ["onezone-*"]
   # allowed.buckets: S3 buckets that store backups, which hold all password hashes of a zone: <URL of the store>/<bucket>.
   # Amazon's store is https://s3.amazonaws.com.
@@ -65,6 +65,24 @@ allowed:
   priorityClasses: []
   # allowed.taints: keys of taints that servers may tolerate.
   taints: []
+  # allowed.nodeLabels: keys of node labels in nodeSelector, affinity and topologySpreadConstraints.
+  nodeLabels: ["*"]
+  # allowed.affinityNamespaces: other namespaces in pod affinity. Anti-affinity also keeps their pods away from a server's node.
+  affinityNamespaces: []
+  # allowed.podLabels: labels of a zone's pods, as <key>=<value>. Services, NetworkPolicies and webhooks select by them.
+  podLabels: []
+  # allowed.podAnnotations: annotations of a zone's pods, as <key>=<value>. Webhooks and network plugins obey them.
+  podAnnotations: []
+  # allowed.serviceAccountAnnotations: annotations of a zone's ServiceAccount, as <key>=<value>. They can grant a cloud's identity.
+  serviceAccountAnnotations: []
+  # allowed.environment: names of variables in spec.pods.env.
+  environment: []
+  # allowed.roles: IAM roles for S3 by web identity, as <namespace of the zone>/<ARN>.
+  roles: []
+  # allowed.tokenServices: URLs of the token services (STS) that receive a zone's token. The default stands for Amazon's in every region.
+  tokenServices: ["https://sts.amazonaws.com"]
+  # allowed.tokenAudiences: audiences of these tokens. Never list the API server's: such a token is a login to Kubernetes.
+  tokenAudiences: ["sts.amazonaws.com"]
   # allowed.config: attributes in spec.config that could run a program or expose files: drivers (*_MAD, DEFAULT_AUTH), hooks,
   # paths such as DATASTORE_LOCATION, and VM_, IMAGE_ and DATASTORE_RESTRICTED_ATTR. Other attributes need no entry.
   config: []

@@ -12,6 +12,7 @@ import yaml
 from lab.operatorlab.lab import Lab
 from lab.processes import BenchmarkError
 from tests.apiserver import rendering
+from tests.operator.support.pods import AFFINITY, IDENTITY, PODS, SPREAD, build_templates
 
 ROOT = Path(__file__).resolve().parents[2]
 LABELS = {
@@ -32,7 +33,7 @@ def chart_pods() -> dict[str, Any]:
 
 
 def operator_pods() -> dict[str, Any]:
-    """Templates of the operator's own making: of everything in the golden files that has one."""
+    """Templates of the operator's own making: those of the golden files, and with every setting."""
     pods = {}
     for path in sorted((ROOT / "tests" / "operator" / "data").glob("children-*.yaml")):
         for each in yaml.safe_load_all(path.read_text()):
@@ -41,6 +42,12 @@ def operator_pods() -> dict[str, Any]:
                 if template:
                     pods[f"{path.stem} {manifest['kind']}"] = template
     assert pods
+    scheduling = {"affinity": AFFINITY, "topologySpreadConstraints": SPREAD}
+    for variant, templates in {
+        "adapted": build_templates({"s3": IDENTITY}, pods=PODS, scheduling=scheduling),
+        "assigned user": build_templates(platform_assigns_users=True),
+    }.items():
+        pods |= {f"{variant} {name}": template for name, template in templates.items()}
     return pods
 
 

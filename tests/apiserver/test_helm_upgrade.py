@@ -17,6 +17,7 @@ from onezone_operator.config import Allowed, Settings
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile import allowlist
 from tests.apiserver.rendering import CHART, RENDER_SECONDS
+from tests.operator.support.pods import AFFINITY, IDENTITY, PODS, SPREAD
 
 HOME, TEAM = "upgrade-home", "upgrade-team"
 RELEASE = "upgraded-onezone-operator"
@@ -46,6 +47,8 @@ SPECS: dict[str, dict[str, Any]] = {
             "annotations": {"example.org/name": "a: [b"},
         },
         "scheduling": {"priorityClassName": "high", "tolerations": [{"key": "dedicated"}]},
+        "pods": PODS,
+        "archive": {"storage": {"s3": {"bucket": "log", "webIdentity": {}}}},
         "hooks": {"configMapRef": {"name": "scripts"}},
         "backup": {"storage": {"volume": {"claimName": "backups"}}},
         "bootstrap": {"restore": {"location": "s3://other/a.bck", "storage": {"s3": STORE}}},
@@ -53,7 +56,13 @@ SPECS: dict[str, dict[str, Any]] = {
     "second": {
         "tls": {"enabled": True, "secretRef": {"name": "tls"}},
         "endpoint": {"type": "LoadBalancer", "loadBalancerIP": "192.0.2.2"},
-        "scheduling": {"tolerations": [{"operator": "Exists"}]},
+        "scheduling": {
+            "tolerations": [{"operator": "Exists"}],
+            "nodeSelector": {"example.org/pool": "a"},
+            "affinity": AFFINITY,
+            "topologySpreadConstraints": SPREAD,
+        },
+        "archive": {"storage": {"s3": IDENTITY}},
         "backup": {"storage": {"s3": {"bucket": "new", "credentialsSecretRef": {"name": "aws"}}}},
         "outbound": {"proxy": "http://[2001:db8::4]:3128", "caSecretRef": {"name": "web-ca"}},
         "console": {
@@ -131,9 +140,10 @@ def test_the_chart_asks_for_exactly_what_the_operator_needs(upgrade: Upgrade, la
     needed = {("second", "second-ssh", "allowed.secrets")}
     for name in ("first", "second"):
         spec = OneZone.model_validate(lab.zone(TEAM, name)).spec
-        for use in allowlist._uses(spec, IMAGE):
+        for use in allowlist._uses(spec, IMAGE, TEAM):
             needed.add((name, use.name, f"allowed.{Allowed.model_fields[use.kind].alias}"))
-    error = upgrade({"NAMESPACES": TEAM}, watchNamespaces=[TEAM])
+    none = {f"allowed.{kind}": [] for kind in ("nodeLabels", "tokenServices", "tokenAudiences")}
+    error = upgrade({"NAMESPACES": TEAM}, watchNamespaces=[TEAM], **none)
     assert asked_for(error) == needed, error
 
     values = {f"allowed.{kind}": ["onezone-[a-c]?t*"] for kind in EVERYTHING.keys() - {"config"}}

@@ -33,8 +33,9 @@ def test_a_spec_that_says_nothing_is_accepted(lab: Lab):
     attempt(lab, "zone", {})
 
 
-def test_a_standby_may_archive_into_another_bucket_of_the_same_store(lab: Lab):
-    store = {"endpoint": "https://s3.example.com", "credentialsSecretRef": {"name": "s3"}}
+@pytest.mark.parametrize("access", [{"credentialsSecretRef": {"name": "s3"}}, {"webIdentity": {}}])
+def test_a_standby_may_archive_into_another_bucket_of_the_same_store(lab: Lab, access: dict):
+    store = {"endpoint": "https://s3.example.com", **access}
     first, second = ({"storage": {"s3": {"bucket": it, **store}}} for it in ("first", "second"))
     attempt(lab, "zone", {"standby": {"zoneName": "primary", **first}, "archive": second})
 

@@ -16,6 +16,14 @@ from tests.apiserver.chart_roles import SYSTEM, granted, install, render, used_b
 NOT_ITS_OWN = {("endpointslices", "update")}
 """Granted so that it may be granted to the servers; the API server refuses to grant more."""
 
+FOR_ADMISSION = {
+    *((f"{owner}/finalizers", "update") for owner in ("onezones", "onezonebackups")),
+    *((kind, "delete") for kind in ("configmaps", "secrets", "serviceaccounts", "certificates")),
+    *((kind, "delete") for kind in ("roles", "rolebindings")),
+    *((kind, "delete") for kind in ("endpointslices", "poddisruptionbudgets")),
+}
+"""Never requested, but OwnerReferencesPermissionEnforcement checks them on kind."""
+
 ELSEWHERE = {
     # In test_cert_manager.py.
     ("certificates", "get"),
@@ -218,5 +226,5 @@ def test_used_is_what_is_granted(lab: Lab, mode: str):
     used, refused = used_by(lab, user)
     assert not refused
     unused = granted(objects) - used
-    assert unused - ELSEWHERE == NOT_ITS_OWN
+    assert unused - ELSEWHERE - FOR_ADMISSION == NOT_ITS_OWN
     assert used <= granted(objects)

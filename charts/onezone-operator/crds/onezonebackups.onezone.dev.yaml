@@ -87,8 +87,10 @@ spec:
                     description: S3 bucket to store backups in.
                     required:
                     - bucket
-                    - credentialsSecretRef
                     type: object
+                    x-kubernetes-validations:
+                    - message: s3 needs one of credentialsSecretRef and webIdentity
+                      rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                     properties:
                       bucket:
                         description: Name of the bucket, which must exist.
@@ -122,8 +124,35 @@ spec:
                             maxLength: 253
                             minLength: 1
                             type: string
+                      webIdentity:
+                        description: Use the ServiceAccount's identity instead of keys. Needs an image
+                          of 0.4 or later.
+                        type: object
+                        properties:
+                          roleArn:
+                            maxLength: 2048
+                            pattern: ^arn:[A-Za-z0-9:+=,.@_/-]+$
+                            type: string
+                            description: 'The role to assume. The chart''s allowed.roles must list it.
+                              Absent: a webhook injects the token, AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE,
+                              as on EKS.'
+                          audience:
+                            default: sts.amazonaws.com
+                            description: Audience of the token for roleArn. The chart's allowed.tokenAudiences
+                              must list it.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          stsEndpoint:
+                            maxLength: 512
+                            pattern: ^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$
+                            type: string
+                            description: 'URL of the token service. Absent: the store''s endpoint, or
+                              else Amazon''s service in the bucket''s region. The chart''s allowed.tokenServices
+                              must list it.'
                       caSecretRef:
-                        description: CA certificate of the store; the CAs of the image when absent.
+                        description: CA certificate of the store and its token service; the CAs of the
+                          image when absent.
                         required:
                         - name
                         type: object
@@ -263,8 +292,10 @@ spec:
                     description: S3 bucket to store backups in.
                     required:
                     - bucket
-                    - credentialsSecretRef
                     type: object
+                    x-kubernetes-validations:
+                    - message: s3 needs one of credentialsSecretRef and webIdentity
+                      rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                     properties:
                       bucket:
                         description: Name of the bucket, which must exist.
@@ -297,8 +328,34 @@ spec:
                             maxLength: 253
                             minLength: 1
                             type: string
+                      webIdentity:
+                        description: Use the ServiceAccount's identity instead of keys. Needs an image
+                          of 0.4 or later.
+                        type: object
+                        properties:
+                          roleArn:
+                            maxLength: 2048
+                            pattern: ^arn:[A-Za-z0-9:+=,.@_/-]+$
+                            type: string
+                            description: 'The role to assume. The chart''s allowed.roles must list it.
+                              Absent: a webhook injects the token, AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE,
+                              as on EKS.'
+                          audience:
+                            description: Audience of the token for roleArn. The chart's allowed.tokenAudiences
+                              must list it.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          stsEndpoint:
+                            maxLength: 512
+                            pattern: ^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$
+                            type: string
+                            description: 'URL of the token service. Absent: the store''s endpoint, or
+                              else Amazon''s service in the bucket''s region. The chart''s allowed.tokenServices
+                              must list it.'
                       caSecretRef:
-                        description: CA certificate of the store; the CAs of the image when absent.
+                        description: CA certificate of the store and its token service; the CAs of the
+                          image when absent.
                         required:
                         - name
                         type: object

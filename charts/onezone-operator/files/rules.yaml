@@ -15,6 +15,13 @@
 - apiGroups:
   - onezone.dev
   resources:
+  - onezones/finalizers
+  - onezonebackups/finalizers
+  verbs:
+  - update
+- apiGroups:
+  - onezone.dev
+  resources:
   - onezonetasks
   verbs:
   - list
@@ -91,6 +98,7 @@
   - watch
   - create
   - patch
+  - delete
 - apiGroups:
   - ''
   resources:
@@ -112,6 +120,7 @@
   - watch
   - create
   - patch
+  - delete
   - update
 - apiGroups:
   - rbac.authorization.k8s.io
@@ -124,6 +133,7 @@
   - watch
   - create
   - patch
+  - delete
 - apiGroups:
   - policy
   resources:
@@ -134,6 +144,7 @@
   - watch
   - create
   - patch
+  - delete
 - apiGroups:
   - networking.k8s.io
   resources:
@@ -168,3 +179,4 @@
   - get
   - create
   - patch
+  - delete

@@ -49,12 +49,7 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 - [ingressAnnotations, {{ printf "%s=%s" $key $value | toJson }}]
 {{- end }}
 {{- end }}
-{{- with ($spec.scheduling).priorityClassName }}
-- [priorityClasses, {{ toJson . }}]
-{{- end }}
-{{- range ($spec.scheduling).tolerations }}
-- [taints, {{ .key | default "*" | toJson }}]
-{{- end }}
+{{- include "onezone-operator.podUses" .zone }}
 {{- with ($spec.bootstrap).import }}
 {{- range list .oneKeySecretRef .onedConfSecretRef (.mysql).passwordSecretRef (.mysql).caSecretRef | compact }}
 - [secrets, {{ toJson .name }}]
@@ -70,6 +65,13 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 {{- end }}
 {{- with (.storage).s3 }}
 - [buckets, {{ printf "%s/%s" $store .bucket | toJson }}]
+{{- if hasKey . "webIdentity" }}
+- [tokenServices, {{ regexReplaceAll "/+$" (coalesce .webIdentity.stsEndpoint .endpoint "https://sts.amazonaws.com") "" | toJson }}]
+{{- if .webIdentity.roleArn }}
+- [roles, {{ printf "%s/%s" $.zone.metadata.namespace .webIdentity.roleArn | toJson }}]
+- [tokenAudiences, {{ toJson .webIdentity.audience }}]
+{{- end }}
+{{- end }}
 {{- range list .credentialsSecretRef .caSecretRef | compact }}
 - [secrets, {{ toJson .name }}]
 {{- end }}
@@ -87,6 +89,66 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 {{- if not $own }}
 - [secrets, {{ toJson .name }}]
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The same for spec.pods and spec.scheduling (reconcile/pod_rules.py). Call with the OneZone. */}}
+{{- define "onezone-operator.podUses" -}}
+{{- $pods := (.spec).pods | default dict }}
+{{- $scheduling := (.spec).scheduling | default dict }}
+{{- range $list, $entries := dict "podLabels" $pods.labels "podAnnotations" $pods.annotations "serviceAccountAnnotations" $pods.serviceAccountAnnotations }}
+{{- range $key, $value := $entries }}
+- [{{ $list }}, {{ printf "%s=%s" $key $value | toJson }}]
+{{- if eq $list "podLabels" }}
+{{- else if has $key (list "eks.amazonaws.com/role-arn" "iam.amazonaws.com/role") }}
+- [roles, {{ printf "%s/%s" $.metadata.namespace $value | toJson }}]
+{{- else if eq $key "eks.amazonaws.com/audience" }}
+- [tokenAudiences, {{ toJson $value }}]
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $pods.env }}
+- [environment, {{ toJson .name }}]
+{{- end }}
+{{- range concat ($pods.env | default list) ($pods.volumes | default list) }}
+{{- with coalesce (.secret).secretName ((.valueFrom).secretKeyRef).name }}
+- [secrets, {{ toJson . }}]
+{{- end }}
+{{- with coalesce (.configMap).name ((.valueFrom).configMapKeyRef).name }}
+- [configMaps, {{ toJson . }}]
+{{- end }}
+{{- with .persistentVolumeClaim }}
+- [persistentVolumeClaims, {{ toJson .claimName }}]
+{{- end }}
+{{- end }}
+{{- range $key, $_ := $scheduling.nodeSelector }}
+- [nodeLabels, {{ toJson $key }}]
+{{- end }}
+{{- $terms := $scheduling.topologySpreadConstraints | default list }}
+{{- range $kind, $affinity := $scheduling.affinity }}
+{{- $required := .requiredDuringSchedulingIgnoredDuringExecution }}
+{{- if eq $kind "nodeAffinity" }}{{ $required = ($required).nodeSelectorTerms }}{{ end }}
+{{- $terms = concat $terms ($required | default list) }}
+{{- range .preferredDuringSchedulingIgnoredDuringExecution }}
+{{- $terms = append $terms (coalesce .preference .podAffinityTerm) }}
+{{- end }}
+{{- end }}
+{{- range $terms }}
+{{- with .topologyKey }}
+- [nodeLabels, {{ toJson . }}]
+{{- end }}
+{{- range .matchExpressions }}
+- [nodeLabels, {{ toJson .key }}]
+{{- end }}
+{{- range without (.namespaces | default list) $.metadata.namespace }}
+- [affinityNamespaces, {{ toJson . }}]
+{{- end }}
+{{- end }}
+{{- with $scheduling.priorityClassName }}
+- [priorityClasses, {{ toJson . }}]
+{{- end }}
+{{- range $scheduling.tolerations }}
+- [taints, {{ .key | default "*" | toJson }}]
 {{- end }}
 {{- end }}
 
@@ -112,7 +174,8 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 {{- with .env.ONEZONE_ALLOWED }}
 {{- $allowed := fromJson . }}
 {{- range include "onezone-operator.uses" (dict "zone" $.zone "image" $.env.ONEZONE_ONED_IMAGE) | fromYamlArray | uniq }}
-{{- if not (include "onezone-operator.matches" (dict "name" (last .) "patterns" (index $allowed (first .)))) }}
+{{- /* An operator does not check a list that is newer than itself. */}}
+{{- if and (hasKey $allowed (first .)) (not (include "onezone-operator.matches" (dict "name" (last .) "patterns" (index $allowed (first .))))) }}
   {{ $zone.namespace }}/{{ $zone.name }}: add {{ quote (last .) }} to allowed.{{ first . }}
 {{- end }}
 {{- end }}

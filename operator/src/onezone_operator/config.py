@@ -36,10 +36,11 @@ class Allowed(BaseModel):
     """Secrets of the same namespace, for certificates, passwords, S3 keys and pulling images."""
 
     config_maps: Patterns = ("onezone-*",)
-    """ConfigMaps of the same namespace with hook scripts, which run in the servers' pods."""
+    """ConfigMaps of the same namespace, for spec.pods and for hook scripts, which run in the
+    servers' pods."""
 
     persistent_volume_claims: Patterns = ("onezone-*",)
-    """PVCs of the same namespace that store backups, or a database to import."""
+    """PVCs of the same namespace for backups, a database to import, or spec.pods."""
 
     buckets: Patterns = ()
     """S3 buckets that store backups, as URL of the store, slash, name of the bucket. Amazon's store
@@ -82,6 +83,34 @@ class Allowed(BaseModel):
     taints: Patterns = ()
     """Keys of taints that servers may tolerate; * includes a toleration of every taint."""
 
+    node_labels: Patterns = ("*",)
+    """Keys of node labels in nodeSelector, affinity and topologySpreadConstraints."""
+
+    affinity_namespaces: Patterns = ()
+    """Other namespaces in pod affinity: anti-affinity also keeps their pods away from a node."""
+
+    pod_labels: Patterns = ()
+    """Labels of pods, as key=value: Services, NetworkPolicies and webhooks select by them."""
+
+    pod_annotations: Patterns = ()
+    """Annotations of pods, as key=value: webhooks and network plugins obey them."""
+
+    service_account_annotations: Patterns = ()
+    """Annotations of a zone's ServiceAccount, as key=value: they can grant a cloud's identity."""
+
+    environment: Patterns = ()
+    """Names of environment variables."""
+
+    roles: Patterns = ()
+    """IAM roles for S3, as namespace of the zone, slash, ARN."""
+
+    token_services: Patterns = ("https://sts.amazonaws.com",)
+    """URLs of the token services (STS) that receive a ServiceAccount's token. The default stands
+    for Amazon's in every region."""
+
+    token_audiences: Patterns = ("sts.amazonaws.com",)
+    """Audiences of these tokens. With the API server's, a token is a login to Kubernetes."""
+
     config: Patterns = ()
     """Attributes in spec.config that could run a program or expose files, by name."""
 
@@ -123,6 +152,9 @@ class Settings(BaseSettings):
 
     allowed: Allowed = Allowed()
     """What a OneZone, a OneZoneBackup or a OneZoneTask may name, as JSON."""
+
+    platform_assigns_users: bool = False
+    """Leave the user and group IDs of pods to the cluster's admission, as OpenShift requires."""
 
     pod_ip: str = ""
     """Primary address of the operator's own pod. The chart sets it."""

@@ -67,6 +67,10 @@ DESIRED_ANNOTATION: Final = f"{GROUP}/desired"
 CONFIG_ANNOTATION: Final = f"{GROUP}/config"
 """On the pod template: hash of oned.conf, so that changing it changes the template."""
 
+ACCOUNT_ANNOTATION: Final = f"{GROUP}/service-account"
+"""On the pod template: hash of the ServiceAccount's annotations, which webhooks read only when a
+pod is created."""
+
 UUID_ANNOTATION: Final = f"{GROUP}/zone-uuid"
 """On the CA's Secret (the source of truth) and on every volume: the zone's uuid."""
 
@@ -315,16 +319,26 @@ def label_selector(zone: str) -> str:
     return ",".join(f"{key}={value}" for key, value in sorted(selector_labels(zone).items()))
 
 
-_CHILD: Final = ["get", "list", "watch", "create", "patch"]
-"""Child objects are watched, read on a cache miss, and applied, which may create them."""
+_CHILD: Final = ["get", "list", "watch", "create", "patch", "delete"]
+"""Child objects are watched, read on a cache miss, and applied, which may create them.
+
+The admission plugin OwnerReferencesPermissionEnforcement requires "delete" to change an object's
+owner, as when the operator adopts what an earlier OneZone has left.
+"""
 
 RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {"apiGroups": [GROUP], "resources": [PLURAL], "verbs": ["list", "watch"]},
     {"apiGroups": [GROUP], "resources": [f"{PLURAL}/status"], "verbs": ["patch"]},
+    # OwnerReferencesPermissionEnforcement requires this for blockOwnerDeletion in their children.
+    {
+        "apiGroups": [GROUP],
+        "resources": [f"{PLURAL}/finalizers", f"{BACKUP_PLURAL}/finalizers"],
+        "verbs": ["update"],
+    },
     {"apiGroups": [GROUP], "resources": [TASK_PLURAL], "verbs": ["list", "watch", "delete"]},
     {"apiGroups": [GROUP], "resources": [f"{TASK_PLURAL}/status"], "verbs": ["patch"]},
     # Deleted only to be recreated for the same pods: see reconcile.servers.volumes.
-    {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": [*_CHILD, "delete"]},
+    {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": [*_CHILD]},
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch", "patch", "delete"]},
     # Patched to expand volumes. Deleted only by a task that replaces the server: see
     # reconcile.tasks.
@@ -346,7 +360,7 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "verbs": [*_CHILD],
     },
     # Deleted when a zone's console is switched off.
-    {"apiGroups": [""], "resources": ["services"], "verbs": [*_CHILD, "delete"]},
+    {"apiGroups": [""], "resources": ["services"], "verbs": [*_CHILD]},
     # The operator does not use "update", but can grant the pods only verbs that it has itself.
     {
         "apiGroups": ["discovery.k8s.io"],
@@ -363,7 +377,7 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {
         "apiGroups": ["networking.k8s.io"],
         "resources": ["networkpolicies"],
-        "verbs": [*_CHILD, "delete"],
+        "verbs": [*_CHILD],
     },
     {"apiGroups": [""], "resources": ["events"], "verbs": ["create"]},
     # Only for zones whose console has an Ingress.
@@ -376,7 +390,7 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {
         "apiGroups": ["cert-manager.io"],
         "resources": ["certificates"],
-        "verbs": ["get", "create", "patch"],
+        "verbs": ["get", "create", "patch", "delete"],
     },
 )
 """The rules of the operator's Role in every namespace that it serves. Cluster-wide, the same

@@ -100,8 +100,9 @@
   message: storage needs one of volume and s3
   model: false
 - title: a bucket without credentials
+  model: false
   spec: {backup: {storage: {s3: {bucket: backups}}}}
-  message: spec.backup.storage.s3.credentialsSecretRef
+  message: s3 needs one of credentialsSecretRef and webIdentity
 - title: a retention that keeps none
   spec: {backup: {retention: {last: 0}}}
   message: spec.backup.retention.last
@@ -173,4 +174,40 @@
     standby: {zoneName: primary, storage: {s3: {bucket: first, credentialsSecretRef: {name: s3}}}}
     archive: {storage: {s3: {bucket: second, endpoint: "https://other", credentialsSecretRef: {name: s3}}}}
   message: need the same endpoint, region and Secrets
+  model: false
+- title: a volume over the operator's own
+  spec: {pods: {volumes: [{name: a, mountPath: /etc/one/auth, emptyDir: {}}]}}
+  message: mountPath must be a directory below /mnt
+- title: a volume that leaves /mnt
+  spec: {pods: {volumes: [{name: a, mountPath: /mnt/../etc, emptyDir: {}}]}}
+  message: mountPath must be a directory below /mnt
+- title: a volume of no allowed type
+  spec: {pods: {volumes: [{name: a, mountPath: /mnt/a}]}}
+  message: other types, such as hostPath and projected, are not allowed
+  model: false
+- title: a variable with two values
+  spec: {pods: {env: [{name: A, value: a, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]}}
+  message: give only one of value and valueFrom
+  model: false
+- title: pods of root
+  spec: {pods: {runAsUser: 0}}
+  message: spec.pods.runAsUser
+- title: a node label that is greater than a word
+  spec:
+    scheduling:
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms: [{matchExpressions: [{key: cores, operator: Gt, values: [many]}]}]
+  message: Gt and Lt need one value
+  model: false
+- title: a bucket with both keys and an identity
+  spec: {backup: {storage: {s3: {bucket: backups, credentialsSecretRef: {name: s3}, webIdentity: {}}}}}
+  message: s3 needs one of credentialsSecretRef and webIdentity
+  model: false
+- title: a standby whose archive has another role
+  spec:
+    standby: {zoneName: first, storage: {s3: {bucket: first, webIdentity: {roleArn: "arn:a"}}}}
+    archive: {storage: {s3: {bucket: second, webIdentity: {roleArn: "arn:b"}}}}
+  message: the buckets of standby and archive need the same
   model: false

@@ -14,6 +14,7 @@ from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.reconcile import plan
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.steps import Wait
+from tests.operator.support.pods import AFFINITY, IDENTITY, PODS
 
 IMAGE = "registry.example.org:5000/onezone/oned:0.1.0"
 NOW = datetime(2026, 12, 1, tzinfo=UTC)
@@ -47,6 +48,15 @@ NAMED = {
     "ingressAnnotations": {"console": {"ingress": HOST | {"annotations": {"snippet": "x"}}}},
     "priorityClasses": {"scheduling": {"priorityClassName": "system-node-critical"}},
     "taints": {"scheduling": {"tolerations": [{"operator": "Exists"}]}},
+    "nodeLabels": {"scheduling": {"affinity": AFFINITY}},
+    "affinityNamespaces": {"scheduling": {"affinity": AFFINITY}},
+    "podLabels": {"pods": PODS},
+    "podAnnotations": {"pods": PODS},
+    "serviceAccountAnnotations": {"pods": PODS},
+    "environment": {"pods": PODS},
+    "roles": {"backup": {"storage": {"s3": IDENTITY}}},
+    "tokenServices": {"backup": {"storage": {"s3": IDENTITY}}},
+    "tokenAudiences": {"backup": {"storage": {"s3": IDENTITY}}},
     "config": {"config": {"AUTH_MAD": {"EXECUTABLE": "other"}}},
 }
 """A spec for each entry of ``allowed`` that needs it."""
@@ -156,6 +166,8 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.storage.storageClassName",
         # The operator reads a OneZoneBackup, whose own storage was allowed.
         "spec.bootstrap.restore.backupRef",
+        # A field of the pod itself.
+        "spec.pods.env.valueFrom.fieldRef",
     }
     checked = {
         "spec.image",
@@ -173,6 +185,9 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.tls.secretRef",
         "spec.tls.issuerRef",
         "spec.scheduling.priorityClassName",
+        "spec.pods.env.valueFrom.secretKeyRef",
+        "spec.pods.env.valueFrom.configMapKeyRef",
+        "spec.pods.volumes.persistentVolumeClaim.claimName",
         *(
             f"{path}.{field}"
             for path in (

@@ -76,7 +76,7 @@ class Backups(Servers):
                 "labels": labels,
                 "ownerReferences": [{"uid": job["metadata"]["uid"]}],
             },
-            "status": {"containerStatuses": [{"state": message}]},
+            "status": {"containerStatuses": [{"name": "onedb", "state": message}]},
         }
 
     def _check_let_through(self, spec: dict[str, Any]) -> None:

@@ -169,6 +169,7 @@ class Reconciler:
             image=self.settings.oned_image,
             operator_namespace=self.settings.lease_namespace,
             address_type=self.settings.address_type,
+            platform_assigns_users=self.settings.platform_assigns_users,
         )
 
     async def _report(self, zone: OneZone, observed: ObservedZone, step: Step) -> OneZone:

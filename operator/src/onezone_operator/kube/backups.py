@@ -133,9 +133,10 @@ def _containers(pod: Manifest | None) -> list[dict[str, Any]]:
 
 
 def _termination_message(pod: Manifest | None) -> str:
+    """Return the message of the operator's container, not that of an injected sidecar."""
     for each in _containers(pod):
         ended = (each.get("state") or {}).get("terminated")
-        if ended:
+        if ended and each["name"] in {naming.BACKUP_CONTAINER, naming.IMPORT_CONTAINER}:
             return str(ended.get("message") or "")
     return ""
 

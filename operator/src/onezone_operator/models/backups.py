@@ -10,6 +10,8 @@ from onezone_operator.models.base import Model, rules
 from onezone_operator.models.recovery import ArchiveSource
 
 _PATH = "^[A-Za-z0-9._~/-]*$"
+_ROLE = "^arn:[A-Za-z0-9:+=,.@_/-]+$"
+_SERVICE = r"^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$"
 
 
 class NameReference(Model):
@@ -39,8 +41,32 @@ class VolumeStorage(Model):
     """Folder in the PVC; each zone gets a subfolder."""
 
 
+class WebIdentity(Model):
+    """Temporary keys from a token service (STS), for a token of the zone's ServiceAccount."""
+
+    role_arn: Annotated[str, Field(max_length=2048, pattern=_ROLE)] | None = None
+    """The role to assume. The chart's allowed.roles must list it. Absent: a webhook injects the
+    token, AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE, as on EKS."""
+
+    audience: Annotated[str, Field(min_length=1, max_length=253)] = "sts.amazonaws.com"
+    """Audience of the token for roleArn. The chart's allowed.tokenAudiences must list it."""
+
+    sts_endpoint: Annotated[str, Field(max_length=512, pattern=_SERVICE)] | None = None
+    """URL of the token service. Absent: the store's endpoint, or else Amazon's service in the
+    bucket's region. The chart's allowed.tokenServices must list it."""
+
+
 class S3Storage(Model):
     """A bucket of S3, or of an S3-compatible store."""
+
+    model_config = ConfigDict(
+        json_schema_extra=rules(
+            (
+                "has(self.credentialsSecretRef) != has(self.webIdentity)",
+                "s3 needs one of credentialsSecretRef and webIdentity",
+            ),
+        )
+    )
 
     bucket: Annotated[str, Field(min_length=3, max_length=63, pattern="^[a-z0-9.-]+$")]
     """Name of the bucket, which must exist."""
@@ -54,11 +80,19 @@ class S3Storage(Model):
     region: Annotated[str, Field(max_length=63)] | None = None
     """Region of the bucket."""
 
-    credentials_secret_ref: NameReference
+    credentials_secret_ref: NameReference | None = None
     """Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."""
 
+    web_identity: WebIdentity | None = None
+    """Use the ServiceAccount's identity instead of keys. Needs an image of 0.4 or later."""
+
     ca_secret_ref: KeyReference | None = None
-    """CA certificate of the store; the CAs of the image when absent."""
+    """CA certificate of the store and its token service; the CAs of the image when absent."""
+
+    @property
+    def token_service(self) -> str | None:
+        """The URL that receives the token of webIdentity; None for Amazon's, or without one."""
+        return (self.web_identity.sts_endpoint or self.endpoint) if self.web_identity else None
 
 
 class BackupStorage(Model):

@@ -23,6 +23,7 @@ from onezone_operator.models.ldap import Ldap
 from onezone_operator.models.networkpolicy import NetworkPolicy
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
+from onezone_operator.models.pods import Pods
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Resources, Scheduling
 from onezone_operator.models.standby import SPEC_RULES, Standby
@@ -134,6 +135,10 @@ class OneZoneSpec(Model):
     scheduling: Scheduling = Field(default_factory=Scheduling)
     """Where the servers run."""
 
+    pods: Pods = Field(default_factory=Pods)
+    """Labels, annotations, variables, volumes and the user of all pods. A change restarts the
+    servers one by one."""
+
     update_strategy: UpdateStrategy = Field(default_factory=UpdateStrategy)
     """How and when running servers are changed."""
 
@@ -202,9 +207,11 @@ class OneZone(Model):
     spec: OneZoneSpec = Field(default_factory=OneZoneSpec)
     status: OneZoneStatus = Field(default_factory=OneZoneStatus)
 
-    # The operator fills in these two; they are not part of the resource.
+    # The operator fills in these; they are not part of the resource.
     address_type: Annotated[str, Field(exclude=True)] = "IPv4"
     """Family of the pods' addresses."""
+    platform_assigns_users: Annotated[bool, Field(exclude=True)] = False
+    """Whether pods leave their user and group IDs to the cluster's admission."""
     oned_conf: Annotated[str | None, Field(exclude=True)] = None
     """The text for the ConfigMap with a spec.config; see ``reconcile.objects.configuration``."""
 
@@ -217,7 +224,12 @@ class OneZone(Model):
         return self.metadata.namespace
 
     def completed(
-        self, *, image: str, operator_namespace: str | None, address_type: str = "IPv4"
+        self,
+        *,
+        image: str,
+        operator_namespace: str | None,
+        address_type: str = "IPv4",
+        platform_assigns_users: bool = False,
     ) -> OneZone:
         """Return the zone with the operator's defaults for unset fields."""
         policy = self.spec.network_policy
@@ -228,7 +240,8 @@ class OneZone(Model):
                 "network_policy": policy.model_copy(update={"operator_namespace": own}),
             }
         )
-        return self.model_copy(update={"spec": spec, "address_type": address_type})
+        cluster = {"address_type": address_type, "platform_assigns_users": platform_assigns_users}
+        return self.model_copy(update={"spec": spec, **cluster})
 
     @property
     def pending_import(self) -> ImportSource | None:

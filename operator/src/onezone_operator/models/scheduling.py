@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
+from onezone_operator.models.affinity import TERMS_MAX, Affinity, SpreadConstraint
 from onezone_operator.models.base import (
     ATOMIC,
     Model,
@@ -77,3 +78,25 @@ class Scheduling(Model):
 
     priority_class_name: Name | None = None
     """PriorityClass of the pods."""
+
+    affinity: Affinity | None = None
+    """Affinity to nodes and to other pods."""
+
+    topology_spread_constraints: Annotated[
+        list[SpreadConstraint], Field(max_length=TERMS_MAX, json_schema_extra=ATOMIC)
+    ] = Field(default_factory=list)
+    """Constraints on the servers, in addition to that of spread."""
+
+    @property
+    def constraints(self) -> list[SpreadConstraint]:
+        """The constraint of ``spread``, and the user's.
+
+        maxSkew 1 with DoNotSchedule puts three servers on three nodes and five on three as 2, 2, 1,
+        where anti-affinity would refuse the fourth. Cordoned and tainted nodes are not counted, so
+        a drained node does not keep its server from running elsewhere.
+        """
+        own = SpreadConstraint.model_construct(
+            topology_key=self.topology_key,
+            when_unsatisfiable="DoNotSchedule" if self.spread == "Required" else "ScheduleAnyway",
+        )
+        return [*([] if self.spread == "Off" else [own]), *self.topology_spread_constraints]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import accumulate
 from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field
@@ -10,16 +11,21 @@ from onezone_operator.models.backups import BackupStorage, RestoreSource
 from onezone_operator.models.base import Model, rules
 from onezone_operator.models.recovery import ArchiveSource, HistoryName
 
-_STORE = ("endpoint", "region", "credentialsSecretRef.name", "caSecretRef.name", "caSecretRef.key")
+_STORE = (
+    *("endpoint", "region", "credentialsSecretRef.name", "caSecretRef.name", "caSecretRef.key"),
+    *("webIdentity.roleArn", "webIdentity.audience", "webIdentity.stsEndpoint"),
+)
 """A server has one set of variables for S3."""
 
 
 def _is_same(path: str) -> str:
     """Compare an optional field of both stores. CEL cannot compare objects at different paths."""
-    field, dot, leaf = path.partition(".")
-    own, other = (f"self.{it}.storage.s3.{field}" for it in ("standby", "archive"))
-    is_equal = f"{own}{dot}{leaf} == {other}{dot}{leaf}"
-    return f"(has({own}) ? has({other}) && {is_equal} : !has({other}))"
+    own, other = (f"self.{it}.storage.s3" for it in ("standby", "archive"))
+    has_own, has_other = (
+        " && ".join(f"has({store}.{each})" for each in accumulate(path.split("."), "{}.{}".format))
+        for store in (own, other)
+    )
+    return f"({has_own} ? {has_other} && {own}.{path} == {other}.{path} : !({has_other}))"
 
 
 SPEC_RULES = (
@@ -35,7 +41,7 @@ SPEC_RULES = (
     (
         "!has(self.standby) || !has(self.standby.storage.s3) || !has(self.archive)"
         " || !has(self.archive.storage.s3) || " + " && ".join(map(_is_same, _STORE)),
-        "the buckets of standby and archive need the same endpoint, region and Secrets",
+        "the buckets of standby and archive need the same endpoint, region and Secrets or identity",
     ),
 )
 """The validation rules of the whole spec that concern a standby."""

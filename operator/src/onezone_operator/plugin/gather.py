@@ -200,6 +200,7 @@ def _completed(zone: OneZone, observed: ObservedZone) -> OneZone:
         image=image,
         operator_namespace=find_operator_namespace(policy),
         address_type=route.get("addressType", "IPv4"),
+        platform_assigns_users=bool(pod) and "runAsUser" not in pod.get("securityContext", {}),
     )
 
 

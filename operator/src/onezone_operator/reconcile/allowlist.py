@@ -14,12 +14,13 @@ from typing import NamedTuple
 
 from onezone_operator import naming
 from onezone_operator.config import Allowed
-from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.backups import BackupStorage, S3Storage
 from onezone_operator.models.bootstrap import ImportSource
 from onezone_operator.models.config_rules import find_guard
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.models.zone_config import Setting, secret_names
+from onezone_operator.reconcile.pod_rules import find_forbidden, pod_uses
 from onezone_operator.reconcile.steps import Step, Wait
 from onezone_operator.resources.importing import secret_keys
 from onezone_operator.resources.metadata import is_foreign
@@ -29,6 +30,9 @@ NOT_ALLOWED = "NotAllowed"
 
 AMAZON = "https://s3.amazonaws.com"
 """The endpoint of a bucket that specifies none."""
+
+AMAZON_STS = "https://sts.amazonaws.com"
+"""Stands for Amazon's token service in any region."""
 
 
 class Use(NamedTuple):
@@ -42,8 +46,9 @@ class Use(NamedTuple):
 
 def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Say what is not allowed, and how an administrator allows it."""
-    uses = chain(_uses(zone.spec, observed.default_image), _ssh_uses(zone, observed))
-    refused = _find_refused(uses, observed.allowed)
+    named = _uses(zone.spec, observed.default_image, zone.namespace)
+    uses = chain(named, _ssh_uses(zone, observed))
+    refused = find_forbidden(zone) or _find_refused(uses, observed.allowed)
     return None if refused is None else Wait(NOT_ALLOWED, refused, is_trouble=True)
 
 
@@ -55,9 +60,11 @@ def find_refused_settings(settings: tuple[Setting, ...], allowed: Allowed) -> st
     return _find_refused(chain(guarded, secrets), allowed)
 
 
-def find_refused_storage(storage: BackupStorage, allowed: Allowed) -> str | None:
-    """Why backups may not be stored there; None when they may."""
-    return _find_refused(_storage_uses("spec.storage", storage), allowed)
+def find_refused_storage(
+    storage: BackupStorage, allowed: Allowed, *, namespace: str = ""
+) -> str | None:
+    """Why a zone of this namespace may not store backups there; None when it may."""
+    return _find_refused(_storage_uses("spec.storage", storage, namespace), allowed)
 
 
 def find_refused_location(
@@ -80,7 +87,7 @@ def _find_refused(uses: Iterator[Use], allowed: Allowed) -> str | None:
     return None
 
 
-def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
+def _uses(spec: OneZoneSpec, default_image: str, namespace: str) -> Iterator[Use]:
     if spec.image is not None and _repository(spec.image) != _repository(default_image):
         yield Use("spec.image", spec.image, "images")
     for reference in spec.image_pull_secrets:
@@ -96,20 +103,16 @@ def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
     yield from _tls_uses(spec)
     yield from _endpoint_uses(spec)
     yield from _console_uses(spec)
-    if spec.scheduling.priority_class_name is not None:
-        name = spec.scheduling.priority_class_name
-        yield Use("spec.scheduling.priorityClassName", name, "priority_classes")
-    for toleration in spec.scheduling.tolerations:
-        yield Use("spec.scheduling.tolerations", toleration.key or "*", "taints")
+    yield from (Use(*each) for each in pod_uses(spec, namespace))
     if spec.backup is not None and spec.backup.storage is not None:
-        yield from _storage_uses("spec.backup.storage", spec.backup.storage)
+        yield from _storage_uses("spec.backup.storage", spec.backup.storage, namespace)
     for field, part in (("archive", spec.archive), ("standby", spec.standby)):
-        yield from _storage_uses(f"spec.{field}.storage", part.storage) if part else ()
+        yield from _storage_uses(f"spec.{field}.storage", part.storage, namespace) if part else ()
     if spec.bootstrap is not None and spec.bootstrap.import_ is not None:
-        yield from _import_uses(spec.bootstrap.import_)
+        yield from _import_uses(spec.bootstrap.import_, namespace)
     restore = spec.bootstrap.restore if spec.bootstrap is not None else None
     if restore is not None and restore.storage is not None:
-        yield from _storage_uses("spec.bootstrap.restore.storage", restore.storage)
+        yield from _storage_uses("spec.bootstrap.restore.storage", restore.storage, namespace)
     if restore is not None and restore.location is not None:
         path = "spec.bootstrap.restore.location"
         yield from _location_uses(path, restore.location, restore.storage)
@@ -149,12 +152,12 @@ def _endpoint_uses(spec: OneZoneSpec) -> Iterator[Use]:
         yield Use("spec.endpoint.annotations", f"{key}={value}", "service_annotations")
 
 
-def _import_uses(source: ImportSource) -> Iterator[Use]:
+def _import_uses(source: ImportSource, namespace: str) -> Iterator[Use]:
     path = "spec.bootstrap.import"
     for field, name, _ in secret_keys(source):
         yield Use(f"{path}.{field}", name, "secrets")
     if source.storage is not None:
-        yield from _storage_uses(f"{path}.storage", source.storage)
+        yield from _storage_uses(f"{path}.storage", source.storage, namespace)
     if source.mysql is not None:
         yield Use(f"{path}.mysql", source.mysql.address, "databases")
 
@@ -184,17 +187,28 @@ def _console_uses(spec: OneZoneSpec) -> Iterator[Use]:
         yield Use(f"{path}.annotations", f"{key}={value}", "ingress_annotations")
 
 
-def _storage_uses(path: str, storage: BackupStorage) -> Iterator[Use]:
+def _storage_uses(path: str, storage: BackupStorage, namespace: str) -> Iterator[Use]:
     if storage.volume is not None:
         name = storage.volume.claim_name
         yield Use(f"{path}.volume.claimName", name, "persistent_volume_claims")
     if storage.s3 is not None:
         yield Use(f"{path}.s3", _bucket(storage, storage.s3.bucket), "buckets")
-        yield Use(
-            f"{path}.s3.credentialsSecretRef", storage.s3.credentials_secret_ref.name, "secrets"
-        )
+        if (keys := storage.s3.credentials_secret_ref) is not None:
+            yield Use(f"{path}.s3.credentialsSecretRef", keys.name, "secrets")
+        yield from _identity_uses(f"{path}.s3.webIdentity", storage.s3, namespace)
         if storage.s3.ca_secret_ref is not None:
             yield Use(f"{path}.s3.caSecretRef", storage.s3.ca_secret_ref.name, "secrets")
+
+
+def _identity_uses(path: str, s3: S3Storage, namespace: str) -> Iterator[Use]:
+    """A role is allowed for one namespace, since the operator may serve several teams."""
+    if (identity := s3.web_identity) is None:
+        return
+    service = (s3.token_service or AMAZON_STS).rstrip("/")
+    yield Use(f"{path}.stsEndpoint", service, "token_services")
+    if identity.role_arn is not None:
+        yield Use(f"{path}.roleArn", f"{namespace}/{identity.role_arn}", "roles")
+        yield Use(f"{path}.audience", identity.audience, "token_audiences")
 
 
 def _location_uses(path: str, location: str, storage: BackupStorage | None) -> Iterator[Use]:

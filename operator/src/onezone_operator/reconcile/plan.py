@@ -91,7 +91,7 @@ _AWAITED = {
 }
 """What a zone without a confirmed leader waits for."""
 
-_NEEDED_BY_DRY_RUN = frozenset({"ConfigMap", POLICY})
+_NEEDED_BY_DRY_RUN = frozenset({"ServiceAccount", "ConfigMap", POLICY})
 
 _UNCLEAR = frozenset({Health.SPLIT, Health.UNCERTAIN})
 """While the zone's state is unclear, not even a pod that seems broken is deleted."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
 
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezone import OneZone
@@ -34,16 +33,12 @@ def build_archive_access(zone: OneZone) -> Access:
     """For the server's container. It sees only its own folder of a PVC; the kubelet creates it."""
     if (archive := zone.spec.archive) is None:
         return Access()
-    access = build_access_to(archive.storage)
-    own: dict[str, Any] = {"name": _VOLUME}
-    if archive.storage.volume is not None:
-        path = archive_location(archive.storage, zone.name).removeprefix("file://")
-        own |= {"mountPath": path, "subPath": path.removeprefix(f"{MOUNT}/")}
-    return replace(
-        access,
-        mounts=tuple(mount | own for mount in access.mounts),
-        volumes=tuple(volume | {"name": _VOLUME} for volume in access.volumes),
-    )
+    access = build_access_to(archive.storage, volume=_VOLUME)
+    if archive.storage.volume is None:
+        return access
+    path = archive_location(archive.storage, zone.name).removeprefix("file://")
+    own = {"mountPath": path, "subPath": path.removeprefix(f"{MOUNT}/")}
+    return replace(access, mounts=tuple(mount | own for mount in access.mounts))
 
 
 def share_claim(restore: Access, archive: Access) -> Access:

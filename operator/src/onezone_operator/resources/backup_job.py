@@ -19,6 +19,7 @@ from onezone_operator.resources.containers import (
     build_job_pod,
 )
 from onezone_operator.resources.outbound import build_outbound_access
+from onezone_operator.resources.pod_settings import adapt_pod
 from onezone_operator.resources.storages import build_access_to
 from onezone_operator.resources.tls import api_secret_name
 
@@ -196,7 +197,8 @@ def _template(
         naming.BACKUP_ZONE_LABEL: zone.name,
         naming.BACKUP_LABEL: backup.uid,
     }
-    return {"metadata": {"labels": labels}, "spec": build_job_pod(zone, container, volumes)}
+    pod = build_job_pod(zone, container, volumes, storage)
+    return adapt_pod(zone, {"metadata": {"labels": labels}, "spec": pod})
 
 
 def _trust_volume(zone: OneZone) -> dict[str, Any]:

@@ -6,9 +6,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from onezone_operator import naming
+from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.scheduling import Amounts
 from onezone_operator.resources.configuration import is_config_secret
+from onezone_operator.resources.pod_settings import build_affinity
+from onezone_operator.resources.services import service_account_name
 
 USER_ID = 10001
 """User and group of the image."""
@@ -28,12 +31,11 @@ def build_pod_basics(zone: OneZone) -> dict[str, Any]:
         "enableServiceLinks": False,
         "securityContext": {
             "runAsNonRoot": True,
-            "runAsUser": USER_ID,
-            "runAsGroup": USER_ID,
-            "fsGroup": USER_ID,
+            **build_user(zone),
             "fsGroupChangePolicy": "OnRootMismatch",
             "seccompProfile": {"type": "RuntimeDefault"},
         },
+        **build_affinity(zone, is_server=False),
     }
     scheduling = zone.spec.scheduling
     if zone.spec.image_pull_secrets:
@@ -47,11 +49,32 @@ def build_pod_basics(zone: OneZone) -> dict[str, Any]:
     return pod
 
 
+def build_user(zone: OneZone) -> dict[str, int]:
+    """The IDs in a pod's securityContext.
+
+    fsGroup follows the user. The kubelet therefore gives a volume's files to a new user, although
+    it looks only at the volume's root.
+    """
+    pods = zone.spec.pods
+    user = pods.run_as_user or (None if zone.platform_assigns_users else USER_ID)
+    group = user if pods.run_as_group is None else pods.run_as_group
+    ids = {"runAsUser": user, "runAsGroup": group, "fsGroup": user}
+    return {name: value for name, value in ids.items() if value is not None}
+
+
 def build_job_pod(
-    zone: OneZone, container: dict[str, Any], volumes: Sequence[dict[str, Any]]
+    zone: OneZone,
+    container: dict[str, Any],
+    volumes: Sequence[dict[str, Any]],
+    storage: BackupStorage | None = None,
 ) -> dict[str, Any]:
-    """The spec of a pod that runs one container once."""
+    """The spec of a pod that runs one container once.
+
+    It has the zone's ServiceAccount only if its storage needs that, and no token for Kubernetes.
+    """
     own = {"restartPolicy": "Never", "containers": [container], "volumes": list(volumes)}
+    if storage is not None and storage.s3 is not None and storage.s3.web_identity is not None:
+        own["serviceAccountName"] = service_account_name(zone)
     return build_pod_basics(zone) | own
 
 

@@ -21,9 +21,11 @@ from onezone_operator.resources.containers import (
     build_confinement,
     build_job_pod,
     build_resources,
+    build_user,
 )
 from onezone_operator.resources.metadata import build_metadata, digest
 from onezone_operator.resources.outbound import build_outbound_access
+from onezone_operator.resources.pod_settings import adapt_pod, build_affinity
 from onezone_operator.resources.storages import build_access_to, file_location
 
 SCRATCH_MOUNT = {"name": "import-scratch", "mountPath": "/import"}
@@ -50,8 +52,18 @@ def secret_keys(source: ImportSource) -> Iterator[tuple[str, str, str]]:
 
 def dry_run_name(zone: OneZone, source: ImportSource) -> str:
     """The Job's name, which changes with everything in the spec that can change its result."""
-    inputs = [zone.metadata.uid, source.model_dump(), zone.spec.image, config_digest(zone)]
+    described = source.model_dump(exclude={"storage": {"s3": {"web_identity"}}})
+    inputs = [zone.metadata.uid, described, zone.spec.image, config_digest(zone)]
     inputs += [build_resources(zone), zone.spec.outbound.model_dump()]
+    # These count only if they are set, so that the Job of an older operator keeps its name.
+    identity = source.storage and source.storage.s3 and source.storage.s3.web_identity
+    optional = (
+        identity and identity.model_dump(),
+        zone.spec.pods.model_dump(exclude_defaults=True),
+        build_affinity(zone, is_server=False),
+        "runAsUser" not in build_user(zone),
+    )
+    inputs += filter(None, optional)
     return naming.import_job_name(zone.name, digest(inputs)[:8])
 
 
@@ -59,7 +71,7 @@ def build_dry_run_job(zone: OneZone, source: ImportSource) -> Manifest:
     """The Job whose termination message is the dry run's result."""
     volumes = [build_config_volume(zone), *build_import_volumes(source)]
     volumes += build_outbound_access(zone.spec.outbound).volumes
-    pod = build_job_pod(zone, _container(zone, source, "--dry-run"), volumes)
+    pod = build_job_pod(zone, _container(zone, source, "--dry-run"), volumes, source.storage)
     # With the label of backups, their NetworkPolicy applies, and no Service selects the pod.
     labels = {"app.kubernetes.io/name": "onezone-import", naming.BACKUP_ZONE_LABEL: zone.name}
     evicted = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}
@@ -72,7 +84,7 @@ def build_dry_run_job(zone: OneZone, source: ImportSource) -> Manifest:
             "podFailurePolicy": {"rules": [evicted]},
             "activeDeadlineSeconds": DRY_RUN_SECONDS,
             "ttlSecondsAfterFinished": KEPT_SECONDS,
-            "template": {"metadata": {"labels": labels}, "spec": pod},
+            "template": adapt_pod(zone, {"metadata": {"labels": labels}, "spec": pod}),
         },
     }
 

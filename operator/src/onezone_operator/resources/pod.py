@@ -23,6 +23,7 @@ from onezone_operator.resources.importing import (
     build_import_volumes,
 )
 from onezone_operator.resources.outbound import build_outbound_access
+from onezone_operator.resources.pod_settings import adapt_pod, build_affinity, build_spread
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.standby import build_standby_access
 from onezone_operator.resources.storages import Access, build_access_to
@@ -66,33 +67,12 @@ def build_pod_template(
         spec["volumes"] += build_import_volumes(source)
     if scheduling.priority_class_name:
         spec["priorityClassName"] = scheduling.priority_class_name
-    if scheduling.spread != "Off":
-        spec["topologySpreadConstraints"] = [_spread(zone)]
-    return {
-        "metadata": {
-            "labels": naming.object_labels(zone.name),
-            "annotations": {naming.CONFIG_ANNOTATION: config_digest(zone)},
-        },
-        "spec": spec,
+    spec |= build_affinity(zone, is_server=True) | build_spread(zone)
+    metadata = {
+        "labels": naming.object_labels(zone.name),
+        "annotations": {naming.CONFIG_ANNOTATION: config_digest(zone)},
     }
-
-
-def _spread(zone: OneZone) -> dict[str, Any]:
-    """Spread the servers over nodes.
-
-    maxSkew 1 with DoNotSchedule puts three servers on three nodes and five on three as 2, 2, 1,
-    where anti-affinity would refuse the fourth. Cordoned and tainted nodes are not counted, so a
-    drained node does not keep its server from running elsewhere.
-    """
-    scheduling = zone.spec.scheduling
-    required = scheduling.spread == "Required"
-    return {
-        "maxSkew": 1,
-        "topologyKey": scheduling.topology_key,
-        "whenUnsatisfiable": "DoNotSchedule" if required else "ScheduleAnyway",
-        "nodeTaintsPolicy": "Honor",
-        "labelSelector": {"matchLabels": naming.selector_labels(zone.name)},
-    }
+    return adapt_pod(zone, {"metadata": metadata, "spec": spec})
 
 
 def _container(zone: OneZone) -> dict[str, Any]:

@@ -184,8 +184,10 @@ def _dns() -> dict[str, Any]:
 
 
 def _to_stores(storages: Sequence[BackupStorage]) -> list[dict[str, Any]]:
-    """Allow S3 by port, since its addresses are unknown. PVCs need no rule."""
-    ports = {_url_port(each.s3.endpoint or "https://") for each in storages if each.s3 is not None}
+    """Allow S3 and its token service by port, as their addresses are unknown. PVCs need no rule."""
+    stores = [each.s3 for each in storages if each.s3 is not None]
+    urls = [url for each in stores for url in (each.endpoint, each.token_service or each.endpoint)]
+    ports = {_url_port(url or "https://") for url in urls}
     return [_rule(tuple(sorted(ports)))] if ports else []
 
 

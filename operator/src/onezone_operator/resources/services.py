@@ -140,7 +140,7 @@ def build_leader_slice(zone: OneZone) -> Manifest:
 
 
 def service_account_name(zone: OneZone) -> str:
-    """The account that the servers run under."""
+    """The account of the servers, and of Jobs that reach S3 by web identity."""
     return zone.name
 
 
@@ -150,7 +150,9 @@ def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
     account = {
         "apiVersion": "v1",
         "kind": "ServiceAccount",
-        "metadata": build_metadata(zone, name),
+        "metadata": build_metadata(
+            zone, name, annotations=zone.spec.pods.service_account_annotations
+        ),
         "automountServiceAccountToken": False,
     }
     role = {

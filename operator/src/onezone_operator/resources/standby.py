@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
 
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.archive import archive_location, build_archive_access, share_claim
@@ -28,14 +27,9 @@ def build_standby_access(zone: OneZone) -> Access:
     standby, archive = zone.spec.standby, zone.spec.archive
     if standby is None or (standby.storage.s3 and archive and archive.storage.s3):
         return Access()  # both buckets have the same store and keys
-    access = build_access_to(standby.storage, read_only=True)
-    own: dict[str, Any] = {"name": _VOLUME}
+    access = build_access_to(standby.storage, read_only=True, volume=_VOLUME)
     if standby.storage.volume is not None:
         location = archive_location(standby.storage, standby.zone_name)
-        own |= {"mountPath": _MOUNT, "subPath": location.removeprefix(f"file://{MOUNT}/")}
-    access = replace(
-        access,
-        mounts=tuple(mount | own for mount in access.mounts),
-        volumes=tuple(volume | {"name": _VOLUME} for volume in access.volumes),
-    )
+        own = {"mountPath": _MOUNT, "subPath": location.removeprefix(f"file://{MOUNT}/")}
+        access = replace(access, mounts=tuple(mount | own for mount in access.mounts))
     return share_claim(access, build_archive_access(zone))

@@ -7,10 +7,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.backups import BackupStorage, S3Storage, WebIdentity
 
 MOUNT = "/backups"
 _CA_MOUNT = "/etc/one/s3"
+_TOKEN_MOUNT = "/etc/one/s3-identity"  # noqa: S105 - a path
+_TOKEN_SECONDS = 3600
 _KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 
@@ -38,44 +40,76 @@ def file_location(storage: BackupStorage, zone: str, file: str) -> str:
     return "s3://" + _joined(storage.s3.bucket, storage.s3.prefix, zone, file)
 
 
-def build_access_to(storage: BackupStorage | None, *, read_only: bool = False) -> Access:
-    """Build a container's access to a storage. S3 keys are only referenced in their Secret."""
+def build_access_to(
+    storage: BackupStorage | None, *, read_only: bool = False, volume: str = ""
+) -> Access:
+    """Build a container's access to a storage. S3 keys are only referenced in their Secret.
+
+    ``volume`` names the volumes, for a pod that reaches several storages.
+    """
     if storage is None:
         return Access()
     if storage.volume is not None:
         claim: dict[str, Any] = {"claimName": storage.volume.claim_name}
-        mount: dict[str, Any] = {"name": "backups", "mountPath": MOUNT}
+        name = volume or "backups"
+        mount: dict[str, Any] = {"name": name, "mountPath": MOUNT}
         if read_only:
             mount["readOnly"] = True
-        return Access(
-            mounts=(mount,), volumes=({"name": "backups", "persistentVolumeClaim": claim},)
-        )
+        return Access(mounts=(mount,), volumes=({"name": name, "persistentVolumeClaim": claim},))
     assert storage.s3 is not None
     s3 = storage.s3
-    environment: list[dict[str, Any]] = [
-        {
-            "name": key,
-            "valueFrom": {"secretKeyRef": {"name": s3.credentials_secret_ref.name, "key": key}},
-        }
-        for key in _KEYS
-    ]
-    if s3.region:
-        environment.append({"name": "AWS_REGION", "value": s3.region})
-    if s3.endpoint:
-        environment.append({"name": "AWS_ENDPOINT_URL", "value": s3.endpoint})
+    return (
+        _keys(s3)
+        + _identity(s3.web_identity, f"{volume or 's3'}-token")
+        + _variables(AWS_REGION=s3.region, AWS_ENDPOINT_URL=s3.endpoint)
+        + _authority(s3, volume or "s3-ca")
+    )
+
+
+def _keys(s3: S3Storage) -> Access:
+    if (secret := s3.credentials_secret_ref) is None:
+        return Access()
+    return Access(
+        tuple(
+            {"name": key, "valueFrom": {"secretKeyRef": {"name": secret.name, "key": key}}}
+            for key in _KEYS
+        )
+    )
+
+
+def _identity(identity: WebIdentity | None, volume: str) -> Access:
+    if identity is None:
+        return Access()
+    service = _variables(AWS_ENDPOINT_URL_STS=identity.sts_endpoint)
+    if identity.role_arn is None:
+        return service  # a webhook adds the rest
+    token = {"path": "token", "audience": identity.audience, "expirationSeconds": _TOKEN_SECONDS}
+    source = {"projected": {"defaultMode": 0o440, "sources": [{"serviceAccountToken": token}]}}
+    role = _variables(
+        AWS_ROLE_ARN=identity.role_arn, AWS_WEB_IDENTITY_TOKEN_FILE=f"{_TOKEN_MOUNT}/token"
+    )
+    return service + role + _files(volume, _TOKEN_MOUNT, source)
+
+
+def _authority(s3: S3Storage, volume: str) -> Access:
     if s3.ca_secret_ref is None:
-        return Access(tuple(environment))
-    environment.append({"name": "AWS_CA_BUNDLE", "value": f"{_CA_MOUNT}/ca.crt"})
+        return Access()
     secret = {
         "secretName": s3.ca_secret_ref.name,
         "defaultMode": 0o440,
         "items": [{"key": s3.ca_secret_ref.key, "path": "ca.crt"}],
     }
-    return Access(
-        tuple(environment),
-        ({"name": "s3-ca", "mountPath": _CA_MOUNT, "readOnly": True},),
-        ({"name": "s3-ca", "secret": secret},),
-    )
+    bundle = _variables(AWS_CA_BUNDLE=f"{_CA_MOUNT}/ca.crt")
+    return bundle + _files(volume, _CA_MOUNT, {"secret": secret})
+
+
+def _variables(**values: str | None) -> Access:
+    return Access(tuple({"name": name, "value": text} for name, text in values.items() if text))
+
+
+def _files(volume: str, path: str, source: dict[str, Any]) -> Access:
+    mount = {"name": volume, "mountPath": path, "readOnly": True}
+    return Access(mounts=(mount,), volumes=({"name": volume, **source},))
 
 
 def _joined(*parts: str) -> str:

@@ -130,7 +130,7 @@ def _begin(
     if storage is None:
         text = "No storage: set spec.storage here, or spec.backup.storage of the zone"
         return _status_step(backup, Verdict("False", "NoStorage", text), now)
-    refused = find_refused_storage(storage, observed.allowed)
+    refused = find_refused_storage(storage, observed.allowed, namespace=zone.namespace)
     if refused is not None:
         return _status_step(backup, Verdict("False", NOT_ALLOWED, refused), now)
     server = _choose_server(observed, diagnosis, ())

@@ -1,0 +1,219 @@
+"""What spec.pods and spec.scheduling need from the allowlist, and what no allowlist permits.
+
+Nothing here may get around another entry of the allowlist, or change what the operator sets.
+Kubernetes checks some fields only when it creates a pod, which is after the rollout has deleted the
+old one, so they are checked here too.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from fnmatch import fnmatchcase
+from itertools import chain, combinations
+from pathlib import PurePosixPath
+
+from onezone_operator import naming
+from onezone_operator.models.onezone import OneZone, OneZoneSpec
+from onezone_operator.models.pods import Pods
+from onezone_operator.models.scheduling import Scheduling
+
+_Use = tuple[str, str, str]
+"""The fields of an ``allowlist.Use``."""
+
+_OURS = (f"{naming.GROUP}/*", f"*.{naming.GROUP}/*")
+_RESERVED_LABELS = {
+    "the operator selects pods by it": (*_OURS, *naming.object_labels("")),
+    "Kubernetes sets it": (
+        *("apps.kubernetes.io/*", "batch.kubernetes.io/*", "statefulset.kubernetes.io/*"),
+        *(naming.REVISION_LABEL, "pod-template-hash", "controller-uid", "job-name"),
+    ),
+}
+_RESERVED_ANNOTATIONS = {
+    "it belongs to the operator": _OURS,
+    "it could weaken the pod's confinement": (
+        "*apparmor.security.beta.kubernetes.io/*",
+        "*seccomp.security.alpha.kubernetes.io/*",
+    ),
+}
+_RESERVED_VARIABLES = {
+    "use spec.outbound": ("*_PROXY", "SSL_CERT_*", "NODE_EXTRA_CA_CERTS", "NODE_TLS_*"),
+    "use the fields of the S3 storage": ("AWS_*",),
+    "the operator or the image sets it": (
+        *("ONE_*", "ONED_*", "KUBERNETES_*", "MYSQL_*", "NOTIFY_SOCKET", "WATCHDOG_*"),
+        *("HOME", "LOGNAME", "TMPDIR"),
+    ),
+    "it could load code, redirect connections or reveal keys": (
+        *("PATH", "LD_*", "GCONV_PATH", "GLIBC_*", "LOCPATH", "NLSPATH", "OPENSSL_*", "SQLITE_*"),
+        *("PYTHON*", "_PYTHON*", "NODE_OPTIONS", "NODE_PATH", "RUBY*", "GEM_*", "BUNDLE_*"),
+        *("PERL*", "ENV", "BASH*", "SHELLOPTS", "IFS", "PS4"),
+        *("HOSTALIASES", "LOCALDOMAIN", "RES_OPTIONS", "SSLKEYLOGFILE"),
+    ),
+}
+"""By the reason of the refusal. Names are compared in upper case."""
+
+_SUFFIX = "[bcdfghjklmnpqrstvwxz2456789]" * 5
+"""The random end of a name that Kubernetes generates."""
+
+_IDENTITY_ANNOTATIONS = {
+    "eks.amazonaws.com/role-arn": "roles",
+    "iam.amazonaws.com/role": "roles",
+    "eks.amazonaws.com/audience": "token_audiences",
+}
+"""Annotations by which webhooks do what a storage's webIdentity does, and the list for each."""
+
+_NAME = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
+_DNS_LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+_KEY = re.compile(rf"((?=[^/]{{1,253}}/){_DNS_LABEL}(\.{_DNS_LABEL})*/)?{_NAME}")
+_VALUE = re.compile(f"({_NAME})?")
+_NAME_RULE = "up to 63 letters, digits, -, _ and ., with a letter or digit at both ends"
+
+
+def find_forbidden(zone: OneZone) -> str | None:
+    """Why the zone's pods cannot be built, whatever the allowlist says; None when they can."""
+    pods = zone.spec.pods
+    return next(
+        chain(
+            _bad_metadata(pods),
+            _reserved("spec.pods.env", (it.name.upper() for it in pods.env), _RESERVED_VARIABLES),
+            _private_objects(zone),
+            _overlapping_mounts(pods),
+            _bad_scheduling(zone.spec.scheduling),
+        ),
+        None,
+    )
+
+
+def pod_uses(spec: OneZoneSpec, namespace: str) -> Iterator[_Use]:
+    """Path, name and list of everything that the allowlist must have."""
+    pods, scheduling = spec.pods, spec.scheduling
+    for key, value in pods.labels.items():
+        yield "spec.pods.labels", f"{key}={value}", "pod_labels"
+    for path, entries, kind in _annotations(pods):
+        for key, value in entries.items():
+            yield path, f"{key}={value}", kind
+            if (also := _IDENTITY_ANNOTATIONS.get(key)) is not None:
+                yield path, f"{namespace}/{value}" if also == "roles" else value, also
+    for variable in pods.env:
+        yield "spec.pods.env", variable.name, "environment"
+    yield from _object_uses(pods)
+    for path, key in _node_labels(scheduling):
+        yield path, key, "node_labels"
+    for term in scheduling.affinity.pod_terms if scheduling.affinity else ():
+        for other in term.namespaces:
+            if other != namespace:
+                yield "spec.scheduling.affinity", other, "affinity_namespaces"
+    if scheduling.priority_class_name is not None:
+        yield (
+            "spec.scheduling.priorityClassName",
+            scheduling.priority_class_name,
+            "priority_classes",
+        )
+    for toleration in scheduling.tolerations:
+        yield "spec.scheduling.tolerations", toleration.key or "*", "taints"
+
+
+def _annotations(pods: Pods) -> Iterator[tuple[str, dict[str, str], str]]:
+    yield "spec.pods.annotations", pods.annotations, "pod_annotations"
+    account = pods.service_account_annotations
+    yield "spec.pods.serviceAccountAnnotations", account, "service_account_annotations"
+
+
+def _object_uses(pods: Pods) -> Iterator[_Use]:
+    for source in (each.value_from for each in pods.env if each.value_from):
+        if source.secret_key_ref:
+            yield "spec.pods.env", source.secret_key_ref.name, "secrets"
+        if source.config_map_key_ref:
+            yield "spec.pods.env", source.config_map_key_ref.name, "config_maps"
+    for volume in pods.volumes:
+        if volume.secret:
+            yield "spec.pods.volumes", volume.secret.secret_name, "secrets"
+        if volume.config_map:
+            yield "spec.pods.volumes", volume.config_map.name, "config_maps"
+        if claim := volume.persistent_volume_claim:
+            yield "spec.pods.volumes", claim.claim_name, "persistent_volume_claims"
+
+
+def _node_labels(scheduling: Scheduling) -> Iterator[tuple[str, str]]:
+    for key in scheduling.node_selector:
+        yield "spec.scheduling.nodeSelector", key
+    yield from _placement_keys(scheduling)
+
+
+def _placement_keys(scheduling: Scheduling) -> Iterator[tuple[str, str]]:
+    if (affinity := scheduling.affinity) is not None:
+        nodes = affinity.node_affinity.keys if affinity.node_affinity else []
+        for key in (*nodes, *(term.topology_key for term in affinity.pod_terms)):
+            yield "spec.scheduling.affinity", key
+    for constraint in scheduling.topology_spread_constraints:
+        yield "spec.scheduling.topologySpreadConstraints", constraint.topology_key
+
+
+def _reserved(path: str, names: Iterable[str], table: dict[str, tuple[str, ...]]) -> Iterator[str]:
+    for name in names:
+        for reason, patterns in table.items():
+            if any(fnmatchcase(name, each) for each in patterns):
+                yield f"{path}: {name} cannot be used, whatever the chart allows: {reason}"
+
+
+def _bad_keys(path: str, keys: Iterable[str]) -> Iterator[str]:
+    for key in keys:
+        if not _KEY.fullmatch(key):
+            yield f"{path}: {key!r} is not a valid key: after any prefix and /, use {_NAME_RULE}"
+
+
+def _bad_metadata(pods: Pods) -> Iterator[str]:
+    yield from _bad_keys("spec.pods.labels", pods.labels)
+    yield from _reserved("spec.pods.labels", pods.labels, _RESERVED_LABELS)
+    for key, value in pods.labels.items():
+        if not _VALUE.fullmatch(value):
+            yield f"spec.pods.labels: the value of {key} is not valid: use {_NAME_RULE}"
+    for path, entries, _ in _annotations(pods):
+        yield from _bad_keys(path, entries)
+        yield from _reserved(path, entries, _RESERVED_ANNOTATIONS)
+
+
+def _private_objects(zone: OneZone) -> Iterator[str]:
+    """The default, onezone-*, matches the operator's own token on a cluster that stores tokens."""
+    tables: dict[str, dict[str, tuple[str, ...]]] = {
+        "secrets": {
+            "the CA's key stays with the operator": (naming.authority_secret_name(zone.name),),
+            "it is named like a ServiceAccount's token": (
+                f"*-token-{_SUFFIX}",
+                f"*-dockercfg-{_SUFFIX}",
+            ),
+        },
+        "persistent_volume_claims": {
+            "it holds a server's database": (f"{naming.DATA_VOLUME}-{zone.name}-[0-9]",)
+        },
+    }
+    for path, name, kind in _object_uses(zone.spec.pods):
+        yield from _reserved(path, [name], tables.get(kind, {}))
+
+
+def _overlapping_mounts(pods: Pods) -> Iterator[str]:
+    for one, other in combinations(pods.volumes, 2):
+        outer, inner = sorted(PurePosixPath(each.mount_path) for each in (one, other))
+        if inner.is_relative_to(outer):
+            yield f"spec.pods.volumes: the mountPaths of {one.name} and {other.name} overlap"
+
+
+def _bad_scheduling(scheduling: Scheduling) -> Iterator[str]:
+    for path, key in _placement_keys(scheduling):
+        yield from _bad_keys(path, [key])
+    terms = scheduling.affinity.pod_terms if scheduling.affinity else []
+    selectors = [each.label_selector for each in terms]
+    selectors += filter(None, (it.label_selector for it in scheduling.topology_spread_constraints))
+    for selector in selectors:
+        keys = (*selector.match_labels, *(each.key for each in selector.match_expressions))
+        yield from _bad_keys("spec.scheduling, in a labelSelector", keys)
+    for one, other in combinations(scheduling.constraints, 2):
+        if (one.topology_key, one.when_unsatisfiable) == (
+            other.topology_key,
+            other.when_unsatisfiable,
+        ):
+            yield (
+                f"spec.scheduling.topologySpreadConstraints: {one.topology_key} is constrained"
+                f" twice with {one.when_unsatisfiable}. spec.scheduling.spread counts too, unless"
+                " it is Off"
+            )

@@ -1,0 +1,98 @@
+"""Applies spec.pods and spec.scheduling. Every pod template passes through ``adapt_pod``.
+
+A zone without these settings must get the template unchanged, or upgrades would restart it.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from onezone_operator import naming
+from onezone_operator.models.base import Model
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.pods import Volume
+from onezone_operator.resources.metadata import digest
+
+_VOLUME_PREFIX = "extra-"
+"""No volume of the operator's has it."""
+
+
+def adapt_pod(zone: OneZone, template: dict[str, Any]) -> dict[str, Any]:
+    """Return a pod template with the zone's labels, annotations, variables and volumes.
+
+    Its spec must start from ``containers.build_pod_basics``. ``reconcile.pod_rules`` has refused
+    whatever would collide with the operator's own.
+    """
+    pods, spec = zone.spec.pods, dict(template["spec"])
+    volumes = list(spec.get("volumes", ()))
+    mounts = [_attach(each, volumes) for each in pods.volumes]
+    # They come last, so that no $(NAME) in a value of the operator's can refer to them.
+    variables = [each.model_dump(by_alias=True, exclude_none=True) for each in pods.env]
+    for kind in spec.keys() & {"initContainers", "containers"}:
+        spec[kind] = [_extend(each, env=variables, volumeMounts=mounts) for each in spec[kind]]
+    if volumes:
+        spec["volumes"] = volumes
+    annotations = dict(pods.annotations)
+    if pods.service_account_annotations and "serviceAccountName" in spec:
+        annotations[naming.ACCOUNT_ANNOTATION] = digest(pods.service_account_annotations)
+    metadata = dict(template["metadata"])
+    for field, added in (("labels", pods.labels), ("annotations", annotations)):
+        if added:
+            metadata[field] = added | metadata.get(field, {})
+    return {"metadata": metadata, "spec": spec}
+
+
+def build_affinity(zone: OneZone, *, is_server: bool) -> dict[str, Any]:
+    """A pod's affinity field, if any. Servers that avoid each other must leave room for Jobs."""
+    if (affinity := zone.spec.scheduling.affinity) is None:
+        return {}
+    if not is_server:
+        affinity = affinity.model_copy(update={"pod_affinity": None, "pod_anti_affinity": None})
+    return {"affinity": stated} if (stated := _stated(affinity)) else {}
+
+
+def build_spread(zone: OneZone) -> dict[str, Any]:
+    """The servers' topologySpreadConstraints field, if any."""
+    servers = {"matchLabels": naming.selector_labels(zone.name)}
+    constraints = [
+        each.model_dump(by_alias=True, exclude_none=True)
+        | {
+            "labelSelector": servers
+            if each.label_selector is None
+            else _stated(each.label_selector)
+        }
+        for each in zone.spec.scheduling.constraints
+    ]
+    return {"topologySpreadConstraints": constraints} if constraints else {}
+
+
+def _stated(model: Model) -> dict[str, Any]:
+    """Dump a model without the empty lists and maps that the API server would drop."""
+    return model.model_dump(by_alias=True, exclude_defaults=True)
+
+
+def _attach(volume: Volume, volumes: list[dict[str, Any]]) -> dict[str, Any]:
+    """Add a volume to a pod's, and return its mount."""
+    source = volume.model_dump(
+        by_alias=True, exclude_none=True, exclude={"name", "mount_path", "read_only"}
+    )
+    # Like the operator's own: hook scripts may be run, and a Secret is not for other users.
+    for kind, mode in (("configMap", 0o555), ("secret", 0o440)):
+        if kind in source:
+            source[kind]["defaultMode"] = mode
+    # A pod that names one PVC twice may never start.
+    claim = source.get("persistentVolumeClaim")
+    name = next(
+        (each["name"] for each in volumes if claim and each.get("persistentVolumeClaim") == claim),
+        None,
+    )
+    if name is None:
+        name = _VOLUME_PREFIX + volume.name
+        volumes.append({"name": name, **source})
+    return {"name": name, "mountPath": volume.mount_path, "readOnly": volume.read_only}
+
+
+def _extend(container: dict[str, Any], **lists: list[dict[str, Any]]) -> dict[str, Any]:
+    return container | {
+        field: [*container.get(field, ()), *added] for field, added in lists.items() if added
+    }
