@@ -37,7 +37,9 @@ FROM ${BASE_IMAGE} AS oned
 ENV PATH=/opt/onezone/bin:$PATH PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 RUN groupadd --gid 10001 oneadmin \
     && useradd --uid 10001 --gid 10001 --home-dir /var/lib/one --no-create-home --shell /usr/sbin/nologin oneadmin \
-    && install -d -o oneadmin -g oneadmin -m 0750 /var/lib/one
+    && install -d -o oneadmin -g root -m 0770 /var/lib/one
+# OpenShift runs any user ID, in group 0. Without a passwd entry, libraries need these two variables.
+ENV HOME=/var/lib/one LOGNAME=oneadmin
 COPY --from=novnc /novnc/usr/share /usr/share
 COPY --from=oned-build /opt/onezone /opt/onezone
 USER 10001:10001
@@ -56,6 +58,7 @@ FROM ${BASE_IMAGE} AS operator
 ENV PATH=/opt/onezone/bin:$PATH PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 RUN groupadd --gid 10001 operator-run \
     && useradd --uid 10001 --gid 10001 --home-dir /tmp --no-create-home --shell /usr/sbin/nologin operator-run
+ENV HOME=/tmp LOGNAME=operator-run
 COPY --from=operator-build /opt/onezone /opt/onezone
 USER 10001:10001
 ENTRYPOINT ["onezone-operator"]

@@ -8,6 +8,13 @@ kubeadmConfigPatches:
     failCgroupV1: false
 nodes:
   - role: control-plane
+    kubeadmConfigPatches:
+      # As on OpenShift: whoever sets an owner reference needs rights on the owner.
+      - |
+        kind: ClusterConfiguration
+        apiServer:
+          extraArgs:
+            enable-admission-plugins: NodeRestriction,OwnerReferencesPermissionEnforcement
   - role: worker
   - role: worker
   - role: worker

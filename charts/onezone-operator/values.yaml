@@ -131,17 +131,32 @@ resources:
 # extraEnv: environment variables of the operator, name to value.
 extraEnv: {}
 
-# podAnnotations, podLabels: added to the operator's pod.
+# extraVolumes, extraVolumeMounts: of the operator's pod and container, as Kubernetes spells them.
+extraVolumes: []
+extraVolumeMounts: []
+
+# podAnnotations, podLabels: added to every pod of the chart. A zone's pods have spec.pods.
 podAnnotations: {}
 podLabels: {}
 
-# priorityClassName: of the operator's pod.
+# platformAssignsUsers: set no user or group IDs, in the chart's pods and in those of zones without spec.pods.runAsUser.
+# OpenShift needs this. The platform must assign a user and an fsGroup. A change restarts the servers of these zones.
+platformAssignsUsers: false
+
+# runAsUser, runAsGroup: of the pods of the operator and of `helm test`, unless the platform assigns them.
+runAsUser: 10001
+runAsGroup: 10001
+
+# priorityClassName: of the pods of the operator and of `helm test`.
 priorityClassName: ""
 
-# nodeSelector, tolerations, affinity: where the operator's pod may run.
+# nodeSelector, tolerations, affinity: where these pods may run.
 nodeSelector: {}
 tolerations: []
 affinity: {}
+
+# topologySpreadConstraints: of the operator's pods. Empty: they prefer different nodes.
+topologySpreadConstraints: []
 
 # networkPolicy: who may reach the operator's own pods. What reaches a zone's servers is up to each OneZone.
 networkPolicy:

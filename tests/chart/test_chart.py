@@ -307,3 +307,57 @@ def test_notes_say_when_the_connection_cleaner_is_off(enabled: str, tmp_path: Pa
     done = helm("template", chart, "--kube-version", "1.35", "--set", setting)
     assert done.returncode == 0, done.stderr
     assert ("The connection cleaner is off" in done.stdout) == (enabled == "false")
+
+
+def own_pods(*settings: str) -> dict[str, dict[str, Any]]:
+    objects = render("connectionCleaner.enabled=true", *settings)
+    templates = {
+        kind: one(kind, objects)["spec"]["template"] for kind in ("Deployment", "DaemonSet")
+    }
+    return templates | {"Pod": one("Pod", objects)}
+
+
+@needs_helm
+@pytest.mark.parametrize(
+    ("settings", "ids"),
+    [
+        ((), (10001, 10001)),
+        (("runAsUser=null", "runAsGroup=null"), (10001, 10001)),
+        (("runAsUser=1000680000", "runAsGroup=0"), (1000680000, 0)),
+        (("platformAssignsUsers=true",), (None, None)),
+    ],
+)
+def test_user_of_the_pods(settings: tuple[str, ...], ids: tuple[int | None, int | None]):
+    pods = own_pods(*settings)
+    for kind in ("Deployment", "Pod"):
+        context = pods[kind]["spec"]["securityContext"]
+        assert (context.get("runAsUser"), context.get("runAsGroup")) == ids
+        assert context["runAsNonRoot"]
+    variables = pods["Deployment"]["spec"]["containers"][0]["env"]
+    is_passed_on = {"name": "ONEZONE_PLATFORM_ASSIGNS_USERS", "value": "true"} in variables
+    assert is_passed_on == (ids[0] is None)
+
+
+@needs_helm
+def test_every_pod_gets_labels_annotations_and_placement():
+    spread = [{"maxSkew": 1, "topologyKey": "rack", "whenUnsatisfiable": "DoNotSchedule"}]
+    nodes = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": []}}
+    values = {
+        "podLabels": {"team": "1"},
+        "podAnnotations": {"owner": "true"},
+        "nodeSelector": {"pool": "a"},
+        "affinity": nodes | {"podAntiAffinity": {}},
+        "topologySpreadConstraints": spread,
+        "extraVolumes": [{"name": "ca", "configMap": {"name": "ca"}}],
+        "extraVolumeMounts": [{"name": "ca", "mountPath": "/mnt/ca"}],
+    }
+    pods = own_pods(*(f"{name}={json.dumps(value)}" for name, value in values.items()))
+    for pod in pods.values():
+        assert pod["metadata"]["labels"]["team"] == "1"
+        assert pod["metadata"]["annotations"]["owner"] == "true"
+    operator, test = pods["Deployment"]["spec"], pods["Pod"]["spec"]
+    assert operator["nodeSelector"] == test["nodeSelector"] == {"pool": "a"}
+    assert (operator["affinity"], test["affinity"]) == (values["affinity"], nodes)
+    assert operator["topologySpreadConstraints"] == spread
+    assert operator["volumes"][-1:] == values["extraVolumes"]
+    assert operator["containers"][0]["volumeMounts"][-1:] == values["extraVolumeMounts"]

@@ -18,8 +18,7 @@ spec:
       maxUnavailable: 25%
   template:
     metadata:
-      labels:
-        {{- include "onezone-operator.cleanerSelector" . | nindent 8 }}
+      {{- include "onezone-operator.podMetadata" (dict "root" $ "labels" (include "onezone-operator.cleanerSelector" .)) | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

@@ -18,36 +18,18 @@ spec:
       {{- include "onezone-operator.selector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "onezone-operator.labels" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with .Values.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "onezone-operator.podMetadata" (dict "root" $ "labels" (include "onezone-operator.labels" .)) | nindent 6 }}
     spec:
       serviceAccountName: {{ include "onezone-operator.serviceAccountName" . }}
       automountServiceAccountToken: true
       # Variables of Services share the prefix of the operator's settings.
       enableServiceLinks: false
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . | quote }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . | quote }}
-      {{- end }}
       terminationGracePeriodSeconds: 30
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        seccompProfile:
-          type: RuntimeDefault
+      {{- include "onezone-operator.podSpec" . | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: operator
           image: {{ include "onezone-operator.image" (dict "image" .Values.image "default" .Chart.AppVersion) | quote }}
@@ -61,6 +43,10 @@ spec:
               value: {{ include "onezone-operator.namespaces" . | quote }}
             - name: ONEZONE_ALLOWED
               value: {{ toJson .Values.allowed | quote }}
+            {{- if .Values.platformAssignsUsers }}
+            - name: ONEZONE_PLATFORM_ASSIGNS_USERS
+              value: "true"
+            {{- end }}
             - name: ONEZONE_POD_IP
               valueFrom:
                 fieldRef:
@@ -112,26 +98,24 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 16Mi
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       topologySpreadConstraints:
+        {{- with .Values.topologySpreadConstraints }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
               {{- include "onezone-operator.selector" . | nindent 14 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.affinity }}
-      affinity:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- end }}

@@ -4,22 +4,19 @@ kind: Pod
 metadata:
   name: {{ include "onezone-operator.fullname" . }}-test
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    app.kubernetes.io/name: {{ include "onezone-operator.name" . }}-test
-    app.kubernetes.io/instance: {{ .Release.Name }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- $labels := dict "app.kubernetes.io/name" (printf "%s-test" (include "onezone-operator.name" .)) "app.kubernetes.io/instance" .Release.Name }}
+  {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+  {{- include "onezone-operator.podMetadata" (dict "root" $ "labels" (toYaml $labels) "annotations" $hook) | nindent 2 }}
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
   activeDeadlineSeconds: 120
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 10001
-    runAsGroup: 10001
-    seccompProfile:
-      type: RuntimeDefault
+  {{- include "onezone-operator.podSpec" . | nindent 2 }}
+  {{- with (.Values.affinity).nodeAffinity }}
+  affinity:
+    nodeAffinity:
+      {{- toYaml . | nindent 6 }}
+  {{- end }}
   containers:
     - name: test
       image: {{ include "onezone-operator.image" (dict "image" .Values.onedImage "default" .Chart.AppVersion) | quote }}

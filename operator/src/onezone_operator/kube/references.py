@@ -33,6 +33,18 @@ def _references(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
         yield "spec.hooks.configMapRef", "ConfigMap", scripts.name, ""
     if (authorities := spec.outbound.ca_secret_ref) is not None:
         yield "spec.outbound.caSecretRef", "Secret", authorities.name, naming.AUTHORITY_KEY
+    for source in (each.value_from for each in spec.pods.env if each.value_from):
+        for kind, ref in (
+            ("Secret", source.secret_key_ref),
+            ("ConfigMap", source.config_map_key_ref),
+        ):
+            if ref is not None and not ref.optional:
+                yield "spec.pods.env", kind, ref.name, ref.key
+    for volume in spec.pods.volumes:
+        if volume.secret is not None and not volume.secret.optional:
+            yield "spec.pods.volumes", "Secret", volume.secret.secret_name, ""
+        if volume.config_map is not None and not volume.config_map.optional:
+            yield "spec.pods.volumes", "ConfigMap", volume.config_map.name, ""
     for field, part in (("backup", spec.backup), ("archive", spec.archive)):
         bucket = part.storage.s3 if part and part.storage else None
         for secret in (bucket.credentials_secret_ref, bucket.ca_secret_ref) if bucket else ():
