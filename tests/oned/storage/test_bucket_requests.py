@@ -46,3 +46,9 @@ def test_delete_is_a_plain_request_signed_for_the_region(store, given, region):
 def test_denied_access_is_explained(store):
     with pytest.raises(StorageError, match="the store denies access"):
         place("s3://bucket/denied.bck", store.environ).delete()
+
+
+def test_a_region_cannot_turn_amazons_url_into_another_sites(store):
+    given = store.environ | {"AWS_ENDPOINT_URL": "", "AWS_REGION": "localhost/"}
+    with pytest.raises(StorageError, match="is not a region"):
+        place("s3://bucket/zone.bck", given)._store()

@@ -18,6 +18,7 @@ from urllib.parse import unquote, urlsplit
 
 from oned.errors import StorageError
 from oned.storage.engine import replacing, sync_path, translated
+from oned.storage.web_identity import VARIABLES, WebIdentity, check_region
 
 if TYPE_CHECKING:
     from obstore.store import S3Store
@@ -37,6 +38,7 @@ _RETRIES = 4
 _REQUEST_SECONDS = 60
 _RETRY_SECONDS = 120
 _DEFAULT_REGION = "us-east-1"
+_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 _REFUSED = "the store denies access: check the keys, their permissions and the region"
 
 
@@ -289,11 +291,8 @@ class Bucket:
         from obstore.store import S3Store  # noqa: PLC0415
 
         given = self.environ
-        missing = [
-            name for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY") if not given.get(name)
-        ]
-        if missing:
-            raise StorageError(f"s3://{self.bucket} needs {' and '.join(missing)} set")
+        region = given.get("AWS_REGION") or given.get("AWS_DEFAULT_REGION") or _DEFAULT_REGION
+        credentials = self._credentials(region)
         endpoint = given.get("AWS_ENDPOINT_URL_S3") or given.get("AWS_ENDPOINT_URL", "")
         client: Any = {
             "allow_http": endpoint.startswith("http://"),
@@ -305,17 +304,16 @@ class Bucket:
             except OSError as error:
                 raise StorageError(f"AWS_CA_BUNDLE cannot be read: {error.strerror}") from None
         settings: dict[str, Any] = {
-            "access_key_id": given["AWS_ACCESS_KEY_ID"],
-            "secret_access_key": given["AWS_SECRET_ACCESS_KEY"],
-            "region": given.get("AWS_REGION") or given.get("AWS_DEFAULT_REGION") or _DEFAULT_REGION,
+            **credentials,
+            "region": region,
             "virtual_hosted_style_request": False,
             # Not every store has the bulk request (POST /?delete).
             "disable_bulk_delete": True,
         }
-        if given.get("AWS_SESSION_TOKEN"):
-            settings["session_token"] = given["AWS_SESSION_TOKEN"]
         if endpoint:
             settings["endpoint"] = endpoint
+        else:
+            check_region(region)
         retries: Any = {
             "max_retries": _RETRIES,
             "retry_timeout": timedelta(seconds=_RETRY_SECONDS),
@@ -323,18 +321,34 @@ class Bucket:
         with self._translated("reach"):
             return S3Store(self.bucket, client_options=client, retry_config=retries, **settings)
 
+    def _credentials(self, region: str) -> dict[str, Any]:
+        """Return keys or their provider. With neither, obstore would ask a metadata address."""
+        given = self.environ
+        needed = next((it for it in (_KEYS, VARIABLES) if any(map(given.get, it))), None)
+        if needed is None:
+            raise StorageError(
+                f"s3://{self.bucket} needs {' and '.join(_KEYS)} set, or {' and '.join(VARIABLES)}"
+            )
+        if missing := [name for name in needed if not given.get(name)]:
+            raise StorageError(f"s3://{self.bucket} needs {missing[0]} set")
+        if needed is VARIABLES:
+            return {"credential_provider": WebIdentity(given, region)}
+        names = (*_KEYS, "AWS_SESSION_TOKEN")
+        return {name.removeprefix("AWS_").lower(): given[name] for name in names if given.get(name)}
+
     def _url(self, key: str) -> str:
         return f"s3://{self.bucket}/{key}"
 
     def _translated(self, doing: str) -> _Translated:
-        return _Translated(f"cannot {doing} {self._url(self.key)}")
+        return _Translated(f"cannot {doing} {self._url(self.key)}", self._client)
 
 
 class _Translated:
     """Converts the S3 client's exceptions into a one-line ``StorageError`` without the request."""
 
-    def __init__(self, what: str) -> None:
+    def __init__(self, what: str, clients: list[S3Store]) -> None:
         self._what = what
+        self._clients = clients
 
     def __enter__(self) -> None:
         return None
@@ -344,6 +358,9 @@ class _Translated:
             return
         if isinstance(error, FileNotFoundError) and self._what.startswith("cannot look at"):
             return
+        for identity in (each.credential_provider for each in self._clients):
+            if isinstance(identity, WebIdentity) and identity.failure:
+                raise StorageError(f"{self._what}: {identity.failure}") from None
         from obstore.exceptions import PermissionDeniedError, UnauthenticatedError  # noqa: PLC0415
 
         reasons: dict[type[Exception], str] = {

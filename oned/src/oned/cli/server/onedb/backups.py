@@ -87,8 +87,9 @@ def write_backup(  # noqa: PLR0917 - an option each
 
     LOCATION is a path, file:///folder/name.bck or s3://bucket/folder/name.bck. S3 takes
     AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE
-    from the environment. With --report the exit code is 1 when the backup failed. A --server that
-    refuses connections is retried for ONE_REACH_SECONDS (default 0).
+    from the environment, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE instead of the keys.
+    With --report the exit code is 1 when the backup failed. A --server that refuses connections
+    is retried for ONE_REACH_SECONDS (default 0).
 
     The server may be running, and any server of the zone will do: a follower's backup contains what
     the follower has applied. The file contains password hashes; only its owner can read it.
