@@ -407,4 +407,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: [Auto, AwaitingApproval, Checking, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReplaceServer, Restore, Retain, Secret, Service, StatefulSet, Succeeded, "True", Warning]
+other: [Auto, AwaitingApproval, Checking, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]
