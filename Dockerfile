@@ -2,15 +2,15 @@
 #
 # BASE_IMAGE is any Debian-like image with python3 >= 3.11 and its venv module.
 # What is installed is pinned by hash. It comes from the package index, or, where a build container cannot
-# reach one (no registry, a proxy with its own CA), from the wheels that `make image` has put into dist/wheels:
+# reach one (no registry, a proxy with its own CA), from the wheels that `make image` has put into build/wheels:
 # then the index is not asked at all. A plain `docker build` with no such folder works too.
-# The same goes for Debian's package of noVNC, in dist/debs.
+# The same goes for Debian's package of noVNC, in build/debs.
 ARG BASE_IMAGE=python:3.13-slim
 
 FROM ${BASE_IMAGE} AS build
 ENV PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1 PIP_FIND_LINKS=/packages
-# The pattern lets dist/wheels be absent: COPY fails only when no source matches.
-COPY requirements/build.txt requirements/oned.txt requirements/operator.txt dist/wheel[s]/ /packages/
+# The pattern lets build/wheels be absent: COPY fails only when no source matches.
+COPY requirements/build.txt requirements/oned.txt requirements/operator.txt build/wheel[s]/ /packages/
 RUN python3 -m venv /opt/build \
     && if ls /packages/*.whl >/dev/null 2>&1; then printf "[global]\nno-index = true\n" > /opt/build/pip.conf; fi \
     && /opt/build/bin/pip install --require-hashes -r /packages/build.txt
@@ -26,7 +26,7 @@ RUN /opt/build/bin/pip wheel --no-build-isolation --no-deps -w /src/dist /src \
 # The console needs only noVNC's JavaScript modules. Installing the package would add Node.js and websockify.
 FROM ${BASE_IMAGE} AS novnc
 WORKDIR /packages
-COPY requirements/build.txt dist/deb[s]/ ./
+COPY requirements/build.txt build/deb[s]/ ./
 RUN if ! ls novnc_*.deb >/dev/null 2>&1; then apt-get update && apt-get download novnc; fi \
     && dpkg-deb --extract novnc_*.deb /unpacked \
     && cd /unpacked && mkdir /novnc \

@@ -25,13 +25,17 @@ up: deps ## start a zone of three servers on kind, or on the cluster of KUBECONF
 	$(RUN) tools.envs.cluster up
 cloud: deps ## add two hypervisors and a VM to that zone, or to a local one (ZONE=./zone)
 	$(RUN) tools.envs.cloud up
-down: deps ## remove what `make up` and `make cloud` created
+down: deps registry-down ## remove what `make up`, `make cloud` and `make registry` created
 	-$(RUN) tools.envs.cloud down
 	$(RUN) tools.envs.cluster down
 hosts: deps # start only the two hypervisors, to register them yourself
 	$(RUN) tools.envs.cloud hosts
 cloud-down: deps # remove the hypervisors and their VMs, and keep the zone
 	$(RUN) tools.envs.cloud down
+registry: deps # start kind without an operator, and a registry at localhost:5001 that its nodes reach too
+	$(RUN) tools.envs.registry up
+registry-down: deps # stop that registry, and delete its content
+	$(RUN) tools.envs.registry down
 
 # Testing. tests/parts.py lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
 test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python
@@ -107,6 +111,10 @@ package: deps # build packages of oned for Debian 12 and 13, in dist/ (PACKAGE_A
 	$(RUN) tools.artifacts.packages $(PACKAGE_ARGS)
 sbom: deps # write bills of materials (CycloneDX) and a list of licences to dist/sbom
 	$(RUN) tools.artifacts.sbom
+release: deps ## build a release from a clean checkout into dist/; needs Docker, skopeo and Helm (TAG=v1.2.3)
+	$(RUN) tools.artifacts.release --tag "$(TAG)"
+publish: deps ## push dist/ to REGISTRY=host/path, and sign it with COSIGN_KEY=file (MERGE=<dist/ of another architecture>)
+	$(RUN) tools.artifacts.publish --registry "$(REGISTRY)" --key "$(COSIGN_KEY)" --replace "$(REPLACE)" --merge $(MERGE)
 lock: deps # resolve the dependencies again (LOCK_ARGS=--upgrade)
 	requirements/lock $(LOCK_ARGS)
 deps: .venv/.installed # create .venv with the locked development requirements; installs no system package

@@ -20,6 +20,7 @@ PACKAGE_OF = {
     "arping": "iputils-arping",
     "cc": "gcc",
     "chromium": "chromium",
+    "docker-registry": "docker-registry",
     "dockerd": "docker.io",
     "haproxy": "haproxy",
     "ip": "iproute2",
@@ -31,6 +32,8 @@ PACKAGE_OF = {
     "openssl": "openssl",
     "ping": "iputils-ping",
     "promtool": "prometheus",
+    "shellcheck": "shellcheck",
+    "skopeo": "skopeo",
     "slapd": "slapd",
     "ssh-keygen": "openssh-client",
 }

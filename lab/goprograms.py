@@ -20,7 +20,7 @@ from pathlib import Path
 
 from lab.processes import BenchmarkError
 
-__all__ = ["CERT_MANAGER", "HELM", "KUBERNETES", "S3_SERVER", "GoProgram", "NotBuilt"]
+__all__ = ["ACTIONLINT", "CERT_MANAGER", "HELM", "KUBERNETES", "S3_SERVER", "GoProgram", "NotBuilt"]
 
 ROOT = Path(__file__).resolve().parents[1]
 CACHE = Path(os.environ.get("ONEZONE_CACHE", Path.home() / ".cache" / "onezone")) / "go"
@@ -141,6 +141,9 @@ S3_SERVER = GoProgram(
     "versitygw", ROOT / "tests" / "s3", "github.com/versity/versitygw/cmd/versitygw"
 )
 CERT_MANAGER = GoProgram("certmanager", ROOT / "tests" / "certmanager")
+ACTIONLINT = GoProgram(
+    "actionlint", ROOT / "tests" / "workflows", "github.com/rhysd/actionlint/cmd/actionlint"
+)
 
 
 @contextmanager
@@ -161,7 +164,9 @@ def _environment() -> dict[str, str]:
 
 def main() -> None:
     """Compile the programs that the command line names, or all."""
-    known = {program.name: program for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER)}
+    known = {
+        program.name: program for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER, ACTIONLINT)
+    }
     for program in (known[name] for name in sys.argv[1:] or known):
         try:
             program.build()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 from collections.abc import Mapping
@@ -21,6 +22,12 @@ def fail(problem: str, *, next_command: str | None = None) -> NoReturn:
     """Exit with the problem and, if there is one, the command to run next."""
     hint = f"\n  next: {next_command}" if next_command else ""
     sys.exit(f"error: {problem}{hint}")
+
+
+def require(*programs: str) -> None:
+    """Exit unless all programs are on the PATH."""
+    if missing := [name for name in programs if shutil.which(name) is None]:
+        fail(f"these programs are needed, and are not on the PATH: {', '.join(missing)}")
 
 
 def run(*command: object, quiet: bool = False, env: Mapping[str, str] | None = None) -> None:

@@ -1,5 +1,5 @@
-# Every value with its default. The images are not published: `make image` builds them, and
-# `make up` installs this chart with what it built.
+# Every value with its default. `make publish` sets the two repositories to the registry that it
+# pushes to, and `make up` installs this chart with the images that it built.
 
 # image: the operator's own image.
 image:

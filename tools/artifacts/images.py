@@ -21,8 +21,8 @@ LAB_BASE_IMAGE = "localhost/python:base"
 REPOSITORY = "localhost/onezone"
 """Under localhost/, so that no engine or node tries to pull these images."""
 TARGETS = ("oned", "operator")
-WHEELS = commands.ROOT / "dist" / "wheels"
-DEBS = commands.ROOT / "dist" / "debs"
+WHEELS = wheels.CACHE / "wheels"
+DEBS = wheels.CACHE / "debs"
 KINDLAB = commands.ROOT / "lab" / "kindlab" / "kindlab"
 PULL_SECONDS = 300
 
@@ -78,7 +78,7 @@ def tag(target: str, base: str) -> str:
 
 
 def collect_wheels(base: str) -> None:
-    """Download every locked dependency to dist/wheels, for the base image's Python.
+    """Download every locked dependency to build/wheels, for the base image's Python.
 
     This happens outside the build: the local pip is configured to reach a package index, and that
     configuration must stay out of the image.
@@ -92,7 +92,7 @@ def collect_wheels(base: str) -> None:
 
 
 def collect_novnc() -> None:
-    """Put Debian's package of noVNC into dist/debs, for the same reason as the wheels.
+    """Put Debian's package of noVNC into build/debs, for the same reason as the wheels.
 
     On other systems, or if this fails, the build downloads it itself.
     """

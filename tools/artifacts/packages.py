@@ -8,7 +8,6 @@ from __future__ import annotations
 import argparse
 import re
 import shutil
-import sys
 import tempfile
 import tomllib
 from collections.abc import Sequence
@@ -17,13 +16,13 @@ from pathlib import Path
 from oned.config import default_text, for_member
 from tools import commands
 from tools.artifacts import wheels
+from tools.artifacts.dist import DIST
 
 PYTHONS = {"12": "3.11", "13": "3.13"}
 """Debian's release -> its Python."""
 
 SOURCE = commands.ROOT / "packaging"
-DIST = commands.ROOT / "dist"
-NOVNC = DIST / "novnc"
+NOVNC = wheels.CACHE / "novnc"
 HOME = "usr/lib/one/python"
 """A virtual environment without pip, which holds all code and bytecode."""
 
@@ -99,7 +98,7 @@ def settings() -> str:
 def fetch(debian: str) -> Path:
     """Download the dependencies for a Debian release, so that its package builds offline."""
     python = PYTHONS[debian]
-    folder = DIST / f"wheels-{python}"
+    folder = wheels.CACHE / f"wheels-{python}"
     wheels.collect(python, [commands.ROOT / "requirements" / "oned.txt"], folder)
     _fetch_novnc()
     return folder
@@ -107,7 +106,7 @@ def fetch(debian: str) -> Path:
 
 def _fetch_novnc() -> None:
     if not NOVNC.exists():
-        with tempfile.TemporaryDirectory(prefix="novnc-", dir=DIST) as made:
+        with tempfile.TemporaryDirectory(prefix="novnc-", dir=wheels.CACHE) as made:
             commands.run("env", "-C", made, "apt-get", "-qq", "download", "novnc", quiet=True)
             commands.run("dpkg-deb", "-x", *Path(made).glob("*.deb"), f"{made}/root", quiet=True)
             Path(made, "root").rename(NOVNC)
@@ -118,12 +117,7 @@ def _install_python(root: Path, python: str, folder: Path) -> None:
     packages = home / "lib" / f"python{python}" / "site-packages"
     packages.mkdir(parents=True)
     own = root / "own"
-    pip = (sys.executable, "-m", "pip", "--disable-pip-version-check")
-    source = commands.ROOT / "oned"
-    commands.run(
-        *pip, "wheel", "-q", "--no-build-isolation", "--no-deps", "-w", own, source, quiet=True
-    )
-    for wheel in (*folder.glob("*.whl"), *own.glob("*.whl")):
+    for wheel in (*folder.glob("*.whl"), wheels.build("oned", own)):
         shutil.unpack_archive(wheel, packages, "zip")
     shutil.rmtree(own)
     foreign = list(packages.glob("*.data"))

@@ -141,17 +141,21 @@ def licences() -> str:
     return "\n".join(lines) + "\n"
 
 
+def write(folder: Path) -> list[Path]:
+    """Write the bills and the list of licences, and return the files."""
+    texts = {f"{name}.cdx.json": json.dumps(build(name), indent=2) + "\n" for name in LOCKS}
+    texts["licences.txt"] = licences()
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, text in texts.items():
+        (folder / name).write_text(text)
+    return [folder / name for name in texts]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--output", type=Path, default=commands.ROOT / "dist" / "sbom")
-    output: Path = parser.parse_args().output
-    output.mkdir(parents=True, exist_ok=True)
-    for distribution in LOCKS:
-        path = output / f"{distribution}.cdx.json"
-        path.write_text(json.dumps(build(distribution), indent=2) + "\n")
+    for path in write(parser.parse_args().output):
         commands.say(f"wrote {path}")
-    (output / "licences.txt").write_text(licences())
-    commands.say(f"wrote {output / 'licences.txt'}")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Downloads the locked dependencies as wheels for any version of Python."""
+"""Builds our wheels, and downloads those of the locked dependencies for any version of Python."""
 
 from __future__ import annotations
 
@@ -12,6 +12,19 @@ from pathlib import Path
 from tools import commands
 
 GLIBC = ("manylinux2014", "manylinux_2_17", "manylinux_2_28", "manylinux_2_34")
+CACHE = commands.ROOT / "build"
+"""Holds what builds download."""
+
+
+def build(project: str, folder: Path) -> Path:
+    """Build the wheel of a project's folder, such as oned, and return it."""
+    before = set(folder.glob("*.whl"))
+    commands.run(
+        sys.executable, "-m", "pip", "--disable-pip-version-check", "wheel", "-q",
+        "--no-build-isolation", "--no-deps", "-w", folder, commands.ROOT / project, quiet=True,
+    )  # fmt: skip
+    (wheel,) = set(folder.glob("*.whl")) - before
+    return wheel
 
 
 def collect(version: str, locks: Sequence[Path], folder: Path) -> None:

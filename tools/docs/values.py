@@ -20,7 +20,8 @@ _HEAD = """\
 # Helm values
 
 Values of the chart `charts/onezone-operator`. To change one: `helm upgrade onezone-operator
-charts/onezone-operator --namespace onezone-system --reset-then-reuse-values --set NAME=VALUE`. See
+oci://$REGISTRY/onezone-operator --version $VERSION --namespace onezone-system
+--reset-then-reuse-values --set NAME=VALUE`. See
 [Install the operator](../how-to/install.md).
 
 | value | default | meaning |

@@ -50,10 +50,12 @@ spec:
             - name: ONEZONE_POD_IP
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: status.podIP
             - name: ONEZONE_LEASE_NAMESPACE
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.namespace
             - name: ONEZONE_LEASE_NAME
               value: {{ include "onezone-operator.fullname" . | quote }}

@@ -1,0 +1,42 @@
+"""The workflows for GitHub Actions pass actionlint, and call what the Makefile has."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from lab.goprograms import ACTIONLINT
+from tools.commands import ROOT
+from tools.releases import public_names
+
+WORKFLOWS = sorted((ROOT / ".github" / "workflows").iterdir())
+
+
+def actionlint(*files: Path) -> subprocess.CompletedProcess[str]:
+    command = [ACTIONLINT.binary(), *files]
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+
+
+def test_actionlint_finds_nothing():
+    done = actionlint(*WORKFLOWS)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_actionlint_finds_a_mistake(tmp_path: Path):
+    text = (ROOT / ".github/workflows/tests.yaml").read_text()
+    (tmp_path / "wrong.yaml").write_text(text.replace("matrix.runner", "matrix.runer"))
+    assert '"runer" is not defined' in actionlint(tmp_path / "wrong.yaml").stdout
+
+
+@pytest.mark.parametrize("workflow", WORKFLOWS, ids=lambda path: path.name)
+def test_make_knows_the_verbs_and_variables(workflow: Path):
+    calls = re.findall(r"run: make ([^#\n]*)", workflow.read_text())
+    words = [word for call in calls for word in call.split() if not word.startswith("-")]
+    assert words
+    makefile = (ROOT / "Makefile").read_text()
+    for word in words:
+        name, is_variable, _ = word.partition("=")
+        assert f"$({name})" in makefile if is_variable else name in public_names.make_verbs()
