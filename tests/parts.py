@@ -29,6 +29,10 @@ PREPARATIONS = {
     "UEFI guest": "-m lab.hostlab prepare-uefi",
     "Ansible": "-m lab.ansible",
     "Debian machines": "-m tests.hosts.debian",
+    "registry": "-m lab.apt docker-registry skopeo",
+    "cosign": "-m lab.conda cosign",
+    "ShellCheck": "-m lab.apt shellcheck",
+    "actionlint": "-m lab.goprograms actionlint",
     "cluster images": "-m tools.envs.cluster build",
     "Helm": "-m lab.goprograms helm",
     "API server": "-m lab.goprograms kube",
@@ -126,9 +130,10 @@ SYSTEM = (
             *_files("tests/oned/resources/vms/machine", "dedicated vm_hardware"),
             "tests/alerts/test_alerts.py",
             "tests/chart/",
+            "tests/workflows/",
             "tests/releases/test_aliases.py",
         ),
-        needs=("OpenSSH", "Helm", "Prometheus", "host lab"),
+        needs=("OpenSSH", "Helm", "Prometheus", "host lab", "ShellCheck", "actionlint"),
         workers_per_cpu=1,
     ),
     Part("processes", needs=("network tools", "host lab")),
@@ -280,6 +285,7 @@ SLOW = (
     Part("console", ("tests/console/",), needs=("browser", "host lab"), workers_per_cpu=0),
     Part("clients", ("tests/clients/",), needs=("network tools", "Ansible"), workers_per_cpu=1),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
+    Part("publishing", ("tests/publishing/",), needs=("Helm", "registry", "cosign")),
     Part("apiserver", ("tests/apiserver/",), needs=("Helm", "API server", "cert-manager")),
     _on_kind(
         "kind-faults",
@@ -300,6 +306,7 @@ SLOW = (
         "MariaDB",
         "S3 server",
     ),
+    _on_kind("kind-release", ("tests/e2e/test_release.py",), "host lab", "registry"),
     _on_kind(
         "kind-features", ("tests/e2e/",), "OpenLDAP", "Prometheus", "host lab", "cert-manager"
     ),

@@ -31,7 +31,7 @@ metadata:
 spec:
   zoneRef: {name: zone}
   datastore: images
-  source: /shared/tiny.raw # or a URL
+  source: /shared/disk.qcow2 # the Linux guest of `make hosts`; a URL works too
   group: team
   permissions: "640"
   attributes:

@@ -8,8 +8,8 @@ spec:
   group: team
   permissions: "640"
   attributes:
-    CPU: 0.1
-    MEMORY: 16
+    CPU: 0.5
+    MEMORY: 128
     DISK:
       - IMAGE: tiny
     NIC:

@@ -9,4 +9,3 @@ spec:
     size: 1Gi
   endpoint:
     type: NodePort
-    nodePort: 32633
