@@ -19,6 +19,7 @@ from oned.console.forms.base import FORMS, ApiCall, Form
 from oned.console.forms.fields import Field, Refused
 from oned.console.viewer import Viewer, catch_up
 from oned.console.views.base import Id, Json
+from oned.errors import TemplateError
 from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure
 from oned.resources.accounts import receipts
@@ -76,6 +77,8 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         failure = verdict.failure
     except Failure as error:
         failure = error
+    except TemplateError as error:
+        failure = failures.action_error(str(error))
     if failure is None or _is_premature(failure, refused := plain.explain(failure, fields), form):
         return shown
     return shown | {"refusal": {"field": refused.field, "text": refused.text}}
@@ -156,4 +159,7 @@ async def _checked_call(form: Form) -> ApiCall:
     for name, field in form.asked.items():
         if field.is_required and not form.values[name]:
             raise Refused(name, "Fill in this field")
-    return form.call()
+    try:
+        return form.call()
+    except TemplateError as error:
+        raise failures.action_error(str(error)) from None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -75,9 +74,9 @@ def quota_use(viewer: Viewer, charges: Sequence[Charge]) -> list[Json]:
     totals: dict[tuple[quotas.Holder, str, int], quotas.Usage] = {}
     for uid, gid, usage in charges:
         for owner in ((quotas.USERS, "user", uid), (quotas.GROUPS, "group", gid)):
-            total = totals.setdefault(owner, Counter())
+            total = totals.setdefault(owner, {})
             for metric, amount in usage.items():
-                total[metric] += amount
+                total[metric] = total.get(metric, 0) + amount
     tightest: dict[str, Json] = {}
     for (holder, word, oid), usage in totals.items():
         with suppress(Failure):  # The user may not see these quotas.

@@ -109,7 +109,9 @@ def words(text: str) -> str:
     for pattern, replacement in _REWRITES:
         text = re.sub(pattern, replacement, text)
     text = text.strip()
-    return text[:1].upper() + text[1:] + ("" if text.endswith((".", "?")) else ".")
+    if not text[1:2].isupper():  # vCPU
+        text = text[:1].upper() + text[1:]
+    return text + ("" if text.endswith((".", "?")) else ".")
 
 
 def explain(failure: Failure, fields: Collection[Field] = ()) -> Refused:

@@ -101,9 +101,9 @@ class Restore(VmForm):
         if not self.may("restore"):
             raise Refused(
                 "",
-                "You may not overwrite this VM's disks with a backup, unless an administrator adds"
-                " “restore” to your VM_MANAGE_OPERATIONS. The backup's own page can restore it as"
-                " a new template",
+                "You may not overwrite this VM's disks with a backup, unless an administrator sets"
+                " the backup rights of your group. The backup's own page can restore it as a new"
+                " template",
             )
         if len(chain := self._image.increments) > 1:
             options = [

@@ -75,8 +75,9 @@ class CreateVm(Form):
         yield from self._disk_fields()
         yield from self._network_fields()
         if _KEY not in self._questions:
-            hint = "Those of your account." if self._own_key else "Your account has none yet."
-            hint += " With them, you can log in to a guest that has cloud-init or one-context."
+            hint = "One in each line. The guest needs cloud-init or one-context to accept them."
+            if not self._own_key:
+                hint += " Set yours on your account's page, and they appear here."
             keys = Field(_KEY, "SSH public keys", ssh_keys.Keys(), self._own_key, hint)
             yield replace(keys, control="lines", section="Access")
         for name, question in self._questions.items():
@@ -199,7 +200,7 @@ class CreateVm(Form):
                 extra.add(_KEY, keys)
             if _OWNERS_KEY in present:
                 context[_KEY] = present.replace(_OWNERS_KEY, variable)
-            elif keys:
+            elif keys and variable not in present:
                 context[_KEY] = f"{present}\n{variable}".strip()
         if context != dict(stored):
             extra.add("CONTEXT", Vector(context))

@@ -24,11 +24,6 @@ _REPEATS = {
 }
 
 
-def title(action: str) -> str:
-    """Name an action as its button does."""
-    return FORMS[f"vm-{action}"].TITLE
-
-
 class Schedule(VmForm):
     NAME, TITLE = "vm-schedule", "Schedule action"
 
@@ -40,7 +35,8 @@ class Schedule(VmForm):
         kind, now = declared(SCHEMA, "ACTION"), self.viewer.services.now()
         assert isinstance(kind, types.Choice)
         offered = [it for it in kind.words if "snapshot_id" not in SNAPSHOT_ACTIONS.get(it, ())]
-        options = sorted((Option(it, title(it)) for it in offered), key=lambda it: it.label)
+        options = [Option(it, FORMS[f"vm-{it}"].TITLE) for it in offered]
+        options.sort(key=lambda it: it.label)
         yield Field("ACTION", "Action", kind, _FIRST, is_required=True, options=options)
         if self._action == BACKUP:
             yield backup_datastore(self.viewer)

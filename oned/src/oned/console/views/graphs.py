@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from oned.console.views.base import Json, View, number, numbers
 from oned.model import samples
-from oned.resources.vms.capacity import sizing
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 
 POINTS_MAX = 180
@@ -97,5 +97,6 @@ class GraphsView(View):
         if self.query.view == "host-graphs":
             host = self.viewer.document("one.host.info", oid)
             return numbers(host, cpu="HOST_SHARE/TOTAL_CPU", memory_kb="HOST_SHARE/TOTAL_MEM")
-        size = sizing.size_of(call.load(Vm, oid))
-        return {"cpu": 100 * size.vcpus, "memory_kb": 1024 * size.memory_mb}
+        vm = call.load(Vm, oid)
+        memory_mb = number(vm.spec.get("MEMORY")) or 0
+        return {"cpu": 100 * hardware.vcpus(vm), "memory_kb": 1024 * memory_mb}

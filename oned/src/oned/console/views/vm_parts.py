@@ -83,7 +83,7 @@ def snapshots(vm: Vm) -> list[Json]:
 
 def has_local_disks(viewer: Viewer, vm: Vm) -> bool:
     """Whether a migration to another host has to copy the VM's directory."""
-    datastore = vm.record and viewer.call().peek(Datastore, vm.record.ds_id)
+    datastore = viewer.call().peek(Datastore, vm.record.ds_id if vm.record else -1)
     return datastore is not None and not datastore.backend.shares_directories
 
 

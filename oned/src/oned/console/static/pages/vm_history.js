@@ -54,8 +54,8 @@ export const vmBackups = {
       Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, label: `Restore ${it.name}` })),
     };
     const scheduled = main.schedule.filter((it) => it.action === "backup");
-    const isDue = scheduled.some((it) => it.is_pending && it.time <= page.live.now() + 1);
-    const refused = scheduled.findLast((it) => it.message && it.done > (backups.rows[0]?.time ?? 0));
+    const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
+    const refused = scheduled.findLast((it) => it.message && (it.is_pending || it.done > (backups.rows[0]?.time ?? 0)));
     return [
       vmHeading(page, main, open),
       (backups.under_way || isDue) && callout("info", backups.under_way === "running" ? "A backup is being taken" : "A backup waits for its turn"),
