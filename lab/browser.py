@@ -18,6 +18,7 @@ _OFFLINE = (
     "--no-proxy-server",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 )
+_VIOLATIONS = "axe.run({ resultTypes: ['violations'] }).then((found) => found.violations)"
 
 
 def executable() -> str | None:
@@ -46,9 +47,11 @@ def log_in(page: Page, url: str, session: str) -> None:
 
 def accessibility_problems(page: Page) -> list[str]:
     """What axe-core finds serious or critical on the page as it is now."""
+    if not page.evaluate("'axe' in window"):
+        page.evaluate(Axe().axe_script)
     return [
         f"{violation['id']}: {node['html'][:200]} {node['failureSummary']}"
-        for violation in Axe().run(page).response["violations"]
+        for violation in page.evaluate(_VIOLATIONS)
         if violation["impact"] in {"serious", "critical"}
         for node in violation["nodes"]
     ]

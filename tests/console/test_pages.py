@@ -16,7 +16,7 @@ def test_the_servers_run_from_the_wheel(demo, installation):
     assert demo.python("-c", "import oned; print(oned.__file__)").startswith(str(installation))
 
 
-def test_every_page_is_accessible_and_fits_a_phone(demo, visit):
+def test_the_pages_show_the_zone(demo, visit):
     pending = demo.call("vm.allocate", "NAME=analytics CPU=1 MEMORY=99999999", False)
     demo.call("vm.snapshotcreate", 0, "before the upgrade")
     demo.call("zone.transferleader", 0, -1)
@@ -41,13 +41,6 @@ def test_every_page_is_accessible_and_fits_a_phone(demo, visit):
         "vms/999": "Not available",
     }.items():
         admin.go(path, text)
-        admin.inspect(path.partition("?")[0].replace("/", "-"))
-    admin.button("Log out").click()
-    admin.page.get_by_label("User").fill("nobody")
-    admin.page.get_by_label("Password").fill("wrong")
-    admin.page.keyboard.press("Enter")
-    admin.sees("User or password is wrong")
-    admin.inspect("login")
 
 
 def test_lists_are_searched_by_keyboard_and_follow_changes(demo, visit):

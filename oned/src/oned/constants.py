@@ -32,3 +32,12 @@ LEVEL = "ONED_LEVEL"
 
 OPENNEBULA_VERSION = "7.4.0"
 """The version of OpenNebula whose API this implements, as ``one.system.version`` reports it."""
+
+GROUP_CREATES = "VM+IMAGE+TEMPLATE+DOCUMENT+SECGROUP+VROUTER+VMGROUP+BACKUPJOB"
+"""The resources that the members of a new group may create. Clients grant this."""
+
+GROUP_VIEWS = (
+    'FIREEDGE=[VIEWS="cloud", DEFAULT_VIEW="cloud", GROUP_ADMIN_VIEWS="groupadmin",'
+    ' GROUP_ADMIN_DEFAULT_VIEW="groupadmin"]'
+)
+"""What clients put into a new group's template."""

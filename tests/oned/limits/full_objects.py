@@ -165,6 +165,7 @@ def virtual_machines(zone):
     zone("template.delete", zone("template.clone", template, "deep", True), True)
     zone("template.chmod", template, *_SHARED, True)
     zone.view("template", id=template)
+    zone.view("template-text", id=template)
     common(zone, "template", template)
     zone.several(
         lambda it: zone("template.allocate", f"NAME=t{it} {filler(spec.SIZE_MAX - 8192)}"), 8
@@ -233,13 +234,14 @@ def virtual_machines(zone):
     zone.admin("vm.deploy", vm := other, 0)
     zone.running(vm)
     common(zone, "vm", vm)
-    zone.view("vms", search="x")
+    zone.view("vms", search="x", sort="address")
     zone("vmpool.infoextended", -2, -1, -1, -2, "VM.USER_TEMPLATE.F001=x")
     zone("vmpool.infoset", "0,1,2", True)
     zone("vmpool.monitoring", -2, -1)
     zone("vmpool.accounting", -2, -1, -1)
     zone.admin("vmpool.calculateshowback", -1, -1, -1, -1)
     zone("vmpool.showback", -2, -1, -1, -1, -1)
+    zone.view("cost")
     zone("vm.action", "terminate", vm)
     zone.until("vm", vm, "STATE=6")
 
@@ -272,12 +274,13 @@ def networks_and_reservations(zone):
         last = zone("vn.reserve", wide, f"NAME=r{number} SIZE={ADDRESSES_MAX}")
     zone("vn.info", wide)
     zone.view("network", id=wide)
-    zone.view("networks")
+    zone.view("network", id=wide, sort="-holder")
+    zone.view("networks", sort="used")
     zone.admin("vn.update", wide, "MTU=1400", 1)
     zone("vn.delete", last)
 
 
-@covers("secgroup")
+@covers("secgroup", "secgroups secgroup")
 def security_groups(zone):
     named = zone.several(partial(network, zone), NETWORK_RULES_MAX // 4)
     groups = zone.several(lambda it: security_group(zone, f"g{it}", named * 4), GROUPS_MAX // 4)
@@ -288,6 +291,8 @@ def security_groups(zone):
     zone("vm.info", vm)
     zone("vm.firewall", vm)
     zone.view("vm", id=vm)
+    zone.view("secgroups", sort="inbound")
+    zone.view("secgroup", id=groups[0])
     zone("secgroup.commit", groups[0], False)
     common(zone, "secgroup", groups[0], deletes=False)
     zone("secgroup.delete", groups[-1] + 1)
@@ -337,18 +342,21 @@ def vm_groups(zone):
     common(zone, "vmgroup", group)
 
 
-@covers("image datastore", "images datastores")
+@covers("image datastore", "images backups image datastores datastore")
 def images_and_datastores(zone):
     first, *_, last = zone.several(lambda it: image(zone, f"i{it}"), 12)
     zone.until("image", last, "STATE=1")
     for method, *arguments in (("chtype", "OS"), ("enable", True), ("persistent", False)):
         zone(f"image.{method}", first, *arguments)
     zone("image.orders", first)
-    zone.view("images", search="i")
+    zone.view("images", search="i", sort="vms")
+    zone.view("backups")
+    zone.view("image", id=last)
     common(zone, "image", last, deletes=False)
     zone("image.delete", first)
     zone.admin("datastore.update", 100, filler(), 1)
     zone.view("datastores")
+    zone.view("datastore", id=100)
     common(zone, "datastore", 100, ADMIN, deletes=False)
     zone.admin("datastore.delete", 0)
 
@@ -377,12 +385,14 @@ def backup_jobs(zone):
     common(zone, "backupjob", job)
 
 
-@covers("market marketapp")
+@covers("market marketapp", "apps app")
 def marketplaces(zone):
     text = "NAME=m MARKET_MAD=http BASE_URL=http://127.0.0.1:1 PUBLIC_DIR=/www BRIDGE_LIST=aa"
     market = zone.admin("market.allocate", text)
     text = f"TYPE=VMTEMPLATE ORIGIN_ID=-1 {filler(APP_CHARACTERS_MAX - 8192)}"
     apps = zone.several(lambda it: zone.admin("marketapp.allocate", f"NAME={it} {text}", market), 7)
+    zone.view("apps", sort="version")
+    zone.view("app", id=apps[0])
     zone.admin("marketapp.enable", apps[0], True)
     common(zone, "marketapp", apps[0], ADMIN)
     zone.admin("market.enable", market, False)
@@ -391,7 +401,7 @@ def marketplaces(zone):
         zone.admin("market.delete", market)
 
 
-@covers("user group userquota groupquota vdc acl", "account quotas")
+@covers("user group userquota groupquota vdc acl", "account quotas users user groups group")
 def accounts_and_rights(zone):
     side = int(PAIRS_MAX**0.5)
     groups = [zone.admin("group.allocate", f"g{it}") for it in range(side)]
@@ -416,6 +426,9 @@ def accounts_and_rights(zone):
     zone("user.passwd", TENANT_ID, "secret")
     zone.view("account")
     zone.view("quotas")
+    for name, oid in (("user", TENANT_ID), ("group", groups[0])):
+        zone.view(name, id=oid)
+        zone.view(f"{name}s", sort="vms")
     user = zone.admin("user.allocate", "other", "secret", "core", groups)
     for method, *arguments in (
         ("group.vlan", groups[0], each("RULE=[ID={}, SCOPE=VLAN_ID]", range(1, NAMES_MAX // 3))),

@@ -92,6 +92,7 @@ class Internals(NamedTuple):
     dispatcher: Dispatcher
     forwarder: Forwarder
     tunnels: tunnels.Tunnels
+    uploads: uploads.Uploads
 
 
 class ApiServer:
@@ -133,8 +134,9 @@ class ApiServer:
         self.changes = self._dispatcher.changes
         self._tunnels = tunnels.Tunnels(services)
         self._onegate = OneGate(services, routes.Routes(services, registry, self._dispatcher))
+        uploading = uploads.Uploads(services)
         self._routes: dict[str, _Route] = {
-            uploads.PATH: uploads.Uploads(services).answer,
+            uploads.PATH: uploading.answer,
             backups.PATH: backups.Backups(services).answer,
             tunnels.PATH: self._tunnels.answer,
             routes.PATH: self._onegate.answer_follower,
@@ -144,7 +146,7 @@ class ApiServer:
             services.ask_directory = directory.prepare
             self._routes[ldap_logins.PATH] = directory.answer_follower
         self.internals = Internals(
-            services, registry, self._dispatcher, self._forwarder, self._tunnels
+            services, registry, self._dispatcher, self._forwarder, self._tunnels, uploading
         )
         self._rejected = services.metrics.reject
         self._bodies = Bodies(

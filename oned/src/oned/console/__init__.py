@@ -7,6 +7,7 @@ logins            logging in and out, with the tickets of ``oned.api.logins.tick
 live              the WebSocket of a page, which resends a view when it changes; ``ticks`` times it
 views             what pages show, read by a ``viewer`` from this server's tables
 changed_objects   what has changed, so that a ``selection`` need not read a long list again
+cache             what lists are searched and sorted by, shared by all pages
 peers             asks other servers for what only they know
 problems          turns the servers' reports into warnings
 forms             what buttons do; ``submits`` describes them, and carries each out exactly once

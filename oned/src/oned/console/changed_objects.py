@@ -16,7 +16,8 @@ from oned.transactions.feed import Feed
 KEPT = 4096
 """Changed objects of each table. A view that has missed more reads its whole list again."""
 
-_POOLS = ("vm_pool", "host_pool", "datastore_pool", "image_pool", "network_pool", "template_pool")
+_NOUNS = "vm host datastore image network template secgroup marketplaceapp user group"
+_POOLS = tuple(f"{noun}_pool" for noun in _NOUNS.split())
 _PARTS_OF_VMS = {OPERATIONS.name: 1, series.LOG.table: series.key(1, 0)}
 """Tables whose rows count as a change of their VM, each with the divisor that gives its ID."""
 

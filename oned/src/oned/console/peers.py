@@ -22,15 +22,16 @@ PATIENCE_SECONDS = 0.1
 """How long a page waits for newer reports, before it shows the previous ones."""
 
 
-class Question(Struct, forbid_unknown_fields=True):
+class Question(Struct, forbid_unknown_fields=True, omit_defaults=True):
     session: str
     view: str
     id: int = -1
+    image: int = -1
 
 
-async def ask(viewer: Viewer, endpoint: str, view: str, oid: int = -1) -> Any:
+async def ask(viewer: Viewer, endpoint: str, view: str, oid: int = -1, image: int = -1) -> Any:
     """Return a view as another server computes it; None if it does not answer or refuses."""
-    body = msgspec.json.encode(Question(str(viewer.ticket), view, oid))
+    body = msgspec.json.encode(Question(str(viewer.ticket), view, oid, image))
     try:
         async with asyncio.timeout(TIMEOUT_SECONDS):
             url = urljoin(endpoint, PATH)

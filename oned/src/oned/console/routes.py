@@ -12,6 +12,7 @@ from oned.api.channels.http_access import Refusal
 from oned.api.server import ApiServer
 from oned.console import actions, guards, outcomes, peers, submits
 from oned.console.assets import Assets
+from oned.console.cache import Cache
 from oned.console.changed_objects import Journal
 from oned.console.guards import PATH, json_response
 from oned.console.live import Pages
@@ -41,7 +42,8 @@ class Console:
     def __init__(self, server: ApiServer, feed: Feed, report: Callable[[], Json]) -> None:
         self._api = api = server.internals
         settings = api.services.config.console
-        self._shared = Shared(Journal(feed), peers.Survey(), Assets(settings.novnc), report)
+        journal, assets = Journal(feed), Assets(settings.novnc)
+        self._shared = Shared(journal, Cache(journal), peers.Survey(), assets, report)
         self._logins = Logins(api)
         self._pages = Pages(api.services, self._shared)
         self._posts = {
@@ -62,6 +64,7 @@ class Console:
         self._pages.stop()
         self._logins.stop()
         self._shared.survey.stop()
+        self._shared.cache.clear()
 
     async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
         try:
@@ -99,7 +102,9 @@ class Console:
                 guards.check_origin(request)
                 return await self._pages.answer(request, await self._logins.viewer(request))
             case "GET", _ if name.startswith("tunnel/") and name.endswith("/vnc"):
-                return await self._open_screen(request, name)
+                return await self._open_screen(request)
+            case "GET" | "PUT", _ if name.startswith("upload/"):
+                return await self._api.uploads.answer(await self._as_api_request(request))
             case "GET" | "HEAD", _:
                 return self._shared.assets.answer(request, name)
             case _:
@@ -137,14 +142,20 @@ class Console:
         viewer = await self._logins.viewer(request, asked.session)
         if asked.view not in _FOR_PEERS:
             raise Refusal(404, "There is no such view")
-        view = _FOR_PEERS[asked.view](viewer, self._shared, Query(asked.view, asked.id))
+        query = Query(asked.view, asked.id, image=asked.image)
+        view = _FOR_PEERS[asked.view](viewer, self._shared, query)
         return json_response(await viewer.charged(view.read()))
 
-    async def _open_screen(self, request: web.BaseRequest, name: str) -> web.StreamResponse:
+    async def _open_screen(self, request: web.BaseRequest) -> web.StreamResponse:
         """Delegate to the API's tunnel, which checks the rights for as long as it is open."""
         guards.check_origin(request)
+        return await self._api.tunnels.answer(await self._as_api_request(request))
+
+    async def _as_api_request(self, request: web.BaseRequest) -> web.BaseRequest:
+        """Copy a request for the same path outside the console, with the ticket as password."""
         viewer = await self._logins.viewer(request)
         headers = request.headers.copy()
         headers["Authorization"] = f"Basic {b64encode(str(viewer.ticket).encode()).decode()}"
-        del headers["Origin"]
-        return await self._api.tunnels.answer(request.clone(rel_url=f"/{name}", headers=headers))
+        headers.popall("Origin", None)
+        url = request.rel_url.with_path(request.path.removeprefix(PATH)).with_query(request.query)
+        return request.clone(rel_url=url, headers=headers)

@@ -1,37 +1,50 @@
-"""The objects of a pool that a user may see and that match a search, kept current cheaply.
+"""The objects of a pool that a user may see and that match a search, in order and kept current.
 
-The API's own list method decides what is visible. After one pass over the list, only objects that
-have changed are read again. A selection takes five bytes for each object.
+The API's own list method decides what is visible. After one pass over the list's index, only
+objects that have changed are read again. A selection takes 17 bytes for each object.
 """
 
 from __future__ import annotations
 
+import re
 from array import array
 from bisect import bisect_left
-from collections import Counter
-from collections.abc import AsyncIterator, Callable, Hashable, Iterator
+from collections.abc import AsyncIterator, Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import compress, islice
-from typing import Any
+from typing import Any, NamedTuple
 
 from lxml import etree
 
 from oned.api import listings
-from oned.console.changed_objects import Journal
+from oned.console.cache import Cache, Column
 from oned.console.viewer import Viewer, parse
+from oned.model.access import rules
 from oned.model.calls.access import numbers
+from oned.model.calls.failures import wrong_parameter
 from oned.model.common.lists import Listing
 from oned.model.pools.objects import Kind
 from oned.model.tables.entry import Reader, Row
 from oned.transactions.fair_scheduling import pause
 
+INDEXED = 4000
 BATCH = 500
 SEARCHED = 2**20
-"""Objects, and their characters, that are read in one turn: a few milliseconds."""
+"""Entries of the index, objects, and their characters that are read in one turn: milliseconds."""
 
-Classifier = Callable[[Reader, Listing], list[tuple[int, str | None]]]
-"""Returns the ID and group of a listing's first objects; the group is None without a match."""
+_DIGITS = re.compile("0*([0-9]+)")
+_LAST = "\U0010ffff"
+
+Classifier = Callable[[int, Any], bool]
+"""Tells from an object's ID and its value in a column whether the object is wanted."""
+
+
+def sort_key(value: str | float | None) -> str | float:
+    """Order text as people do: without case, web-9 before web-10, and empty text last."""
+    if not isinstance(value, str):
+        return -1 if value is None else value
+    return _DIGITS.sub(lambda it: f"{len(it[1]):03}{it[1]}", value.casefold()) or _LAST
 
 
 def first_rows(reader: Reader, listing: Listing, characters: int = SEARCHED) -> list[Row]:
@@ -47,30 +60,59 @@ class Pool:
     Attributes:
         method: the API's list method, and its parameters.
         groups: the states or types by which the list can be filtered.
-        classifier: builds the ``Classifier`` for search words and a host's ID (or -1).
+        group_of: an object's group, or None to leave it out. VMs have a mapping of their state
+            codes instead, which are in the index.
         row: turns an object's XML into a row.
+        text: what a search looks in.
+        sorts: the orders that follow from the stored XML, by name.
+        row_sorts: the fields of a row by which the list can be sorted too, at a higher cost.
         joined: other tables whose content a row shows.
+        is_stored: rows need only the stored XML, and show no attribute that may be a secret.
     """
 
     kind: Kind
     method: tuple[Any, ...]
     groups: tuple[str, ...]
-    classifier: Callable[[list[str], int], Classifier]
+    group_of: Column | Mapping[Row, str]
     row: Callable[[etree._Element], dict[str, Any]]
+    text: Column
+    sorts: Mapping[str, Column] = field(default_factory=dict)
+    row_sorts: tuple[str, ...] = ()
     joined: tuple[str, ...] = ()
     newest_first: bool = False
+    is_stored: bool = False
+
+
+class _Found(NamedTuple):
+    ids: list[int]
+    groups: list[str]
+    keys: list[Any]
 
 
 class Selection:
-    """One user's view of a pool. Call ``refresh`` before reading it."""
+    """One user's view of a pool. Call ``refresh`` before reading it.
+
+    Args:
+        viewer: the user.
+        cache: of this server.
+        pool: the objects.
+        filters: what each object must fulfil.
+        sort: the name of an order, with a minus to reverse it; empty for the pool's default.
+    """
 
     def __init__(
-        self, viewer: Viewer, journal: Journal, pool: Pool, search: str = "", host: int = -1
+        self,
+        viewer: Viewer,
+        cache: Cache,
+        pool: Pool,
+        filters: Sequence[tuple[Column, Classifier]] = (),
+        sort: str = "",
     ) -> None:
-        self._viewer, self._journal, self._pool = viewer, journal, pool
-        self._classify = pool.classifier(search.lower().split(), host)
-        self._ids, self._groups = array("i"), bytearray()
-        self._counts: Counter[int] = Counter()
+        self._viewer, self._cache, self._pool, self._filters = viewer, cache, pool, filters
+        self._sort = sort.removeprefix("-") or "id"
+        self._is_reversed = sort.startswith("-") if sort else pool.newest_first
+        self._ids, self._keys = array("i"), list[Any]()  # by ID
+        self._order, self._groups = array("i"), bytearray()  # by key, and then by ID
         self._rows: dict[int, dict[str, Any]] = {}
         self._seen = 0
         self._basis: Hashable = None
@@ -78,85 +120,148 @@ class Selection:
 
     def stamp(self) -> Hashable:
         pool = self._pool
-        return self._journal.latest(pool.kind.table), self._viewer.versions(*pool.joined)
+        return self._cache.journal.latest(pool.kind.table), self._viewer.versions(*pool.joined)
 
     async def refresh(self) -> None:
-        viewer, table = self._viewer, self._pool.kind.table
-        self._listing: Listing = viewer.read(*self._pool.method)
-        chosen = self._listing.chosen
-        basis = viewer.rights(), chosen.condition, chosen.parameters
-        changed = self._journal.since(table, self._seen) if basis == self._basis else None
-        self._seen, self._basis = self._journal.latest(table), None  # until the pass is complete
+        """Raises ``Failure`` if the API refuses the list, or if it has no such order."""
+        viewer, pool, journal = self._viewer, self._pool, self._cache.journal
+        if self._sort not in {"id", *pool.sorts, *pool.row_sorts}:
+            raise wrong_parameter(f'This list cannot be sorted by "{self._sort}"')
+        self._listing: Listing = viewer.read(*pool.method)
+        chosen, joined, table = self._listing.chosen, viewer.versions(*pool.joined), pool.kind.table
+        keys = self._sort in pool.row_sorts and joined
+        basis = viewer.rights(), chosen.condition, chosen.parameters, keys
+        changed = journal.since(table, self._seen) if basis == self._basis else None
+        self._seen, self._basis = journal.latest(table), None  # until the pass is complete
         if changed is None:
             await self._read_all()
         else:
             await self._read_again(sorted(changed))
         self._basis = basis
-        if (joined := viewer.versions(*self._pool.joined)) != self._joined:
+        if joined != self._joined:
             self._joined, self._rows = joined, {}
 
     def counts(self) -> dict[str, int]:
-        return {name: self._counts[code] for code, name in enumerate(self._pool.groups)}
+        return {name: self._groups.count(code) for code, name in enumerate(self._pool.groups)}
 
     async def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
         """Return the rows of a page of one group, or of all groups if ``group`` is empty."""
-        in_order = reversed if self._pool.newest_first else iter
-        ids: Iterator[int] = in_order(self._ids)
+        in_order = reversed if self._is_reversed else iter
+        ids: Iterator[int] = in_order(self._order)
         if group:
             is_wanted = bytes(name == group for name in self._pool.groups).ljust(256, b"\0")
             ids = compress(ids, in_order(self._groups.translate(is_wanted)))
         wanted = list(islice(ids, offset, offset + limit))
         rows = {oid: self._rows[oid] for oid in wanted if oid in self._rows}
-        while missing := frozenset(wanted).difference(rows):
-            listing = self._part(f"oid IN ({numbers(missing)})")
-            if not (found := first_rows(self._reader(), listing, listings.CHUNK)):
-                break
-            for element in parse(f"<POOL>{listing.show(found)}</POOL>"):
-                rows[int(element.findtext("ID", ""))] = self._pool.row(element)
-            if len(found) < len(missing):
-                await pause()
-        self._rows = rows
+        self._rows = rows = rows | await self._read_rows([it for it in wanted if it not in rows])
         return [rows[oid] for oid in wanted if oid in rows]
 
     def _reader(self) -> Reader:
         return self._viewer.services.database.reader
 
-    def _part(self, condition: str) -> Listing:
+    def _part(self, condition: str, most: int) -> Listing:
         chosen = self._listing.chosen
         narrowed = f"{chosen.condition or ' WHERE 1'} AND {condition}"
-        chosen = chosen._replace(condition=narrowed, page=f" LIMIT {BATCH}", order="ASC")
+        chosen = chosen._replace(condition=narrowed, page=f" LIMIT {most}", order="ASC")
         return Listing(chosen, self._listing.show)
 
-    async def _classified(self, condition: str) -> AsyncIterator[list[tuple[int, str | None]]]:
-        last = -1
-        while found := self._classify(self._reader(), self._part(f"oid > {last} AND {condition}")):
-            yield found
-            last = found[-1][0]
+    async def _bodies(self, ids: list[int], characters: int) -> AsyncIterator[list[Row]]:
+        """Yield the stored XML of those of these objects that still exist, a turn at a time."""
+        ids, at = sorted(ids), 0
+        while batch := ids[at : at + BATCH]:
+            listing = self._part(f"oid IN ({numbers(frozenset(batch))})", BATCH)
+            if found := first_rows(self._reader(), listing, characters):
+                yield found
+            at = bisect_left(ids, int(found[-1][0] or 0) if found else batch[-1]) + 1
             await pause()
 
+    async def _read_rows(self, ids: list[int]) -> dict[int, dict[str, Any]]:
+        pool, rows = self._pool, {}
+        show = Listing(self._listing.chosen).show if pool.is_stored else self._listing.show
+        async for found in self._bodies(ids, listings.CHUNK):
+            for element in parse(f"<POOL>{show(found)}</POOL>").iterfind(pool.kind.root):
+                rows[int(element.findtext("ID", ""))] = pool.row(element)
+        return rows
+
+    async def _values(self, column: Column, ids: list[int]) -> dict[int, Any]:
+        """Return a column's values of the objects that still exist."""
+        listing, known = self._listing, dict[int, Any]()
+        # Without stored short forms, a VM is rendered for this user alone.
+        is_shared = listing.chosen.source or callable(self._pool.group_of)
+        if is_shared:
+            snapshot = self._viewer.versions(rules.TABLE)
+            known = self._cache.column(self._pool.kind.table, column, snapshot)
+        values = {oid: known[oid] for oid in ids if oid in known}
+        async for found in self._bodies([oid for oid in ids if oid not in values], SEARCHED):
+            for row in found:
+                oid, text = int(row[0] or 0), str(row[1]) if is_shared else listing.show([row])
+                values[oid] = known[oid] = column(text)
+        return values
+
+    async def _matching(self, condition: str) -> AsyncIterator[_Found]:
+        """Yield the objects that pass the filters, in ascending order."""
+        pool, last = self._pool, -1
+        while groups := await self._next_groups(f"oid > {last} AND {condition}"):
+            last = next(reversed(groups))
+            ids = [oid for oid, group in groups.items() if group]
+            for column, is_wanted in self._filters:
+                values = await self._values(column, ids)
+                ids = [oid for oid in ids if oid in values and is_wanted(oid, values[oid])]
+            if self._sort in pool.sorts:
+                keys = await self._values(pool.sorts[self._sort], ids)
+            elif self._sort in pool.row_sorts:
+                rows = await self._read_rows(ids)
+                keys = {oid: sort_key(row[self._sort]) for oid, row in rows.items()}
+            else:
+                keys = dict.fromkeys(ids, 0)
+            ids = [oid for oid in ids if oid in keys]
+            yield _Found(ids, [groups[oid] for oid in ids], [keys[oid] for oid in ids])
+            await pause()
+
+    async def _next_groups(self, condition: str) -> dict[int, Any]:
+        sql, parameters = self._part(condition, INDEXED).chosen.ids()
+        group_of = self._pool.group_of
+        if callable(group_of):
+            ids = [int(oid or 0) for (oid,) in self._reader().rows(sql, parameters)]
+            return dict.fromkeys(ids) | await self._values(group_of, ids)
+        sql = sql.replace("SELECT oid", "SELECT oid, state, lcm_state", 1)
+        rows: Any = self._reader().rows(sql, parameters)
+        return {row[0]: group_of.get(row[1:], "busy") for row in rows}
+
     async def _read_all(self) -> None:
-        self._ids, self._groups, self._rows = array("i"), bytearray(), {}
+        ids, keys, groups = array("i"), list[Any](), bytearray()
         codes = {name: code for code, name in enumerate(self._pool.groups)}
-        async for found in self._classified("1"):
-            self._ids.extend([oid for oid, group in found if group])
-            self._groups.extend([codes[group] for _, group in found if group])
-        self._counts = Counter({code: self._groups.count(code) for code in codes.values()})
+        async for found in self._matching("1"):
+            ids.extend(found.ids)
+            keys += found.keys
+            groups.extend(map(codes.__getitem__, found.groups))
+        ranks = sorted(range(len(ids)), key=keys.__getitem__)
+        self._ids, self._keys, self._rows = ids, keys, {}
+        self._order = array("i", map(ids.__getitem__, ranks))
+        self._groups = bytearray(map(groups.__getitem__, ranks))
 
     async def _read_again(self, changed: list[int]) -> None:
         for start in range(0, len(changed), BATCH):
-            groups: dict[int, str | None] = dict.fromkeys(changed[start : start + BATCH])
-            async for found in self._classified(f"oid IN ({numbers(frozenset(groups))})"):
-                groups.update(found)
-            for oid, group in groups.items():
-                self._put(oid, group)
+            batch = changed[start : start + BATCH]
+            for oid in batch:
+                self._remove(oid)
+            async for found in self._matching(f"oid IN ({numbers(frozenset(batch))})"):
+                for oid, group, key in zip(*found, strict=True):
+                    self._insert(oid, group, key)
 
-    def _put(self, oid: int, group: str | None) -> None:
+    def _rank(self, oid: int) -> tuple[Any, int]:
+        return self._keys[bisect_left(self._ids, oid)], oid
+
+    def _remove(self, oid: int) -> None:
         self._rows.pop(oid, None)
         at = bisect_left(self._ids, oid)
         if at < len(self._ids) and self._ids[at] == oid:
-            self._counts[self._groups[at]] -= 1
-            del self._ids[at], self._groups[at]
-        if group:
-            self._ids.insert(at, oid)
-            self._groups.insert(at, self._pool.groups.index(group))
-            self._counts[self._groups[at]] += 1
+            rank = bisect_left(self._order, self._rank(oid), key=self._rank)
+            del self._order[rank], self._groups[rank], self._ids[at], self._keys[at]
+
+    def _insert(self, oid: int, group: str, key: Any) -> None:
+        rank, at = bisect_left(self._order, (key, oid), key=self._rank), bisect_left(self._ids, oid)
+        self._order.insert(rank, oid)
+        self._groups.insert(rank, self._pool.groups.index(group))
+        self._ids.insert(at, oid)
+        self._keys.insert(at, key)

@@ -110,7 +110,8 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
 
     try:
         answer = await _send_once(form, submit)
-        return {"id": answer, "notes": await form.follow_up(answer, send)}
+        result = {"id": answer, "notes": await form.follow_up(answer, send)}
+        return result | {"page": form.page} if form.page else result
     except Failure as failure:
         is_unknown = failure.text.startswith(_UNKNOWN)
         is_passing = is_unknown or (

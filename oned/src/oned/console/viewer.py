@@ -17,12 +17,16 @@ from oned.api.server import Internals
 from oned.api.steps.request import Envelope
 from oned.model.access import rules
 from oned.model.access.callers import Caller
+from oned.model.access.permissions import Right
 from oned.model.accounts import users
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, wrong_parameter
+from oned.model.common import sealing
 from oned.model.common.lists import Stream
 from oned.resources.accounts import receipts
 from oned.resources.accounts.logouts import LOGOUTS
+from oned.resources.networks.model import Network
+from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vms.methods import views
 from oned.transactions.fair_scheduling import Work, pause
 from oned.transactions.readers import Current
@@ -125,6 +129,21 @@ class Viewer:
     def vm(self, oid: int) -> etree._Element:
         """Read a VM without its rules and history, which may have megabytes."""
         return parse(views.brief(self.call("one.vm.info"), oid))
+
+    def network(self, oid: int) -> etree._Element:
+        """Read a network without its leases."""
+        call = self.call("one.vn.info")
+        body = call.load_authorized(Network, oid, Right.USE, lock=False).body()
+        return parse(sealing.shown(call, Network, body))
+
+    def has_password(self, password: str) -> bool:
+        """Check the user's own password, with the API's limit on guesses: ``TooManyGuesses``."""
+        return self.services.caller(f"{self.caller.uname}:{password}", self._address) is not None
+
+    def security_group(self, oid: int) -> etree._Element:
+        """Read a security group without the states of its VMs, which take long to work out."""
+        call = self.call("one.secgroup.info")
+        return parse(call.load_authorized(SecurityGroup, oid, Right.USE, lock=False).body())
 
     async def streamed(self, name: str, *parameters: Any) -> etree._Element:
         """Like ``document``, for a method that computes its answer in parts."""

@@ -40,12 +40,14 @@ class Form:
         TITLE: of its dialog and submit button.
         WARNING: what the user is asked to accept first, if it stops or destroys anything.
         REHEARSES: whether any server can decide its call in a dry run, and cheaply.
+        page: shows the result, if ``follow_up`` knows a better one than that of the first call.
     """
 
     NAME: ClassVar[str]
     TITLE: ClassVar[str]
     WARNING: ClassVar[str] = ""
     REHEARSES: ClassVar[bool] = True
+    page = ""
 
     def __init_subclass__(cls) -> None:
         if "NAME" in vars(cls):

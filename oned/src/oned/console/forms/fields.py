@@ -51,7 +51,7 @@ class Field:
         name: its key among the values. A refusal that has it as a word is about this field.
         kind: reads the answer. For an attribute, get it with ``declared``.
         options: the answers to choose from. If one is required, the first is the default.
-        control: password, lines, several, time, fixed or file; otherwise it follows from the type.
+        control: password, lines, several, time, fixed, hidden or file, if not that of the type.
         blames: a regular expression for other refusals that are about this field.
         section: the heading under which it appears.
     """
@@ -150,9 +150,15 @@ def options_of(
     *parameters: int,
     keep: Callable[[etree._Element], object] = lambda _object: True,
     detail: Callable[[etree._Element], str] = lambda _object: "",
+    is_stored: bool = False,
 ) -> list[Option]:
-    """List the objects that a pool's method shows the user, by name. Their values are IDs."""
+    """List the objects that a pool's method shows the user, by name. Their values are IDs.
+
+    ``is_stored`` skips what the method joins to the stored XML, where that is costly.
+    """
     listing: Listing = viewer.read(method, *(parameters or (ALL, FROM_START, TO_END)))
+    if is_stored:
+        listing = Listing(listing.chosen)
     newest = listing.chosen._replace(order="DESC").objects()
     with closing(viewer.services.database.reader.scan(*newest)) as rows:
         found, _ = listings.chunk(rows, LISTED)
@@ -160,7 +166,7 @@ def options_of(
     options = [
         Option(each.findtext("ID", ""), each.findtext("NAME", ""), detail(each))
         for each in parse(f"<POOL>{listing.show(found)}</POOL>")
-        if keep(each)
+        if each.tag == listing.chosen.kind.root and keep(each)
     ]
     options.sort(key=lambda each: each.label.casefold())
     return PartialOptions(options) if has_more else options

@@ -69,6 +69,9 @@ class Live {
     if (serial !== this.#serial || before.size !== this.#wanted.size) this.#sendWanted();
   }
 
+  /** Whether a view that is followed has no answer yet. */
+  isWaiting = () => [...this.#wanted].some(([name, { key }]) => this.answers[name]?.key !== key);
+
   /** Start over, after logging in or out. */
   reset(state) {
     this.#drop();

@@ -30,7 +30,8 @@ const keyOf = (node) => `${node.nodeName} ${node.dataset?.key ?? ""}`;
 
 /**
  * Give an element new children, reusing the present ones so that focus, selection and typed text
- * survive. Siblings that come and go need a data-key. The content of data-foreign is left alone.
+ * survive. Siblings that come and go need a data-key. The content of data-foreign is left alone,
+ * and a checkbox with data-bound follows its attribute instead of the user.
  */
 export function patch(parent, ...children) {
   const present = new Map();
@@ -58,6 +59,7 @@ function update(old, fresh) {
   for (const { name, value } of fresh.attributes) {
     if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   }
+  if (old.hasAttribute("data-bound")) old.checked = fresh.checked;
   for (const name of EVENTS) old[name] = fresh[name];
   patch(old, ...fresh.childNodes);
   return old;

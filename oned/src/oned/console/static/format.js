@@ -3,10 +3,10 @@
 export const KB = 1024;
 export const MB = 1024 * KB;
 
-// A browser needs tens of milliseconds to create a formatter, so each is created at its first use.
-let decimal;
-export const count = (number) =>
-  number >= 1e9 ? number.toExponential(1) : (decimal ??= new Intl.NumberFormat("en", { maximumFractionDigits: 2 })).format(number);
+// A browser needs tens of milliseconds to create its first Intl formatter, so numbers use none.
+const grouped = (text) => text.replace(/\d(?=(\d{3})+(\.|$))/g, "$&,");
+export const count = (number) => (number >= 1e9 ? number.toExponential(1) : grouped(String(Number(Number(number).toFixed(2)))));
+export const amount = (number) => grouped(number.toFixed(2));
 
 export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
 

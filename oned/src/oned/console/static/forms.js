@@ -71,8 +71,11 @@ function quota({ name, holder, is_size, used, more, limit }) {
 
 let serial = 0;
 
-/** A form element that keeps itself current. `ended(answer, files)` follows a success; `cancel` adds a button. */
-function mount(target, described, { subject, ended, cancel }) {
+/**
+ * A form element that keeps itself current. `ended(answer, files)` follows a success; `cancel` adds a button.
+ * `prepare(say)` resolves to further values before the submit, or to null; `say(text)` returns whether the form is still open.
+ */
+function mount(target, described, { subject, ended, cancel, prepare }) {
   const [element, prefix] = [h("form.generated", { novalidate: true }), `form${++serial}`];
   const touched = new Set();
   let [shown, refusal, status] = [described, described.refusal, ""];
@@ -138,8 +141,12 @@ function mount(target, described, { subject, ended, cancel }) {
     const waiting = (text) => {
       status = text;
       draw();
+      return element.isConnected;
     };
-    const answer = await run(title(), { ...target, values: given }, { waiting, isShown: () => element.isConnected });
+    const prepared = prepare ? await prepare(waiting).catch((error) => void (refusal = { text: error.message })) : {};
+    isSending = Boolean(prepared) && element.isConnected;
+    if (!isSending) return waiting("");
+    const answer = await run(title(), { ...target, values: { ...given, ...prepared } }, { waiting, isShown: () => element.isConnected });
     [isSending, status] = [false, ""];
     if (!answer.ok) refusal = { field: answer.field, text: answer.error };
     draw();
@@ -157,7 +164,7 @@ let isOpening = false;
  * Show a form in a dialog; one with nothing to ask or to tell is carried out at once. The target is
  * { form, id, item, values }. Resolves to the answer, or to null if the dialog is closed first.
  */
-export async function openForm(target, { subject, done } = {}) {
+export async function openForm(target, { subject, done, prepare } = {}) {
   if (isOpening) return null; // a double click
   isOpening = true;
   const described = await describe(target);
@@ -175,7 +182,7 @@ export async function openForm(target, { subject, done } = {}) {
       dialog.close();
       done?.(answer, files);
     };
-    const dialog = h("dialog", { "aria-label": title }, mount(target, described, { subject, ended, cancel: () => dialog.close() }));
+    const dialog = h("dialog", { "aria-label": title }, mount(target, described, { subject, ended, prepare, cancel: () => dialog.close() }));
     dialog.addEventListener("close", () => {
       dialog.remove();
       resolve(null);

@@ -3,36 +3,11 @@
 import { clearNotices } from "./actions.js";
 import { live, request } from "./connection.js";
 import { h, patch } from "./dom.js";
-import { create } from "./pages/create.js";
-import { host, hosts } from "./pages/hosts.js";
-import { operations } from "./pages/operations.js";
-import { quotas } from "./pages/quotas.js";
-import { datastores, images, network, networks } from "./pages/resources.js";
-import { runbook } from "./pages/runbook.js";
-import { screen } from "./pages/screen.js";
-import { vm } from "./pages/vm.js";
-import { vmHardware } from "./pages/vm_hardware.js";
-import { vmBackups, vmSchedule, vmSnapshots } from "./pages/vm_history.js";
-import { vms } from "./pages/vms.js";
-import { zone } from "./pages/zone.js";
+import { PAGES, SECTIONS } from "./routes.js";
 import { callout, heading, icon, link } from "./widgets.js";
 
-/**
- * The pages by path; ":" stands for an ID. A page has `views(page)`, the queries that it follows,
- * `render(page, data)`, and perhaps `drawn(page, data)` and `leave(page)`. If the view that it
- * calls `main` fails, the error is shown in its place.
- */
-const PAGES = {
-  zone, vms, hosts, datastores, images, networks, operations, quotas, runbook,
-  "vms/new": create, "vms/:": vm, "vms/:/screen": screen, "hosts/:": host, "networks/:": network,
-  "vms/:/hardware": vmHardware, "vms/:/snapshots": vmSnapshots, "vms/:/backups": vmBackups, "vms/:/schedule": vmSchedule,
-};
 const wayOut = () => h("p", link("vms", "Go to the virtual machines"));
 const MISSING = { views: () => ({}), render: () => [heading("No such page"), wayOut()] };
-const SECTIONS = {
-  zone: "Zone", vms: "VMs", operations: "Operations", hosts: "Hosts", datastores: "Datastores",
-  images: "Images", networks: "Networks", quotas: "Quotas",
-};
 
 const root = document.getElementById("app");
 let page = null;
@@ -60,7 +35,7 @@ function route(account) {
   if (location.hash.length < 3) history.replaceState(null, "", account.sees_zone ? "#/zone" : "#/vms");
   const [path, query] = location.hash.slice(2).split("?");
   if (page?.path !== path) {
-    const isFirst = !page;
+    const isFirst = !page?.account;
     leave();
     const id = path.match(/\/(\d{1,9})(?=\/|$)/)?.[1];
     const pattern = path.replace(`/${id}`, "/:");
@@ -70,6 +45,7 @@ function route(account) {
   }
   const params = Object.fromEntries(new URLSearchParams(query));
   Object.assign(page, { account, params, offset: /^\d{1,9}$/.test(params.offset) ? Number(params.offset) : 0 });
+  live.want(page.kind.views(page));
 }
 
 /** Change parameters in the URL, so that a reload or a link shows the same view. */
@@ -82,18 +58,25 @@ function set(changes) {
 function draw() {
   const account = live.answers.account?.data;
   if (!account) {
-    leave();
+    // The page's views are asked for together with the account, which saves a round trip.
+    if (live.state === "logged-out" || location.hash.length < 3) leave();
+    else route(account);
     document.title = "OneZone";
     if (live.state === "logged-out") forgetUser();
     return patch(root, entrance());
   }
   route(account);
-  live.want(page.kind.views(page));
   const data = Object.fromEntries(Object.entries(live.answers).map(([name, answer]) => [name, answer?.data]));
   const error = live.answers.main?.error;
   const content = error ? [heading("Not available"), callout("bad", error), wayOut()] : page.kind.render(page, data);
-  patch(root, sidebar(account), h("main", { "data-key": page.path }, banner(), content));
+  const focused = root.contains(document.activeElement) && document.activeElement;
+  patch(root, sidebar(account), h("main", { "data-key": page.path, "aria-busy": String(live.isWaiting() && live.state !== "lost") }, banner(), content));
   page.kind.drawn?.(page, data);
+  // An element that moves or goes away loses the focus, and the keyboard would start over.
+  if (focused && document.activeElement === document.body) {
+    if (focused.isConnected) focused.focus({ preventScroll: true });
+    else page.needsFocus = true;
+  }
   const title = root.querySelector("h1");
   document.title = title ? `${title.textContent} · OneZone` : "OneZone";
   if (title && page.needsFocus) {
@@ -110,16 +93,25 @@ function forgetUser() {
 const brand = (detail) => h("div.brand", h("img", { src: "logo.svg", alt: "" }), h("div", h("strong", "OneZone"), detail && h("small", detail)));
 
 function sidebar(account) {
-  const isHidden = { zone: !account.sees_zone, hosts: !account.sees_hosts };
-  const section = page.path === "runbook" ? "zone" : page.path.split("/")[0];
-  const entries = Object.entries(SECTIONS).filter(([name]) => !isHidden[name]);
-  const tool = (symbol, label, onclick) => h("button.quiet", { "aria-label": label, title: label, onclick }, icon(symbol));
+  const current = page.has.section ?? (page.path === "runbook" ? "zone" : page.path.split("/")[0]);
+  const entry = (name, ...content) => h("a", { href: `#/${name}`, "aria-current": name === current && "page" }, content);
+  const section = ([title, entries]) => {
+    const shown = Object.entries(entries).filter(([, [, needs]]) => !needs || account[needs]);
+    return shown.length > 0 && h("div", { role: "group", "aria-label": title },
+      h("small", { "aria-hidden": "true" }, title), shown.map(([name, [label]]) => entry(name, icon(name), label)));
+  };
+  const tool = (symbol, label, onclick, more) => h(`button.quiet.${symbol}-tool`, { "aria-label": label, title: label, onclick, ...more }, icon(symbol));
+  const toggle = () => {
+    page.has.showsPages = !page.has.showsPages;
+    draw();
+  };
   return h("aside",
+    h("button.skip", { onclick: () => root.querySelector("h1")?.focus() }, "Skip to the content"),
+    tool("menu", "Pages", toggle, { "aria-expanded": String(Boolean(page.has.showsPages)) }),
     brand(account.zone && `Zone ${account.zone}`),
-    h("nav", { "aria-label": "Pages" },
-      entries.map(([name, label]) => h("a", { href: `#/${name}`, "aria-current": name === section && "page" }, icon(name), label))),
+    h("nav", { "aria-label": "Pages" }, Object.entries(SECTIONS).map(section)),
     h("div.account",
-      h("div.named", h("bdi", account.user), h("small", account.group)),
+      entry("account", h("div.named", h("bdi", account.user), h("small", "Your account"))),
       tool("theme", "Switch between light and dark", switchTheme),
       tool("logout", "Log out", logOut)));
 }
@@ -176,7 +168,7 @@ prefersDark.addEventListener("change", applyTheme);
 addEventListener("hashchange", draw);
 addEventListener("keydown", (event) => {
   const search = root.querySelector(".search");
-  if (event.key === "/" && search && !event.target.matches("input, textarea")) {
+  if (event.key === "/" && search && !event.target.matches("input:not([type=checkbox]), textarea, select, dialog *")) {
     event.preventDefault();
     search.focus();
   }

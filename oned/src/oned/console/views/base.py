@@ -11,6 +11,7 @@ from lxml import etree
 from msgspec import Meta, Struct
 
 from oned.console.assets import Assets
+from oned.console.cache import Cache
 from oned.console.changed_objects import Journal
 from oned.console.peers import Survey
 from oned.console.ticks import Ticks
@@ -28,7 +29,10 @@ class Query(Struct, frozen=True, forbid_unknown_fields=True):
     id: Id = -1
     search: Annotated[str, Meta(max_length=200)] = ""
     group: str = ""
+    sort: Annotated[str, Meta(max_length=40)] = ""
     host: Id = -1
+    datastore: Id = -1
+    image: Id = -1
     offset: _Count = 0
     limit: Annotated[int, Meta(ge=0, le=100)] = 50
     seconds: _Count = 3600
@@ -43,6 +47,7 @@ class Shared:
     """
 
     journal: Journal
+    cache: Cache
     survey: Survey
     assets: Assets
     report: Callable[[], Json]

@@ -2,48 +2,55 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
-
 from oned.console.viewer import parse
 from oned.console.views import summaries
-from oned.console.views.base import Json, View, numbers, texts
+from oned.console.views.base import Json, numbers, texts
+from oned.console.views.objects import ObjectView, sharing
 from oned.model.access.permissions import Right
-from oned.model.calls import access
+from oned.model.calls.failures import wrong_parameter
 from oned.resources.hosts.model import Host
+from oned.resources.networks.drivers import DRIVERS, Driver
 from oned.resources.networks.model import Network
-from oned.resources.networks.views import page_of_leases
+from oned.resources.networks.views import page_of_leases, sorted_leases
+from oned.template import types
 from oned.transactions.slicing import finish
 
 _REPORTED = ("WARNING", "FENCE_ERROR", "ZOMBIES", "ORPHANS", "HYPERVISOR", "ARCH", "MODELNAME")
 
 
-class HostView(View):
-    def stamp(self) -> Hashable:
-        return self.shared.journal.of(Host.KIND.table, self.query.id)
+class HostView(ObjectView):
+    KIND, RIGHT = Host.KIND, Right.ADMIN
 
-    async def read(self) -> Json:
-        host, call = self.viewer.document("one.host.info", self.query.id), self.viewer.call()
-        needed = access.needs(Right.ADMIN, call.load(Host, self.query.id), Host.KIND)
-        return (
-            summaries.host_row(host)
-            | texts(host, **{name.lower(): f"TEMPLATE/{name}" for name in _REPORTED})
-            | {"may_manage": not access.refusal(call.caller, needed, call.rules)}
-        )
+    async def details(self) -> Json:
+        host = self.viewer.document("one.host.info", self.query.id)
+        reported = {name.lower(): f"TEMPLATE/{name}" for name in _REPORTED}
+        return summaries.host_row(host) | texts(host, **reported)
 
 
-class NetworkView(View):
+class NetworkView(ObjectView):
     """What ``one.vn.info`` shows to the user, without rendering the leases of other pages."""
 
-    def stamp(self) -> Hashable:
-        changed = self.shared.journal.of(Network.KIND.table, self.query.id)
-        return changed, self.viewer.versions("leases", "shared_leases")
+    KIND, JOINED = Network.KIND, ("leases", "shared_leases")
 
-    async def read(self) -> Json:
+    async def details(self) -> Json:
         query, call = self.query, self.viewer.call()
         found = call.load_authorized(Network, query.id, Right.USE, lock=False)
-        text, total = await finish(page_of_leases(call, found, query.offset, query.limit))
+        if query.sort.removeprefix("-") not in {"", "address", "mac", "holder"}:
+            raise wrong_parameter(f'This list cannot be sorted by "{query.sort}"')
+        limit = 0 if query.sort else query.limit
+        text, total = await finish(page_of_leases(call, found, query.offset, limit))
         network = parse(text)
+        leases = network.findall("AR_POOL/AR/LEASES/LEASE")
+        if query.sort:
+            wanted = slice(query.offset, query.offset + query.limit)
+            text = await finish(sorted_leases(call, found, query.sort, wanted))
+            leases = list(parse(f"<LEASES>{text}</LEASES>"))
         return summaries.network_row(network) | {
+            **sharing(network),
+            "is_filtered": DRIVERS.get(network.findtext("VN_MAD", ""), Driver()).is_filtered,
+            "security_groups": types.ListOf(types.Integer()).read(
+                network.findtext("TEMPLATE/SECURITY_GROUPS") or "", ()
+            ),
             **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS"),
             "ranges": [
                 numbers(each, id="AR_ID", used="USED_LEASES")
@@ -59,6 +66,6 @@ class NetworkView(View):
                 texts(lease, mac="MAC")
                 | numbers(lease, vm="VM", network="VNET", router="VROUTER")
                 | {"address": summaries.address(lease)}
-                for lease in network.iterfind("AR_POOL/AR/LEASES/LEASE")
+                for lease in leases
             ],
         }

@@ -51,7 +51,9 @@ class LocalOperationsView(View):
             if found := _SUBJECT.match(str(name)):
                 busy[found[1]].add(int(found[2]))
         busy["vm"].update(int(oid or 0) for (oid,) in reader.rows("SELECT vm FROM operations"))
-        if self.query.id >= 0:
+        if self.query.image >= 0:
+            busy = {"image": busy["image"] & {self.query.image}}
+        elif self.query.id >= 0:
             busy = {"vm": busy["vm"] & {self.query.id}}
         visible = {}
         for kind, ids in busy.items():
@@ -104,6 +106,7 @@ class OperationsView(LocalOperationsView):
     async def read(self) -> Json:
         subjects, viewer = self._subjects(), self.viewer
         if self._is_busy and (leader := await viewer.api.dispatcher.leader.endpoint(0)):
-            if answer := await peers.ask(viewer, leader, "operations", self.query.id):
+            query = self.query
+            if answer := await peers.ask(viewer, leader, "operations", query.id, query.image):
                 return dict(answer)
         return await self._describe(subjects)

@@ -1,146 +1,164 @@
-"""The lists of the console: how each is searched, grouped and shown."""
+"""The lists of the console: how each is searched, grouped, sorted and shown."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Hashable, Mapping
-from functools import cached_property, partial
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from functools import cached_property
+from typing import Any
 
-from oned.console.selection import Classifier, Pool, Selection, first_rows
-from oned.console.views import summaries
+from lxml import etree
+
+from oned.console.cache import Column
+from oned.console.selection import Classifier, Pool, Selection
+from oned.console.views import columns, summaries
 from oned.console.views.base import Json, View
-from oned.model.common.lists import Listing
-from oned.model.pools import xml
-from oned.model.tables.entry import Reader
-from oned.model.vm_states import State
-from oned.resources.datastores import model as datastores
-from oned.resources.hosts import model as hosts
+from oned.console.views.columns import by_number, by_text, grouped
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.pools.objects import PoolObject
+from oned.resources.datastores.model import Datastore
+from oned.resources.hosts.model import Host
 from oned.resources.images import model as images
+from oned.resources.markets.model import App
 from oned.resources.networks.model import Network
+from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 
 _EVERYONES = (-2, -1, -1)
 _NOT_DONE = -1
-_SEARCHED = "NAME|UNAME|GNAME|CLUSTER|HOSTNAME|LABELS|MAC|IP|IP6|IP6_GLOBAL|IP6_ULA"
-_STATE = re.compile(r"<STATE>(\d+)</STATE>(?:<LCM_STATE>(\d+)<)?")
-_TYPE = re.compile(r"<TYPE>(\d+)<")
+_BY_NAME = {"name": by_text("NAME"), "owner": by_text("UNAME")}
+_BY_SIZE_AND_AGE = {"size_mb": by_number("SIZE"), "created": by_number("REGTIME")}
+QUOTA_TABLES = ("user_quotas", "group_quotas", "quota_usage", "system_attributes")
+
+_DATASTORE_ID, _TYPE = by_number("DATASTORE_ID"), by_number("TYPE")
+_IMAGE_GROUP = grouped("STATE", summaries.IMAGE_GROUPS, "busy")
 
 
-def _matcher(words: list[str]) -> Callable[[int, str], bool]:
-    """Each word must be the ID, or a part of a name, an address or a label."""
-    start = rf"<(?:{_SEARCHED})>(?:<!\[CDATA\[)?+[^<\]]*?"
-    escaped = [xml.escape(word) for word in words]
-    patterns = [re.compile(f"{start}(?i:{re.escape(word)})") for word in escaped]
+def _images(*, are_backups: bool) -> Column:
+    def group_of(body: str) -> Any:
+        return _IMAGE_GROUP(body) if (_TYPE(body) == images.Type.BACKUP) == are_backups else None
 
-    def matches(oid: int, body: str) -> bool:
-        lowered = body.lower()
-        return all(
-            word == str(oid) or (word in lowered and pattern.search(body))
-            for word, pattern in zip(escaped, patterns, strict=True)
-        )
-
-    return matches
+    return group_of
 
 
-def _by_head(group_of: Callable[[str], str], words: list[str], _host: int) -> Classifier:
-    """Classify objects by the part of their bodies that precedes the template."""
-    matches = _matcher(words)
-
-    def classify(reader: Reader, listing: Listing) -> list[tuple[int, str | None]]:
-        rows = first_rows(reader, listing)
-        heads = [(int(oid or 0), str(body).partition("<TEMPLATE>")[0]) for oid, body in rows]
-        return [(oid, group_of(head) if matches(oid, head) else None) for oid, head in heads]
-
-    return classify
+def _ungrouped(_body: str) -> str:
+    return "all"
 
 
-def _grouped(
-    pattern: re.Pattern[str], groups: Mapping[int, str], other: str
-) -> Callable[[list[str], int], Classifier]:
-    def group_of(head: str) -> str:
-        found = pattern.search(head)
-        return groups.get(int(found[1]), other) if found else other
-
-    return partial(_by_head, group_of)
-
-
-def _vms_by_state(reader: Reader, listing: Listing) -> list[tuple[int, str | None]]:
-    """Classify VMs from the index alone."""
-    sql, parameters = listing.chosen.ids()
-    rows = reader.rows(sql.replace("SELECT oid", "SELECT oid, state, lcm_state", 1), parameters)
-    return [(int(row[0] or 0), summaries.VM_GROUP_OF_CODES.get(row[1:], "busy")) for row in rows]
-
-
-def _vm_classifier(words: list[str], host: int) -> Classifier:
-    if not words and host < 0:
-        return _vms_by_state
-    matches, on_host = _matcher(words), f"<HID>{host}</HID>"
-
-    def group_of(oid: int, body: str) -> str | None:
-        if (host >= 0 and on_host not in body) or (words and not matches(oid, body)):
-            return None
-        found = _STATE.search(body)
-        assert found
-        codes = int(found[1]), int(found[2])
-        return summaries.VM_GROUP_OF_CODES[codes] if host < 0 or State(codes).is_on_host else None
-
-    def classify(reader: Reader, listing: Listing) -> list[tuple[int, str | None]]:
-        rows = first_rows(reader, listing)
-        return [(oid := int(row[0] or 0), group_of(oid, listing.show([row]))) for row in rows]
-
-    return classify
+def _pool(
+    model: type[PoolObject],
+    method: tuple[Any, ...],
+    row: Callable[[etree._Element], Json],
+    row_sorts: str,
+    *,
+    groups: tuple[str, ...] = ("all",),
+    group_of: Column = _ungrouped,
+    sorts: Mapping[str, Column] = {},
+    **more: Any,
+) -> Pool:
+    sorts = {**_BY_NAME, "group": group_of, **sorts}
+    fields = tuple(row_sorts.split())
+    text = columns.searched_head
+    return Pool(model.KIND, method, groups, group_of, row, text, sorts, fields, **more)
 
 
-_UNGROUPED = partial(_by_head, lambda _head: "all")
+def _of_images(row_sorts: str, *, are_backups: bool) -> Pool:
+    return _pool(
+        images.Image,
+        ("one.imagepool.info", *_EVERYONES),
+        summaries.image_row,
+        row_sorts,
+        groups=("ready", "used", "busy", "disabled", "error"),
+        group_of=_images(are_backups=are_backups),
+        sorts={**_BY_SIZE_AND_AGE, "datastore": by_text("DATASTORE"), "group": _IMAGE_GROUP},
+        joined=("object_references",),
+        newest_first=True,
+    )
+
 
 POOLS = {
     "vms": Pool(
         Vm.KIND,
         ("one.vmpool.info", *_EVERYONES, _NOT_DONE),
         ("running", "busy", "waiting", "stopped", "failed"),
-        _vm_classifier,
+        summaries.VM_GROUP_OF_CODES,
         summaries.vm_row,
+        columns.searched,
+        _BY_NAME
+        | {
+            "state": columns.vm_state,
+            "address": columns.vm_address,
+            "host": columns.vm_host,
+            "memory_mb": by_number("MEMORY"),
+            "created": by_number("STIME"),
+        },
         newest_first=True,
     ),
-    "hosts": Pool(
-        hosts.Host.KIND,
+    "hosts": _pool(
+        Host,
         ("one.hostpool.info",),
-        (*summaries.HOST_GROUPS.values(), "checking"),
-        _grouped(_STATE, summaries.HOST_GROUPS, "checking"),
         summaries.host_row,
+        "vms cpu_booked memory_booked_kb",
+        groups=(*summaries.HOST_GROUPS.values(), "checking"),
+        group_of=grouped("STATE", summaries.HOST_GROUPS, "checking"),
     ),
-    "datastores": Pool(
-        datastores.Datastore.KIND,
+    "datastores": _pool(
+        Datastore,
         ("one.datastorepool.info",),
-        tuple(summaries.DATASTORE_GROUPS.values()),
-        _grouped(_TYPE, summaries.DATASTORE_GROUPS, "image"),
         summaries.datastore_row,
+        "state images free_mb",
+        groups=tuple(summaries.DATASTORE_GROUPS.values()),
+        group_of=grouped("TYPE", summaries.DATASTORE_GROUPS, "image"),
         joined=("image_pool",),
     ),
-    "images": Pool(
-        images.Image.KIND,
-        ("one.imagepool.info", *_EVERYONES),
-        ("ready", "used", "busy", "disabled", "error"),
-        _grouped(_STATE, summaries.IMAGE_GROUPS, "busy"),
-        summaries.image_row,
-        joined=("object_references",),
-        newest_first=True,
+    "images": _of_images("type vms", are_backups=False),
+    "backups": _of_images("vm increments", are_backups=True),
+    "apps": _pool(
+        App,
+        ("one.marketapppool.info", *_EVERYONES),
+        summaries.app_row,
+        "type version",
+        groups=(*summaries.APP_GROUPS.values(), "busy"),
+        group_of=grouped("STATE", summaries.APP_GROUPS, "busy"),
+        sorts={**_BY_SIZE_AND_AGE, "market": by_text("MARKETPLACE")},
     ),
-    "networks": Pool(
-        Network.KIND,
+    "networks": _pool(
+        Network,
         ("one.vnpool.info", *_EVERYONES),
-        ("all",),
-        _UNGROUPED,
         summaries.network_row,
+        "first driver bridge used",
         joined=("leases",),
     ),
-    "templates": Pool(
-        VmTemplate.KIND,
+    "secgroups": _pool(
+        SecurityGroup,
+        ("one.secgrouppool.info", *_EVERYONES),
+        summaries.secgroup_row,
+        "inbound outbound",
+        is_stored=True,  # The API would list the state of each group's VMs.
+    ),
+    "templates": _pool(
+        VmTemplate,
         ("one.templatepool.info", *_EVERYONES),
-        ("all",),
-        _UNGROUPED,
         summaries.template_row,
+        "description memory_mb",
+        sorts={"created": by_number("REGTIME")},
+    ),
+    "users": _pool(
+        User,
+        ("one.userpool.info",),
+        summaries.user_row,
+        "group_name driver vms memory_mb",
+        groups=("enabled", "disabled"),
+        group_of=grouped("ENABLED", {1: "enabled"}, "disabled"),
+        joined=QUOTA_TABLES,
+    ),
+    "groups": _pool(
+        Group,
+        ("one.grouppool.info",),
+        summaries.group_row,
+        "users vms memory_mb",
+        joined=QUOTA_TABLES,
     ),
 }
 
@@ -150,9 +168,19 @@ class ListView(View):
 
     @cached_property
     def _selection(self) -> Selection:
+        pool, filters = POOLS[self.query.view], list(self._filters())
+        return Selection(self.viewer, self.shared.cache, pool, filters, self.query.sort)
+
+    def _filters(self) -> Iterator[tuple[Column, Classifier]]:
         query = self.query
-        pool = POOLS[query.view]
-        return Selection(self.viewer, self.shared.journal, pool, query.search, query.host)
+        if query.host >= 0 and query.view == "vms":
+            yield columns.vm_host_id, lambda _oid, host: host == query.host
+        if query.datastore >= 0:
+            yield _DATASTORE_ID, lambda _oid, datastore: datastore == query.datastore
+        if query.image >= 0:
+            yield columns.vm_images, lambda _oid, used: query.image in used
+        if words := query.search.lower().split():
+            yield POOLS[query.view].text, _having(words)
 
     def stamp(self) -> Hashable:
         return self._selection.stamp(), self.viewer.versions("cluster_pool")
@@ -166,3 +194,16 @@ class ListView(View):
             "total": counts.get(query.group, 0) if query.group else sum(counts.values()),
             "rows": await selection.page(query.group, query.offset, query.limit),
         }
+
+
+def _having(words: list[str]) -> Classifier:
+    """Each word must be the ID, or a part of a name, an address or a label."""
+    wanted = [(word, int(word) if word.isdecimal() else -1) for word in words]
+
+    def matches(oid: int, text: str) -> bool:
+        for word, number in wanted:  # noqa: SIM110 (all() takes three times as long)
+            if word not in text and oid != number:
+                return False
+        return True
+
+    return matches

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import zlib
 from enum import IntEnum
+from ipaddress import summarize_address_range
 
 from lxml import etree
 
@@ -12,6 +14,8 @@ from oned.model.vm_states import State
 from oned.resources.datastores import model as datastores
 from oned.resources.hosts import model as hosts
 from oned.resources.images import model as images
+from oned.resources.markets.model import AppState, AppType
+from oned.template import Vector, types
 
 _VM_GROUPS = {
     State.RUNNING: "running",
@@ -35,6 +39,9 @@ IMAGE_GROUPS: dict[int, str] = {
     images.State.USED_PERS: "used",
     images.State.DISABLED: "disabled",
     images.State.ERROR: "error",
+}
+APP_GROUPS: dict[int, str] = {
+    it: it.name.lower() for it in (AppState.READY, AppState.DISABLED, AppState.ERROR)
 }
 
 
@@ -92,6 +99,7 @@ def host_row(host: etree._Element) -> Json:
 
 
 def datastore_row(store: etree._Element) -> Json:
+    state = "disabled" if store.findtext("STATE") == str(datastores.DISABLED) else "ready"
     return (
         identity(store)
         | texts(store, driver="TM_MAD", error="TEMPLATE/ERROR", orphans="TEMPLATE/ORPHANS")
@@ -99,7 +107,7 @@ def datastore_row(store: etree._Element) -> Json:
         | {
             "group": DATASTORE_GROUPS.get(int(store.findtext("TYPE", "")), "image"),
             "images": len(store.findall("IMAGES/ID")),
-            "is_disabled": store.findtext("STATE") == str(datastores.DISABLED),
+            "state": "error" if store.findtext("TEMPLATE/ERROR") else state,
         }
     )
 
@@ -113,9 +121,24 @@ def image_row(image: etree._Element) -> Json:
         identity(image)
         | texts(image, datastore="DATASTORE", error="TEMPLATE/ERROR")
         | numbers(image, size_mb="SIZE", vms="RUNNING_VMS", persistent="PERSISTENT")
+        | numbers(image, created="REGTIME", datastore_id="DATASTORE_ID")
+        | numbers(image, vm=f"self::*[TYPE={images.Type.BACKUP:d}]/VMS/ID")
         | {
             "type": _name_of(images.Type, image.findtext("TYPE")),
             "group": IMAGE_GROUPS.get(int(image.findtext("STATE", "")), "busy"),
+            "increments": len(image.findall("BACKUP_INCREMENTS/INCREMENT")),
+        }
+    )
+
+
+def app_row(app: etree._Element) -> Json:
+    return (
+        identity(app)
+        | texts(app, market="MARKETPLACE", version="VERSION")
+        | numbers(app, size_mb="SIZE", created="REGTIME")
+        | {
+            "type": _name_of(AppType, app.findtext("TYPE")),
+            "group": APP_GROUPS.get(int(app.findtext("STATE", "")), "busy"),
         }
     )
 
@@ -137,5 +160,56 @@ def template_row(template: etree._Element) -> Json:
     return (
         identity(template)
         | texts(template, description="TEMPLATE/DESCRIPTION")
+        | numbers(template, created="REGTIME")
         | numbers(template, cpu="TEMPLATE/CPU", vcpu="TEMPLATE/VCPU", memory_mb="TEMPLATE/MEMORY")
     )
+
+
+def secgroup_row(group: etree._Element) -> Json:
+    kinds = [types.bare(it.text or "").lower() for it in group.iterfind("TEMPLATE/RULE/RULE_TYPE")]
+    counts = {name: kinds.count(name) for name in ("inbound", "outbound")}
+    return identity(group) | texts(group, description="TEMPLATE/DESCRIPTION") | counts
+
+
+def rule_id(rule: Vector) -> int:
+    """Identify a rule by its content. Its position changes when somebody deletes another one."""
+    return zlib.crc32(rule.to_xml().encode()) >> 1
+
+
+def rule_addresses(rule: Vector) -> str:
+    """Write a rule's IP and SIZE as an address, a prefix or a range."""
+    if (first := types.IP.read(rule.get("IP", ""), None)) is None:
+        return ""
+    try:
+        last = first + (int(types.bare(rule.get("SIZE", ""))) - 1)
+        blocks = list(summarize_address_range(first, last))
+    except ValueError:  # An imported rule may be invalid.
+        return str(first)
+    return (
+        str(first) if first == last else str(blocks[0]) if len(blocks) == 1 else f"{first}-{last}"
+    )
+
+
+def rule_row(rule: Vector) -> Json:
+    shown = ("RULE_TYPE", "PROTOCOL", "RANGE", "NETWORK_ID")
+    return {name.lower(): types.bare(rule.get(name, "")).upper() for name in shown} | {
+        "id": rule_id(rule),
+        "addresses": rule_addresses(rule),
+        "icmp_type": rule.get("ICMP_TYPE") or rule.get("ICMPV6_TYPE", ""),
+    }
+
+
+def _usage(holder: etree._Element) -> Json:
+    """In a list, the quotas of a user or group follow it."""
+    vms = "(. | following-sibling::*[1][self::QUOTAS])/VM_QUOTA/VM[not(CLUSTER_IDS)]"
+    return numbers(holder, vms=f"{vms}/VMS_USED", memory_mb=f"{vms}/MEMORY_USED")
+
+
+def user_row(user: etree._Element) -> Json:
+    group = "enabled" if user.findtext("ENABLED") == "1" else "disabled"
+    named = texts(user, group_name="GNAME", driver="AUTH_DRIVER")
+    return identity(user) | named | _usage(user) | {"group": group}
+
+
+def group_row(group: etree._Element) -> Json:
+    return identity(group) | _usage(group) | {"users": len(group.findall("USERS/ID"))}

@@ -34,7 +34,7 @@ class ServerView(View):
 class ZoneView(ServerView):
     @cached_property
     def _hosts(self) -> Selection:
-        return Selection(self.viewer, self.shared.journal, POOLS["hosts"])
+        return Selection(self.viewer, self.shared.cache, POOLS["hosts"])
 
     async def read(self) -> Json:
         own, services = await super().read(), self.viewer.services

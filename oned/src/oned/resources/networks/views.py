@@ -14,7 +14,7 @@ from oned.resources.networks import holders, router_ports, updates
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
-from oned.resources.networks.ranges import SLAAC, Range
+from oned.resources.networks.ranges import IP_KEYS, SLAAC, Range
 from oned.template.xml import element
 
 _LEASE = 64
@@ -92,6 +92,28 @@ def page_of_leases(call: Call, network: Network, offset: int, limit: int) -> Ste
         ranges.append(_range(stored, count, f"<LEASES>{_leases(each, wanted)}</LEASES>"))
         yield 2 * QUERY + count // UNPARSED
     return (yield from _network(call, network, "".join(ranges), used, set())), total
+
+
+def sorted_leases(call: Call, network: Network, order: str, wanted: slice) -> Steps[str]:
+    """Render some of the leases that ``with_leases`` shows, in another order.
+
+    ``order`` is ``address``, ``mac`` or ``holder``, with a minus to reverse it.
+    """
+    found, name = list[tuple[tuple[int, int], int, int, int]](), order.removeprefix("-")
+    for at, each in enumerate(network.ranges):
+        first, keys = each.numbers(0), ("MAC",) if name == "mac" else (*IP_KEYS, "MAC")
+        start = next((first[key] for key in keys if key in first), 0)
+        for page in StoredLeases(call, network.oid, each).pages():
+            shown = _visible_holders(call, {holder for _, holder in page})
+            found += [
+                ((holder if name == "holder" else 0, start + index), at, index, holder)
+                for index, holder in page
+                if holder in shown
+            ]
+            yield len(page) * _LEASE // 4
+        yield 2 * QUERY
+    found.sort(reverse=order != name)
+    return "".join([_leases(network.ranges[at], [(i, it)]) for _, at, i, it in found[wanted]])
 
 
 def _visible_holders(call: Call, among: set[int]) -> set[int]:

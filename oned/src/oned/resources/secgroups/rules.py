@@ -18,8 +18,8 @@ RULES_MAX = 500
 NETWORK_RULES_MAX = 64
 _PORT_MAX = 65535
 
-_PROTOCOL = types.Choice("TCP", "UDP", "ICMP", "ICMPV6", "IPSEC", "ALL")
-_DIRECTION = types.Choice("INBOUND", "OUTBOUND")
+PROTOCOL = types.Choice("TCP", "UDP", "ICMP", "ICMPV6", "IPSEC", "ALL")
+DIRECTION = types.Choice("INBOUND", "OUTBOUND")
 _ITEMS = ("PROTOCOL", "RULE_TYPE", "RANGE", "ICMP_TYPE", "ICMPV6_TYPE", "IP", "SIZE", "NETWORK_ID")
 _LABELS = ("NAME", "DESCRIPTION", "ID", "RANGE_TYPE", "TARGET")
 
@@ -57,9 +57,9 @@ def network_ids(template: Template) -> set[int]:
 
 def _read(vector: Mapping[str, str]) -> Rule:
     given = checks.given({key: types.bare(text) for key, text in vector.items()})
-    protocol, network = _choice(given, "PROTOCOL", _PROTOCOL), network_id(given)
+    protocol, network = _choice(given, "PROTOCOL", PROTOCOL), network_id(given)
     return Rule(
-        is_inbound=_choice(given, "RULE_TYPE", _DIRECTION) == "INBOUND",
+        is_inbound=_choice(given, "RULE_TYPE", DIRECTION) == "INBOUND",
         protocol=protocol,
         spans=_spans(given, protocol),
         addresses=_addresses(given, protocol),

@@ -13,17 +13,12 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
+from oned.constants import GROUP_CREATES, GROUP_VIEWS
 
 if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
 
-CREATED = "VM+IMAGE+TEMPLATE+DOCUMENT+SECGROUP+VROUTER+VMGROUP+BACKUPJOB"
-"""The resources that members may create by default."""
-
-_VIEWS = (
-    'FIREEDGE=[VIEWS="cloud", DEFAULT_VIEW="cloud", GROUP_ADMIN_VIEWS="groupadmin",'
-    ' GROUP_ADMIN_DEFAULT_VIEW="groupadmin"]'
-)
+CREATED = GROUP_CREATES
 
 onegroup = build(PROGRAM)
 
@@ -75,7 +70,7 @@ def create(
             user = session.call("one.user.allocate", *account)
             made.append(("user", int(user)))
             session.call("one.group.addadmin", group, user)
-        session.call("one.group.update", group, _VIEWS, 1)
+        session.call("one.group.update", group, GROUP_VIEWS, 1)
     except ApiError:
         # Roll back, or the partial group would block the next attempt. Its rule is deleted with it.
         for noun, number in reversed(made):

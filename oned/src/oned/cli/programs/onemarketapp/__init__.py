@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import time
 from typing import TYPE_CHECKING
 
@@ -39,11 +38,9 @@ _MARKET = Option("-m", "--marketplace", "id|name", "Its marketplace", of="market
 
 
 def decoded(app: _Element, path: str) -> str:
-    """A template that an app has in base64; empty if it has none or a damaged one."""
-    try:
-        return base64.b64decode(app.findtext(path) or "").decode(errors="replace")
-    except ValueError:
-        return ""
+    from oned.template import apps  # noqa: PLC0415 (--help needs no XML parser)
+
+    return apps.decoded(app, path)
 
 
 def _compose(given: Given) -> str:

@@ -1,10 +1,10 @@
 // The list of hosts, and one host with its problems and VMs.
 
-import { actionButton } from "../actions.js";
 import { h } from "../dom.js";
 import { KB, MB, bytes, count, words } from "../format.js";
 import { graphs, period } from "../graphs.js";
-import { badge, callout, card, command, empty, facts, heading, inline, link, list, listQuery, meter, named, pager, state, table } from "../widgets.js";
+import { badge, by, callout, command, facts, heading, inline, link, listCard, meter, named, paging, state } from "../widgets.js";
+import { addButton, buttonFor, deleteButton, listPage } from "./common.js";
 import { vmColumns } from "./vms.js";
 
 const cpu = (it) => it.cpu > 0 && meter(it.cpu_booked, it.cpu, `${count(it.cpu_booked / 100)} of ${count(it.cpu / 100)} cores`);
@@ -13,57 +13,53 @@ const states = (it) => [state(it), it.fence && [" ", badge("warn", words(it.fenc
 
 export const space = (freeMb, totalMb) => totalMb > 0 && meter(totalMb - freeMb, totalMb, `${bytes(freeMb * MB)} free of ${bytes(totalMb * MB)}`);
 
-export const hosts = {
-  views: (page) => ({ main: listQuery("hosts", page) }),
-  render: (page, { main }) => [
-    heading("Hosts"),
-    list(page, main, {
-      search: "Search name, ID or cluster",
-      columns: {
-        Name: (it) => named(link(`hosts/${it.id}`, it.name), `#${it.id} · cluster ${it.cluster}`),
-        State: (it) => [states(it), it.error && h("small.note", it.error)],
-        VMs: (it) => count(it.vms),
-        "CPU booked": cpu,
-        "Memory booked": memory,
-      },
-      nothing: empty("hosts", "No hosts yet", h("p", "Add a machine that has libvirt and accepts the zone's SSH key:"), command("onehost create HOSTNAME")),
-    }),
-  ],
-};
+export const hosts = listPage("hosts", {
+  title: "Hosts",
+  search: "Search name, ID or cluster",
+  columns: () => ({
+    Name: by("name", (it) => named(link(`hosts/${it.id}`, it.name), `#${it.id} · cluster ${it.cluster}`)),
+    State: by("group", (it) => [states(it), it.error && h("small.note", it.error)]),
+    VMs: by("vms", (it) => count(it.vms)),
+    "CPU booked": by("cpu_booked", cpu),
+    "Memory booked": by("memory_booked_kb", memory),
+  }),
+  buttons: () => addButton("Add host", "host-create", "hosts"),
+  advice: "Add a machine that has libvirt and accepts the zone's SSH key.",
+});
 
 export const host = {
   views: (page) => ({
     main: { view: "host", id: page.id },
     load: { view: "host-graphs", id: page.id, seconds: period(page) },
-    vms: { view: "vms", host: page.id, offset: page.offset },
+    vms: { view: "vms", host: page.id, ...paging(page) },
   }),
 
   render(page, { main, load, vms }) {
     if (!main) return null;
     const { Host, ...columns } = vmColumns(page);
     return [
-      heading(main.name, { parent: ["hosts", "Hosts"], beside: states(main) }, main.may_manage && buttons(page, main)),
+      heading(main.name, { parent: ["hosts", "Hosts"], beside: states(main) }, main.may_manage && buttons(main)),
       troubles(main),
       h("div.card", { "data-key": "facts" }, facts({
         ID: main.id, Cluster: main.cluster, Hypervisor: [main.hypervisor, main.arch].filter(Boolean).join(" · "), Processor: main.modelname,
         "CPU booked": cpu(main), "Memory booked": memory(main), Disk: space(main.disk_free_mb, main.disk_mb),
       })),
       graphs(page, load),
-      vms && card("Virtual machines", vms.total ? table(columns, vms.rows) : h("p.muted", "No VMs are on this host."), pager(page, vms.total)),
+      listCard(page, "Virtual machines", vms, columns, main.vms ? "None that you may see." : "No VMs are on this host."),
+      vms?.total > 0 && !page.account.is_admin && main.vms > vms.total && h("p.muted", `It has ${count(main.vms - vms.total)} more that you may not see.`),
     ];
   },
 };
 
-function buttons(page, it) {
-  const button = (label, action, options) => actionButton(page.live, label, it.name, { action, id: it.id }, options);
+function buttons(it) {
+  const button = buttonFor(it);
   const isOff = ["disabled", "offline"].includes(it.group);
-  const flushing = "This disables the host, and lets the scheduler move its VMs to other hosts.";
-  const fencing = "Confirm only if you know that this host is powered off. Its VMs may restart elsewhere: if it still runs, both copies write to the same disks.";
   return [
-    it.group === "error" && button("Check again", "enable"),
-    isOff ? button("Enable", "enable") : button("Disable", "disable"),
-    it.vms > 0 && it.group !== "offline" && button("Flush", "flush", { warning: flushing, isDangerous: false }),
-    (it.error || it.group === "offline") && it.fence !== "FENCED" && button("Confirm fencing", "fenced", { warning: fencing, style: "risky" }),
+    it.group === "error" && button("Check again", "host-enable"),
+    isOff ? button("Enable", "host-enable") : button("Disable", "host-disable"),
+    it.vms > 0 && it.group !== "offline" && button("Flush", "host-flush"),
+    (it.error || it.group === "offline") && it.fence !== "FENCED" && button("Confirm fencing", "host-fenced", { style: "risky" }),
+    deleteButton("host", it, "hosts"),
   ];
 }
 

@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { count, duration, words } from "../format.js";
-import { badge, empty, heading, link, meter, muted, named, table } from "../widgets.js";
+import { badge, by, empty, heading, link, meter, muted, named, table, wholeTable } from "../widgets.js";
 
 export function progress({ has_failed, percent, output, attempts, advice }) {
   if (has_failed) return h("div", badge("bad", "Failed"), " ", muted("It waits for a retry."));
@@ -17,19 +17,21 @@ export const operations = {
 
   render(page, { main }) {
     const columns = {
-      Object: (it) => (it.subject === "vm" ? named(link(`vms/${it.id}`, it.name), `VM ${it.id}`) : named(link(`images?search=${it.id}`, it.name), `Image ${it.id}`)),
-      Operation: (it) => named(words(it.kind), it.user && `by ${it.user}`),
-      Step: (it) => words(it.step),
-      Host: (it) => it.host,
-      For: (it) => duration(page.live.now() - it.since),
+      Object: by("name", (it) => named(link(`${it.subject}s/${it.id}`, it.name), `${it.subject === "vm" ? "VM" : "Image"} ${it.id}`)),
+      Operation: by("kind", (it) => named(words(it.kind), it.user && `by ${it.user}`)),
+      Step: by("step", (it) => words(it.step)),
+      Host: by("host"),
+      For: by("-since", (it) => duration(page.live.now() - it.since)),
       Progress: progress,
     };
+    const keyOf = (it) => `${it.subject} ${it.id} ${it.kind}`;
     const idle = empty("check", "Nothing is in progress", h("p", "Boots, migrations, snapshots and copies of images appear here while they run."));
     return [
       heading("Operations"),
       main && h("div.card.flush",
-        main.rows.length ? table(columns, main.rows, (it) => `${it.subject} ${it.id} ${it.kind}`) : idle,
-        main.more > 0 && h("p.hint", `${count(main.more)} more objects are busy.`)),
+        main.more > 0 && h("p.hint", `These are the objects with the lowest IDs. ${count(main.more)} more objects are busy.`),
+        // Sorting a part would pass it off as the whole.
+        !main.rows.length ? idle : main.more ? table(columns, main.rows, keyOf) : wholeTable(page, "sort", columns, main.rows, keyOf)),
     ];
   },
 };

@@ -18,16 +18,18 @@ function quota({ item, key, metric, used, limit }) {
   return h("div.tile", muted(name), h("b", amount(used)), bound);
 }
 
+export function quotaTiles(rows) {
+  const order = Object.keys(METRICS);
+  const rank = (it) => order.indexOf(it.metric) + (it.key || !order.includes(it.metric) ? 100 : 0);
+  return h("div.tiles", rows.toSorted((a, b) => rank(a) - rank(b)).map(quota));
+}
+
 export const quotas = {
   views: () => ({ main: { view: "quotas" } }),
 
-  render(page, { main }) {
-    const order = Object.keys(METRICS);
-    const rank = (it) => order.indexOf(it.metric) + (it.key || !order.includes(it.metric) ? 100 : 0);
-    return [
-      heading("Quotas", { detail: "Both your own limits and those of the group apply to what you create. Nothing is limited or counted for the user and the group oneadmin." }),
-      main?.holders.map(({ kind, name, rows }) =>
-        card(`${kind === "user" ? "User" : "Group"} ${name}`, h("div.tiles", rows.toSorted((a, b) => rank(a) - rank(b)).map(quota)))),
-    ];
-  },
+  render: (page, { main }) => [
+    heading("Quotas", { detail: "Both your own limits and those of the group apply to what you create. Nothing is limited or counted for the user and the group oneadmin." }),
+    main?.holders.map(({ kind, name, rows }) => card(`${kind === "user" ? "User" : "Group"} ${name}`, quotaTiles(rows))),
+    main?.hidden > 0 && h("p.muted", `You may not see the limits of ${count(main.hidden)} of your groups.`),
+  ],
 };

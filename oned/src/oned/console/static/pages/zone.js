@@ -1,8 +1,8 @@
 // The servers of the zone, its problems, and its elections.
 
-import { actionButton } from "../actions.js";
 import { h } from "../dom.js";
 import { count, date, duration, moment, words } from "../format.js";
+import { formButton } from "../forms.js";
 import { badge, callout, card, command, facts, heading, icon, link, mono, muted, table, toneOf } from "../widgets.js";
 
 const ROLE_TONES = { leader: "accent", solo: "accent", follower: "good", candidate: "warn", down: "bad" };
@@ -71,14 +71,13 @@ function picture(page, servers) {
 function server(page, it, leader) {
   const role = it.role === "follower" && !it.voter ? "learner" : it.role;
   const canLead = leader && role === "follower" && !it.is_cut_off;
-  const warning = "Changes pause for a moment while the leadership moves.";
   return h(`div.server.${it.role}`, { "data-name": it.name },
     h("header", icon("hosts"), h("h3", it.name), badge(ROLE_TONES[role] ?? "plain", words(role))),
     it.role === "down" ? h("p.muted", "It does not answer.") : facts({ Term: it.term, Applied: it.applied && count(it.applied), Lag: it.lag === null ? "–" : count(it.lag) }),
     Object.entries(it.floating_addresses ?? {}).map(([address, doubt]) => h("p", badge(doubt ? "bad" : "accent", ["Floating address ", mono(address)]))),
     h("footer",
       h("small", [it.version, it.is_self && "serves this page"].filter(Boolean).join(" · ")),
-      canLead && actionButton(page.live, "Make leader", it.name, { action: "transfer", id: it.id }, { warning, style: "small", isDangerous: false })));
+      canLead && formButton("Make leader", { form: "zone-transfer", id: it.id }, { subject: it.name, style: "small" })));
 }
 
 /** Only the master knows the lag of other zones. */

@@ -130,13 +130,21 @@ def forget_imported(draft: Draft, time: int, limit: int) -> int:
     return len(found)
 
 
+def months(call: Call) -> dict[int, int | None]:
+    """Return the months that have bills, each with its cut-off time if it was not over by then."""
+    imported = [int(oid or 0) for (oid,) in call.reader.rows(*_IMPORTED_MONTHS())]
+    return dict.fromkeys(imported) | {
+        it.oid: it.cutoff if it.cutoff < _start(it.oid + 1) else None
+        for it in CALCULATED.find(call.reader)
+    }
+
+
 def _showback(call: Call, flag: int, *period: int) -> Stream:
     wanted, selection = _months(*period), Selection(call, flag)
 
     def parts() -> Parts:
         calculated = {month.oid: month for month in CALCULATED.find(call.reader)}
-        imported = {int(oid or 0) for (oid,) in call.reader.rows(*_IMPORTED_MONTHS())}
-        for oid in sorted(it for it in imported | calculated.keys() if it in wanted):
+        for oid in sorted(it for it in months(call) if it in wanted):
             if oid in calculated:
                 yield from _bills(selection, calculated[oid])
             else:

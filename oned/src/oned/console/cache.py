@@ -1,0 +1,74 @@
+"""Keeps what is costly to read for all pages of a server, for as long as somebody uses them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Callable, Hashable
+from contextlib import ExitStack
+from typing import Any, TypeAlias
+
+from oned.console.changed_objects import Journal
+
+IDLE_SECONDS = 600
+"""Everything is dropped after this long without use."""
+RESULTS_MAX = 8
+
+Column: TypeAlias = Callable[[str], Any]
+"""Picks a value from an object's stored XML, to search, filter or sort by."""
+
+
+class Cache:
+    """It does not know who may see what: ask only for objects that the user's own list has."""
+
+    def __init__(self, journal: Journal) -> None:
+        self.journal = journal
+        self._columns: dict[str, dict[Column, dict[int, Any]]] = defaultdict(dict)
+        self._seen: dict[str, tuple[Hashable, int]] = {}
+        self._results: dict[Hashable, Any] = {}
+        self._following = ExitStack()
+        self._timer: asyncio.TimerHandle | None = None
+
+    def column(self, table: str, column: Column, snapshot: Hashable) -> dict[int, Any]:
+        """Return the known values by object ID. The caller adds those that it reads.
+
+        Args:
+            table: the pool.
+            column: identifies the values.
+            snapshot: changes whenever the server installs a snapshot, which the journal misses.
+        """
+        self._keep()
+        before, number = self._seen.get(table, (None, 0))
+        changed = self.journal.since(table, number) if before == snapshot else None
+        self._seen[table] = snapshot, self.journal.latest(table)
+        if changed is None:
+            self._columns.pop(table, None)
+        for values in self._columns[table].values():
+            for oid in changed or ():
+                values.pop(oid, None)
+        return self._columns[table].setdefault(column, {})
+
+    def result(self, key: Hashable) -> Any:
+        """Return what ``remember`` got for this key, or None."""
+        return self._results.get(key)
+
+    def remember(self, key: Hashable, result: object) -> None:
+        self._keep()
+        self._results[key] = result
+        if len(self._results) > RESULTS_MAX:
+            del self._results[next(iter(self._results))]
+
+    def clear(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer = None
+        self._following.close()
+        for kept in (self._columns, self._seen, self._results):
+            kept.clear()
+
+    def _keep(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+        else:
+            self._following.enter_context(self.journal.following())
+        self._timer = asyncio.get_running_loop().call_later(IDLE_SECONDS, self.clear)

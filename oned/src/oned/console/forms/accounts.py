@@ -1,0 +1,217 @@
+"""Users and groups: SSH keys, passwords, quotas, and the calculation of their cost."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from typing import ClassVar
+
+from oned.api.logins.authenticator import TooManyGuesses
+from oned.console import ssh_keys
+from oned.console.forms import plain
+from oned.console.forms.base import ApiCall, Form, Send
+from oned.console.forms.common import name_field
+from oned.console.forms.fields import Field, Option, Refused, options_of
+from oned.constants import GROUP_CREATES, GROUP_VIEWS
+from oned.model.access import acl
+from oned.model.access.callers import USERS_GROUP
+from oned.model.access.permissions import Right
+from oned.model.accounts import quotas
+from oned.model.accounts.users import CORE_DRIVER
+from oned.model.calls.failures import Failure, action_error
+from oned.resources.usage.accounting import showback
+from oned.template import Template, Vector, types
+
+_APPEND = 1
+_KEY = "SSH_PUBLIC_KEY"
+_MANAGED, _BACKUPS = "VM_MANAGE_OPERATIONS", ("backup", "restore")
+_MONTHS_OFFERED = 24
+_BASIC = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
+
+
+class SshKey(Form):
+    NAME, TITLE = "user-ssh-key", "Set SSH key"
+
+    def fields(self) -> Iterator[Field]:
+        now = self.viewer.document("one.user.info", self.id).findtext(f"TEMPLATE/{_KEY}") or ""
+        hint = "One on each line, as in ~/.ssh/id_ed25519.pub. VMs that exist keep the old ones."
+        yield Field(_KEY, "Public keys", ssh_keys.Keys(), now, hint, control="lines")
+
+    def call(self) -> ApiCall:
+        template = Template()
+        template.set(_KEY, self.values[_KEY])
+        return ApiCall("one.user.update", self.id, template.to_text(), _APPEND)
+
+
+class _WithPassword(Form):
+    REHEARSES = False
+
+    def password_fields(self, label: str) -> Iterator[Field]:
+        yield Field("PASSWORD", label, is_required=True, control="password", blames="[Pp]assword")
+        yield Field("REPEATED", "Repeat it", is_required=True, control="password")
+
+    def password(self) -> str:
+        if self.values["PASSWORD"] != self.values["REPEATED"]:
+            raise Refused("REPEATED", "The two passwords differ")
+        return self.values["PASSWORD"]
+
+
+class Password(_WithPassword):
+    NAME, TITLE = "user-password", "Change password"
+
+    def fields(self) -> Iterator[Field]:
+        driver = self.viewer.document("one.user.info", self.id).findtext("AUTH_DRIVER")
+        if driver != CORE_DRIVER:
+            raise action_error(f"This user logs in through {driver}, so the password is not here")
+        if self.id == self.viewer.uid:
+            yield Field("CURRENT", "Current password", is_required=True, control="password")
+        yield from self.password_fields("New password")
+
+    def call(self) -> ApiCall:
+        password = self.password()
+        if current := self.values.get("CURRENT"):
+            try:
+                is_right = self.viewer.has_password(current)
+            except TooManyGuesses as error:
+                raise Refused("CURRENT", str(error)) from None
+            if not is_right:
+                raise Refused("CURRENT", "This password is wrong")
+        return ApiCall("one.user.passwd", self.id, password)
+
+    def notes(self) -> list[str]:
+        is_own = self.id == self.viewer.uid
+        return ["Log in again afterwards." if is_own else "This ends the user's console logins."]
+
+
+class NewUser(_WithPassword):
+    NAME, TITLE = "user-create", "Add user"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field()
+        yield from self.password_fields("Password")
+        caller, groups = self.viewer.caller, options_of(self.viewer, "one.grouppool.info")
+        default = str(USERS_GROUP if caller.is_admin else caller.gid)
+        hint = "The members of oneadmin may do everything."
+        yield Field("GROUP", "Group", default=default, hint=hint, is_required=True, options=groups)
+
+    def call(self) -> ApiCall:
+        name, groups = self.values["NAME"], (self.number("GROUP"),)
+        return ApiCall("one.user.allocate", name, self.password(), CORE_DRIVER, groups)
+
+
+class EnableUser(Form):
+    NAME, TITLE = "user-enable", "Enable"
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.user.enable", self.id, self.NAME == EnableUser.NAME)
+
+
+class DisableUser(EnableUser):
+    NAME, TITLE = "user-disable", "Disable"
+    WARNING = "The user is logged out, and can no longer log in. Their VMs keep running."
+
+
+class NewGroup(Form):
+    NAME, TITLE = "group-create", "Add group"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field()
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.group.allocate", self.values["NAME"])
+
+    async def follow_up(self, answer: int, send: Send) -> list[str]:
+        """Give the members the rights that ``onegroup create`` gives them."""
+        kinds = sum(acl.ObjectType[name] for name in GROUP_CREATES.split("+"))
+        rule = (acl.GROUP | answer, acl.ALL | kinds, Right.CREATE, acl.ALL)
+        try:
+            await send(ApiCall("one.acl.addrule", *[f"{int(number):x}" for number in rule]))
+        except Failure as failure:
+            if "already exists" not in failure.text:
+                raise
+        await send(ApiCall("one.group.update", answer, GROUP_VIEWS, _APPEND))
+        return []
+
+
+class BackupRights(Form):
+    NAME, TITLE = "group-backups", "Set backup rights"
+
+    def _named(self) -> list[str]:
+        group = self.viewer.document("one.group.info", self.id)
+        return group.findtext(f"TEMPLATE/{_MANAGED}", "").lower().replace(",", " ").split()
+
+    def fields(self) -> Iterator[Field]:
+        label = "Members may back up and restore their VMs"
+        default = types.BOOLEAN.format(set(_BACKUPS) <= set(self._named()))
+        hint = "For those whose primary group this is. Otherwise oned.conf decides."
+        yield Field("ALLOWED", label, types.BOOLEAN, default, hint)
+
+    def call(self) -> ApiCall:
+        names, template = [it for it in self._named() if it not in _BACKUPS], Template()
+        template.set(_MANAGED, ", ".join([*names, *_BACKUPS * self.flag("ALLOWED")]))
+        return ApiCall("one.group.update", self.id, template.to_text(), _APPEND)
+
+
+class _Quota(Form):
+    """The API replaces an item as a whole, so the form has all its limits."""
+
+    NOUN: ClassVar[str]
+    SECTION: ClassVar[quotas.Section]
+    POOL: ClassVar[str]
+    TITLE = "Set quota"
+
+    def fields(self) -> Iterator[Field]:
+        holder, section = self.viewer.document(f"one.{self.NOUN}.info", self.id), self.SECTION
+        key = ""
+        if self.POOL:
+            options = options_of(self.viewer, self.POOL)
+            place = Field("ID", section.item.capitalize(), is_required=True, options=options)
+            key = self.typed.get("ID", place.preset)
+            yield place
+        items = holder.iterfind(f"{section.element}/{section.item}")
+        now = next((it for it in items if (it.findtext(section.key) or "") == key), None)
+        for name in sorted(section.limits, key=lambda it: (*_BASIC, it).index(it)):
+            limit = "" if now is None else now.findtext(name, "")
+            label = plain.quota_name(section.item, "", name)
+            yield Field(
+                name,
+                label[0].upper() + label[1:],
+                section.limits[name],
+                default="" if limit == quotas.USE_DEFAULT else limit,
+                hint="In MB, or such as 8G" if plain.is_size(name) else "",
+                section="" if self.POOL or name in _BASIC else "More limits",
+            )
+
+    def call(self) -> ApiCall:
+        template = Template()
+        unset = dict.fromkeys(self.SECTION.limits, quotas.USE_DEFAULT)
+        template.add(self.SECTION.item, Vector(unset | self.given(*self.asked)))
+        return ApiCall(f"one.{self.NOUN}.quota", self.id, template.to_text())
+
+    def notes(self) -> list[str]:
+        return [f"An empty field takes the zone's default, and {quotas.UNLIMITED} means no limit."]
+
+
+_POOLS = {"VM": "", "DATASTORE": "one.datastorepool.info", "NETWORK": "one.vnpool.info"}
+for _noun in ("user", "group"):
+    for _section in (it for it in quotas.SECTIONS if it.item in _POOLS):
+        _facts = {"NOUN": _noun, "SECTION": _section, "POOL": _POOLS[_section.item]}
+        type("Quota", (_Quota,), {"NAME": f"{_noun}-quota-{_section.item.lower()}", **_facts})
+
+
+class Calculate(Form):
+    NAME, TITLE = "cost-calculate", "Calculate"
+
+    def fields(self) -> Iterator[Field]:
+        today, done = time.gmtime(self.viewer.services.now()), showback.months(self.viewer.call())
+        last = 12 * today.tm_year + today.tm_mon - 1
+        options = [
+            Option(str(it), f"{it // 12}-{it % 12 + 1:02}", "calculated before" * (it in done))
+            for it in range(last, last - _MONTHS_OFFERED, -1)
+        ]
+        hint = "Calculating a month again applies today's default prices to it."
+        yield Field("MONTH", "Month", types.Integer(), hint=hint, is_required=True, options=options)
+
+    def call(self) -> ApiCall:
+        year, month = divmod(self.number("MONTH"), 12)
+        return ApiCall("one.vmpool.calculateshowback", *(month + 1, year) * 2)

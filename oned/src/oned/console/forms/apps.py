@@ -1,0 +1,156 @@
+"""Takes an app from a marketplace: its images first, and then a VM template that uses them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+from typing import NamedTuple
+
+from lxml import etree
+
+from oned.console.forms.base import ApiCall, Form, Send
+from oned.console.forms.common import name_field
+from oned.console.forms.fields import Field, Refused
+from oned.console.forms.images import datastore_field
+from oned.console.viewer import catch_up
+from oned.errors import TemplateError
+from oned.model.calls import access
+from oned.model.calls.failures import Failure, action_error
+from oned.model.common.lists import ALL, FROM_START, TO_END
+from oned.model.pools import objects
+from oned.model.pools.objects import Kind
+from oned.model.tables.levels import Level
+from oned.resources.images.model import Image
+from oned.resources.markets.model import App, AppState, AppType
+from oned.resources.templates.vm_templates import VmTemplate
+from oned.template import Template, apps
+
+
+class _Content(NamedTuple):
+    """The image apps by name, the disks that name them, and the VM template if there is one."""
+
+    parts: dict[str, etree._Element]
+    disks: list[dict[str, str]]
+    template: Template | None
+    has_files: bool
+
+
+class Import(Form):
+    NAME, TITLE = "app-import", "Import app"
+
+    @cached_property
+    def _app(self) -> etree._Element:
+        return self._ready_app(self.id)
+
+    def _ready_app(self, oid: int) -> etree._Element:
+        app = self.viewer.document("one.marketapp.info", oid)
+        if (state := AppState(int(app.findtext("STATE", "")))) != AppState.READY:
+            raise action_error(f"The app {app.findtext('NAME')} is not ready: {state.name.lower()}")
+        return app
+
+    @cached_property
+    def _content(self) -> _Content:
+        app, kind = self._app, int(self._app.findtext("TYPE", ""))
+        try:
+            if kind == AppType.IMAGE:
+                parts, disks = {"": app}, [{"APP": "", apps.POSITION: "0"}]
+                path = "TEMPLATE/VMTEMPLATE64"
+                template = apps.parsed(app, path) if app.findtext(path) else None
+            elif kind == AppType.VMTEMPLATE:
+                disks, template = apps.disks(app), apps.parsed(app, "APPTEMPLATE64")
+                parts = {it.get("APP", ""): self._part(it.get("APP", "")) for it in disks}
+            else:
+                raise action_error("Only images and VM templates can be imported")
+            has_files = any(apps.is_file(apps.image_template(it, "")) for it in parts.values())
+        except TemplateError as error:
+            raise action_error(str(error)) from None
+        return _Content(parts, disks, template, has_files)
+
+    def _part(self, name: str) -> etree._Element:
+        """Another owner's app of that name could be any disk, so it never counts."""
+        owner = int(self._app.findtext("UID", ""))
+        if (oid := objects.named(self.viewer.call().reader, App.KIND, name, owner)) is None:
+            raise action_error(f"The marketplace lacks {name}, which is a disk of this app")
+        return self._ready_app(oid)
+
+    def fields(self) -> Iterator[Field]:
+        content = self._content
+        yield name_field(self._app.findtext("NAME", ""))
+        if content.parts:
+            yield datastore_field(self.viewer)
+        if content.has_files:
+            yield datastore_field(self.viewer, for_files=True)
+
+    def notes(self) -> list[str]:
+        count = len(self._content.parts)
+        made = [] if not count else ["an image"] if count == 1 else [f"{count} images"]
+        made += ["a VM template"] * (self._content.template is not None)
+        return [f"This creates {' and '.join(made)} of your own."]
+
+    def _images(self) -> dict[str, Template]:
+        name = self.values["NAME"]
+        return {
+            called: apps.image_template(part, f"{name}-disk-{at}" if called else name)
+            for at, (called, part) in enumerate(self._content.parts.items())
+        }
+
+    def _allocation(self, image: Template) -> ApiCall:
+        datastore = self.number("FILE_DATASTORE" if apps.is_file(image) else "DATASTORE_ID")
+        return ApiCall("one.image.allocate", image.to_text(), datastore)
+
+    def _own(self, kind: Kind, name: str) -> int | None:
+        return objects.named(self.viewer.call().reader, kind, name, self.viewer.uid)
+
+    def call(self) -> ApiCall:
+        """Check what the later calls need too, so that an import does not stop halfway."""
+        images = list(self._images().values())
+        wanted = [(Image.KIND, it.get("NAME")) for it in images]
+        if self._content.template is not None:
+            call = self.viewer.call()
+            # Below this level, the leader does not check restricted attributes by their author.
+            call.require(Level.SAFEGUARDS, "Importing an app's template in the console")
+            call.authorize(access.create(VmTemplate.KIND))
+            wanted.append((VmTemplate.KIND, self.values["NAME"]))
+        for kind, name in wanted:
+            if self._own(kind, name) is not None:
+                raise Refused(
+                    "NAME", f"You already have the {kind.root.lower().removeprefix('vm')} {name}"
+                )
+        return self._allocation(images[0]) if images else self._template_call({})[0]
+
+    def _template_call(self, ids: dict[str, int]) -> tuple[ApiCall, list[str]]:
+        assert self._content.template is not None
+        template, images = self._content.template.copy(), self._images()
+        for disk in self._content.disks:
+            called = disk.get("APP", "")
+            apps.attach(template, ids[called], images[called], disk)
+        template.set("NAME", self.values["NAME"])
+        notes = apps.drop_unusable_groups(template, self._usable_groups)
+        return ApiCall("one.template.allocate", template.to_text(), self.id), notes
+
+    def _usable_groups(self) -> set[str]:
+        chosen = self.viewer.read("one.secgrouppool.info", ALL, FROM_START, TO_END).chosen
+        return {str(oid) for (oid,) in self.viewer.call().reader.rows(*chosen.ids())}
+
+    async def follow_up(self, answer: int, send: Send) -> list[str]:
+        async def ensure(kind: Kind, name: str, call: ApiCall) -> int:
+            """The name was free before, so an object of that name is from an earlier attempt."""
+            try:
+                return await send(call)
+            except Failure:
+                await catch_up(self.viewer.api)
+                if (oid := self._own(kind, name)) is None:
+                    raise
+                return oid
+
+        ids: dict[str, int] = {}
+        for called, image in self._images().items():
+            name, call = image.get("NAME"), self._allocation(image)
+            ids[called] = await ensure(Image.KIND, name, call) if ids else answer
+        self.page = f"images/{answer}"
+        if self._content.template is None:
+            return []
+        call, notes = self._template_call(ids)
+        oid = await ensure(VmTemplate.KIND, self.values["NAME"], call) if ids else answer
+        self.page = f"templates/{oid}"
+        return notes

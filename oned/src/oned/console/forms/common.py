@@ -1,0 +1,85 @@
+"""Renaming, sharing and deleting, which work alike for many kinds of objects."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import ClassVar
+
+from lxml import etree
+
+from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.fields import Field, Option
+from oned.console.views.objects import sharing
+
+_UNCHANGED = -1
+
+
+def name_field(default: str = "") -> Field:
+    return Field("NAME", "Name", default=default, is_required=True)
+
+
+class _OfObject(Form):
+    NOUN: ClassVar[str]
+
+    def shown(self) -> etree._Element:
+        if self.NOUN == "secgroup":
+            return self.viewer.security_group(self.id)
+        if self.NOUN == "vn":
+            return self.viewer.network(self.id)
+        return self.viewer.document(f"one.{self.NOUN}.info", self.id)
+
+
+class _Rename(_OfObject):
+    TITLE = "Rename"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field(self.shown().findtext("NAME", ""))
+
+    def call(self) -> ApiCall:
+        return ApiCall(f"one.{self.NOUN}.rename", self.id, self.values["NAME"])
+
+
+class _Share(_OfObject):
+    TITLE = "Share"
+
+    def fields(self) -> Iterator[Field]:
+        now = sharing(self.shown())
+        options = [
+            Option("nobody", "Nobody else"),
+            Option("group", f"The group {now['group_name']}"),
+            Option("everybody", "Everybody"),
+        ]
+        hint = "ACL rules may allow others too."
+        label, default = "Who may use it", now["shared_with"]
+        yield Field("USERS", label, default=default, hint=hint, is_required=True, options=options)
+
+    def call(self) -> ApiCall:
+        users = self.values["USERS"]
+        group, others = int(users in {"group", "everybody"}), int(users == "everybody")
+        rest = (_UNCHANGED, _UNCHANGED)
+        bits = (_UNCHANGED, *rest, group, *rest, others, *rest)
+        return ApiCall(f"one.{self.NOUN}.chmod", self.id, *bits)
+
+
+class _Delete(_OfObject):
+    TITLE = "Delete"
+
+    def call(self) -> ApiCall:
+        return ApiCall(f"one.{self.NOUN}.delete", self.id)
+
+
+_DELETING = {
+    "image": "This deletes it and its data for good.",
+    "template": "This deletes the template for good. Its images and VMs stay.",
+    "vn": "This deletes the network for good.",
+    "secgroup": "This deletes the security group and its rules for good.",
+    "host": "This removes the host from the zone. The machine itself is not changed.",
+    "user": "This deletes the user for good. Their VMs and images stay.",
+    "group": "This deletes the group for good.",
+}
+
+for _noun, _warning in _DELETING.items():
+    type("Delete", (_Delete,), {"NAME": f"{_noun}-delete", "NOUN": _noun, "WARNING": _warning})
+for _noun in ("image", "template", "vn", "secgroup"):
+    type("Rename", (_Rename,), {"NAME": f"{_noun}-rename", "NOUN": _noun})
+    type("Share", (_Share,), {"NAME": f"{_noun}-share", "NOUN": _noun})

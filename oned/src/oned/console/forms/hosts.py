@@ -1,0 +1,93 @@
+"""Adding hosts and taking them out of service; moving the zone's leadership."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.console.forms import plain
+from oned.console.forms.base import ApiCall, Form, Send
+from oned.console.forms.fields import Field, options_of
+from oned.model.calls.failures import Code, Failure
+from oned.resources.hosts.model import DRIVERS
+from oned.template import types
+
+_ENABLE, _DISABLE = 0, 1
+_REFUSALS_SHOWN = 5
+
+
+class NewHost(Form):
+    NAME, TITLE = "host-create", "Add host"
+
+    def fields(self) -> Iterator[Field]:
+        hint = "A name or address at which the machine has libvirt and accepts the zone's SSH key."
+        yield Field("NAME", "Name", hint=hint, is_required=True)
+        hint = "qemu works without hardware virtualization, and dummy only simulates a host."
+        yield Field("DRIVER", "Hypervisor", types.Choice(*DRIVERS), hint=hint, is_required=True)
+        yield cluster_field(self)
+
+    def call(self) -> ApiCall:
+        name, driver = self.values["NAME"], self.values["DRIVER"]
+        return ApiCall("one.host.allocate", name, driver, driver, self.number("CLUSTER"))
+
+
+def cluster_field(form: Form) -> Field:
+    """Without an answer, the API takes the default cluster, which needs no right on it."""
+    options, is_admin = options_of(form.viewer, "one.clusterpool.info"), form.viewer.caller.is_admin
+    return Field(
+        "CLUSTER", "Cluster", default="0" * is_admin, is_required=is_admin, options=options
+    )
+
+
+class Enable(Form):
+    NAME, TITLE = "host-enable", "Enable"
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.host.status", self.id, _ENABLE)
+
+
+class Disable(Form):
+    NAME, TITLE = "host-disable", "Disable"
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.host.status", self.id, _DISABLE)
+
+
+class Flush(Disable):
+    NAME, TITLE = "host-flush", "Flush"
+    WARNING = "This disables the host, and lets the scheduler move its VMs to other hosts."
+
+    async def follow_up(self, answer: int, send: Send) -> list[str]:
+        refusals = []
+        for found in self.viewer.document("one.host.info", answer).findall("VMS/ID"):
+            try:
+                await send(ApiCall("one.vm.action", "resched", int(found.text or 0)))
+            except Failure as failure:
+                if failure.code in {Code.INTERNAL, Code.AUTHENTICATION}:
+                    raise
+                refusals.append(f"VM {found.text} stays. {plain.words(failure.text)}")
+        if more := refusals[_REFUSALS_SHOWN:]:
+            refusals[_REFUSALS_SHOWN:] = [f"{len(more)} more VMs stay."]
+        return refusals
+
+
+class Fenced(Form):
+    NAME, TITLE = "host-fenced", "Confirm fencing"
+    WARNING = (
+        "Confirm only if you know that this host is powered off. Its VMs may restart elsewhere: if"
+        " it still runs, both copies write to the same disks."
+    )
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.host.fenced", self.id)
+
+
+class Transfer(Form):
+    """``id`` is a server."""
+
+    NAME, TITLE, REHEARSES = "zone-transfer", "Make leader", False
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.zone.transferleader", self.viewer.services.zone_id, self.id)
+
+    def notes(self) -> list[str]:
+        return ["Changes pause for a moment while the leadership moves."]

@@ -1,0 +1,123 @@
+"""New images from a file or a URL, changes to an image, and new templates from backups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from lxml import etree
+
+from oned.console.forms import plain
+from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.common import name_field
+from oned.console.forms.fields import Field, Option, options_of
+from oned.console.viewer import Viewer
+from oned.resources import datastores
+from oned.resources.images import attributes, uploads
+from oned.template import types
+
+_TYPES = [
+    Option("OS", "Operating system disk"),
+    Option("CDROM", "CD-ROM", "ISO"),
+    Option("DATABLOCK", "Data disk"),
+    Option("CONTEXT", "Context file"),
+    Option("KERNEL", "Kernel"),
+    Option("RAMDISK", "Initial RAM disk"),
+]
+_FILES = ("CONTEXT", "KERNEL", "RAMDISK")
+_SHA256 = attributes.CHECKSUMS["SHA256"]
+_URL = types.Pattern(r"https?://\S+", "an address that begins with http:// or https://")
+
+
+def _free(store: etree._Element) -> str:
+    is_measured = store.findtext("TOTAL_MB") != "0"
+    return f"{plain.size(int(store.findtext('FREE_MB') or 0))} free" if is_measured else ""
+
+
+def datastore_field(viewer: Viewer, *, for_files: bool = False) -> Field:
+    """Ask for an image or file datastore. The default is one that has reported its space."""
+    wanted = str(int(datastores.Type.FILE_DS if for_files else datastores.Type.IMAGE_DS))
+    options = options_of(
+        viewer,
+        "one.datastorepool.info",
+        keep=lambda it: it.findtext("TYPE") == wanted,
+        detail=_free,
+    )
+    return Field(
+        "FILE_DATASTORE" if for_files else "DATASTORE_ID",
+        "File datastore" if for_files else "Datastore",
+        default=next((it.value for it in options if it.detail), ""),
+        is_required=True,
+        options=options,
+        blames=r"in DATASTORE|space in datastore|[Dd]atastore \d|DATASTORE \[",
+    )
+
+
+class _NewImage(Form):
+    def fields(self) -> Iterator[Field]:
+        yield name_field()
+        yield Field("TYPE", "Type", is_required=True, options=_TYPES)
+        yield datastore_field(self.viewer, for_files=self.typed.get("TYPE") in _FILES)
+
+    def call(self) -> ApiCall:
+        names = [name for name in self.asked if "DATASTORE" not in name]
+        datastore = max(self.number("DATASTORE_ID"), self.number("FILE_DATASTORE"))
+        return ApiCall("one.image.allocate", self.template(*names).to_text(), datastore)
+
+
+class Upload(_NewImage):
+    """The page describes the file, and sends it to ``/console/upload/ID`` afterwards."""
+
+    NAME, TITLE = "image-upload", "Upload"
+
+    def fields(self) -> Iterator[Field]:
+        yield from super().fields()
+        yield Field("PATH", "The file's name", control="hidden")
+        yield Field(attributes.UPLOAD, "The file's size", attributes.UPLOAD_BYTES, control="hidden")
+        # The page computes it at the submit, so that a refusal need not wait for that.
+        yield Field("SHA256", "The file's checksum", _SHA256, "0" * 64, control="hidden")
+
+    def notes(self) -> list[str]:
+        minutes = uploads.IDLE_SECONDS // 60
+        return [f"Keep this tab open. An upload is given up after {minutes} minutes without data."]
+
+
+class Download(_NewImage):
+    NAME, TITLE = "image-download", "Download"
+
+    def fields(self) -> Iterator[Field]:
+        hint = "The datastore's host downloads it, and converts it if needed."
+        yield Field("PATH", "URL", _URL, hint=hint, is_required=True, blames="Image SIZE on host")
+        yield from super().fields()
+        yield Field("SHA256", "SHA-256 checksum", _SHA256, hint="Optional.")
+
+
+class Persistence(Form):
+    NAME, TITLE = "image-persistent", "Set persistence"
+
+    def fields(self) -> Iterator[Field]:
+        is_on = self.viewer.document("one.image.info", self.id).findtext("PERSISTENT") == "1"
+        hint = "One VM at a time may use it, and what that VM writes stays in the image."
+        yield Field("PERSISTENT", "Persistent", types.BOOLEAN, types.BOOLEAN.format(is_on), hint)
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.image.persistent", self.id, self.flag("PERSISTENT"))
+
+
+class Restore(Form):
+    """``item`` is an increment, or -1 for the last."""
+
+    NAME, TITLE = "image-restore", "Restore as template"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field()
+        yield datastore_field(self.viewer)
+        hint = "Needed while the VM that was backed up still has its own."
+        yield Field("NO_IP", "Use new addresses", types.BOOLEAN, "YES", hint)
+
+    def call(self) -> ApiCall:
+        options = self.template("NAME", "NO_IP")
+        options.set("INCREMENT_ID", str(self.item))
+        return ApiCall("one.image.restore", self.id, self.number("DATASTORE_ID"), options.to_text())
+
+    def notes(self) -> list[str]:
+        return ["This creates images and a template for a new VM. No existing VM changes."]

@@ -1,0 +1,66 @@
+"""VM templates: a new one from a few answers, and any change to one as text."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.common import name_field
+from oned.console.forms.fields import Field, options_of
+from oned.console.views.objects import template_of
+from oned.resources.images import Type
+from oned.resources.vms.attributes import SINGLES
+from oned.template import Vector, types
+
+_REPLACE = 0
+_DISKS = {str(int(it)) for it in (Type.OS, Type.CDROM, Type.DATABLOCK)}
+_CONTEXT = Vector({"NETWORK": "YES", "SSH_PUBLIC_KEY": "$USER[SSH_PUBLIC_KEY]"})
+
+
+class NewTemplate(Form):
+    NAME, TITLE = "template-create", "Add template"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field()
+        yield Field("DESCRIPTION", "Description")
+        yield Field("VCPU", "Virtual CPUs", SINGLES["VCPU"], "1", is_required=True)
+        yield Field("CPU", "CPU share", SINGLES["CPU"], hint="Empty: a core for each.")
+        yield Field("MEMORY", "Memory", SINGLES["MEMORY"], "1024", is_required=True)
+        viewer = self.viewer
+        disks = options_of(
+            viewer, "one.imagepool.info", keep=lambda it: it.findtext("TYPE") in _DISKS
+        )
+        yield Field("IMAGE_ID", "Image", options=disks)
+        yield Field("NETWORK_ID", "Network", options=options_of(viewer, "one.vnpool.info"))
+        yield Field("GRAPHICS", "Screen (VNC)", types.BOOLEAN, "YES")
+
+    def call(self) -> ApiCall:
+        template = self.template("NAME", "DESCRIPTION", "VCPU", "MEMORY")
+        template.set("CPU", self.values["CPU"] or self.values["VCPU"])
+        for name, item in (("DISK", "IMAGE_ID"), ("NIC", "NETWORK_ID")):
+            if self.values[item]:
+                template.add(name, Vector({item: str(self.number(item))}))
+        if self.flag("GRAPHICS"):
+            template.add("GRAPHICS", Vector({"TYPE": "VNC"}))
+        template.add("CONTEXT", _CONTEXT)
+        return ApiCall("one.template.allocate", template.to_text())
+
+
+class EditTemplate(Form):
+    NAME, TITLE = "template-edit", "Save template"
+
+    def fields(self) -> Iterator[Field]:
+        text = template_of(self.viewer.document("one.template.info", self.id)).to_text()
+        hint = "VMs that exist do not change."
+        yield Field(
+            "TEXT",
+            "Attributes",
+            default=text,
+            hint=hint,
+            is_required=True,
+            control="lines",
+            blames=".",
+        )
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.template.update", self.id, self.values["TEXT"], _REPLACE)

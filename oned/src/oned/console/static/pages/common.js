@@ -1,0 +1,45 @@
+// What the pages of most kinds of objects have in common.
+
+import { h } from "../dom.js";
+import { duration } from "../format.js";
+import { formButton } from "../forms.js";
+import { by, callout, empty, heading, link, list, listQuery, named } from "../widgets.js";
+
+export const go = (path) => (location.hash = `#/${path}`);
+
+/** The first columns of a list. `path` leads to the objects' own pages. */
+export const nameColumn = (path) => by("name", (it) => named(link(`${path}/${it.id}`, it.name), `#${it.id}`));
+export const ownerColumn = by("owner", (it) => h("bdi", it.owner));
+
+export const ageColumn = (page) => by("-created", (it) => duration(page.live.now() - it.created));
+
+/** A button for a form that creates an object, and then opens its page. */
+export const addButton = (label, form, path, style = "primary") => formButton(label, { form }, { style, done: ({ id }) => go(`${path}/${id}`) });
+
+/** `buttons()` are for those who may create such objects, and `advice` is shown while there are none. */
+export const listPage = (view, { title, noun = title.toLowerCase(), search = "Search name, ID or owner", columns, buttons, advice }) => ({
+  views: (page) => ({ main: listQuery(view, page) }),
+  render: (page, { main }) => [
+    heading(title, {}, page.account.may_create.includes(view) && buttons?.()),
+    list(page, main, { search, columns: columns(page), nothing: empty(view, `No ${noun} yet`, h("p", advice)) }),
+  ],
+});
+
+export const deleteButton = (noun, it, parent) =>
+  formButton("Delete", { form: `${noun}-delete`, id: it.id }, { subject: it.name, style: "risky", done: () => go(parent) });
+
+/** Makes the buttons for the forms of one object. */
+export const buttonFor = (it) => (label, form, { item, ...options } = {}) => formButton(label, { form, id: it.id, item }, { subject: it.name, ...options });
+
+export const ownerButtons = (noun, it, parent) =>
+  [buttonFor(it)("Rename", `${noun}-rename`), buttonFor(it)("Share", `${noun}-share`), deleteButton(noun, it, parent)];
+
+export const ownerFacts = (it) => ({
+  ID: it.id, Owner: it.owner, Group: it.group_name,
+  "Shared with": { everybody: "Everybody", group: "Its group" }[it.shared_with],
+  Lock: it.lock && "Locked",
+});
+
+export const factsCard = (...content) => h("div.card", { "data-key": "facts" }, content);
+
+export const trouble = (tone, title, text) => text && callout(tone, title, h("p.text", text));

@@ -1,0 +1,54 @@
+// The list of networks, and one network with its ranges and leases.
+
+import { h } from "../dom.js";
+import { count } from "../format.js";
+import { by, card, facts, heading, link, listCard, meter, mono, muted, paging, wholeTable } from "../widgets.js";
+import { addButton, buttonFor, factsCard, listPage, nameColumn, ownerButtons, ownerColumn, ownerFacts } from "./common.js";
+
+const leases = by("used", (it) => meter(it.used, it.size, `${count(it.used)} of ${count(it.size)} leased`));
+const first = by("first", (it) => it.first && mono(it.first));
+
+export const networks = listPage("networks", {
+  title: "Networks",
+  columns: () => ({
+    Name: nameColumn("networks"),
+    Owner: ownerColumn,
+    "First address": first,
+    Driver: by("driver", (it) => [it.driver, it.vlan && muted(` · VLAN ${it.vlan}`)]),
+    Bridge: by("bridge", (it) => it.bridge && mono(it.bridge)),
+    Leases: leases,
+  }),
+  buttons: () => addButton("Add network", "vn-create", "networks"),
+  advice: "A network gives VMs their addresses. None is shared with you.",
+});
+
+function holder({ vm, network: reservation, router }) {
+  if (vm !== null) return vm < 0 ? "On hold" : link(`vms/${vm}`, `VM ${vm}`);
+  return reservation !== null ? link(`networks/${reservation}`, `Reservation ${reservation}`) : router !== null && `Router ${router}`;
+}
+
+export const network = {
+  views: (page) => ({ main: { view: "network", id: page.id, ...paging(page) } }),
+
+  render(page, { main }) {
+    if (!main) return null;
+    const button = buttonFor(main);
+    const remove = (it) => button("Remove", "vn-remove-range", { item: it.id, style: "small.risky", label: `Remove the range from ${it.first}` });
+    const ranges = { "First address": first, Type: by("type"), Leases: leases, ...(main.may_manage && { Actions: remove }) };
+    const columns = { Address: by("address", (it) => mono(it.address || it.mac)), MAC: by("mac", (it) => mono(it.mac)), Holder: by("holder", holder) };
+    const groups = main.security_groups.map((id, index) => [index > 0 && ", ", link(`secgroups/${id}`, `#${id}`)]);
+    const others = main.used - main.total;
+    return [
+      heading(main.name, { parent: ["networks", "Networks"] }, main.may_manage && [button("Edit", "vn-edit"), ownerButtons("vn", main, "networks")]),
+      factsCard(facts({
+        ...ownerFacts(main), Driver: main.driver, Bridge: main.bridge, VLAN: main.vlan, Gateway: main.gateway, DNS: main.dns,
+        "Security groups": groups.length > 0 && (main.is_filtered ? groups : "Not enforced by this driver"),
+      })),
+      card("Address ranges",
+        main.may_manage && button("Add range", "vn-add-range", { style: "small.corner" }),
+        main.ranges.length ? wholeTable(page, "ranges", ranges, main.ranges) : h("p.muted", "None, so no VM can join this network.")),
+      listCard(page, "Leases", main, columns, others > 0 ? "None that you may see." : "None.", (it) => `${it.mac} ${it.vm}`),
+      others > 0 && main.total > 0 && h("p.muted", `It has ${count(others)} more that you may not see.`),
+    ];
+  },
+};

@@ -1,0 +1,86 @@
+"""The cost of the VMs that the user may see, by month (showback)."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from decimal import Decimal
+from operator import attrgetter
+from typing import Any, NamedTuple
+
+from oned.console.cache import IDLE_SECONDS
+from oned.console.selection import sort_key
+from oned.console.viewer import parse
+from oned.console.views.base import Json, View
+from oned.model.calls.failures import wrong_parameter
+from oned.model.common import lists
+from oned.resources.usage.accounting import showback
+from oned.transactions.fair_scheduling import pause
+
+_AMOUNTS = {
+    "hours": "HOURS",
+    "cpu": "CPU_COST",
+    "memory": "MEMORY_COST",
+    "disk": "DISK_COST",
+    "cost": "TOTAL_COST",
+}
+
+
+class _Bill(NamedTuple):
+    """The fields are what the list can be sorted by, and its ``row``."""
+
+    name: Any
+    owner: Any
+    hours: float
+    cpu: float
+    memory: float
+    disk: float
+    cost: float
+    row: Json
+
+
+class CostView(View):
+    """``id`` is a month, counted from January of the year 0; -1 is the latest that has bills."""
+
+    def stamp(self) -> Hashable:
+        return self.viewer.versions(showback.CALCULATED.name, showback.IMPORTED.name)
+
+    async def read(self) -> Json:
+        query, months = self.query, showback.months(self.viewer.call())
+        month = query.id if query.id in months else max(months, default=None)
+        sort = query.sort or "-cost"
+        if (field := sort.removeprefix("-")) not in _Bill._fields[:-1]:
+            raise wrong_parameter(f'This list cannot be sorted by "{field}"')
+        bills, sums = await self._bills(month) if month is not None else ([], {})
+        ordered = sorted(bills, key=attrgetter(field), reverse=sort.startswith("-"))
+        return {
+            "months": sorted(months, reverse=True),
+            "month": month,
+            "until": month and months[month],
+            "sums": sums,
+            "total": len(bills),
+            "rows": [it.row for it in ordered[query.offset : query.offset + query.limit]],
+        }
+
+    async def _bills(self, month: int) -> tuple[list[_Bill], Json]:
+        """The API works them out from all records of the month, so they are kept for a while."""
+        viewer, cache = self.viewer, self.shared.cache
+        visible = viewer.caller.is_admin or viewer.versions("vm_pool")
+        key = "bills", month, self.stamp(), viewer.rights(), visible, viewer.every(IDLE_SECONDS)
+        if (found := cache.result(key)) is None:
+            cache.remember(key, found := await self._read_bills(month))
+        return found  # type: ignore[no-any-return]
+
+    async def _read_bills(self, month: int) -> tuple[list[_Bill], Json]:
+        period = (month % 12 + 1, month // 12) * 2
+        bills, sums = [], dict.fromkeys(_AMOUNTS, Decimal())
+        for part in self.viewer.read("one.vmpool.showback", lists.ALL, *period).parts():
+            for element in parse(f"<BILLS>{part}</BILLS>"):
+                bill = {each.tag: each.text or "" for each in element}
+                amounts = {name: Decimal(bill.get(tag) or 0) for name, tag in _AMOUNTS.items()}
+                sums = {name: sums[name] + amount for name, amount in amounts.items()}
+                shown = {name: float(amount) for name, amount in amounts.items()}
+                name, owner = bill.get("VMNAME", ""), bill.get("UNAME", "")
+                row = {"id": int(bill["VMID"]), "name": name, "owner": owner, **shown}
+                bills.append(_Bill(sort_key(name), sort_key(owner), **shown, row=row))
+            await pause()
+        return bills, {name: float(amount) for name, amount in sums.items()}

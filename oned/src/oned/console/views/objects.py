@@ -1,0 +1,139 @@
+"""The views of one image, datastore, marketplace app, security group or VM template."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import ClassVar
+
+from lxml import etree
+
+from oned.console.forms import plain
+from oned.console.views import summaries
+from oned.console.views.base import Json, View, numbers, texts
+from oned.model.access.permissions import Right
+from oned.model.calls import access
+from oned.model.calls.failures import not_found
+from oned.model.pools import objects
+from oned.model.pools.objects import Kind
+from oned.model.tables import orders
+from oned.resources.datastores.model import Datastore
+from oned.resources.images import uploads
+from oned.resources.images.model import Image
+from oned.resources.markets.model import App
+from oned.resources.secgroups.model import MEMBERS, SecurityGroup
+from oned.resources.templates.vm_templates import VmTemplate
+from oned.template import Template
+
+
+class ObjectView(View):
+    """Adds ``may_manage``, which says whether to show the buttons that change the object."""
+
+    KIND: ClassVar[Kind]
+    RIGHT: ClassVar[Right] = Right.MANAGE
+    JOINED: ClassVar[tuple[str, ...]] = ()
+
+    def stamp(self) -> Hashable:
+        changed = self.shared.journal.of(self.KIND.table, self.query.id)
+        return changed, self.viewer.versions(*self.JOINED)
+
+    async def read(self) -> Json:
+        shown, call = await self.details(), self.viewer.call()
+        if (found := objects.read_body(call.reader, self.KIND, shown["id"])) is None:
+            raise not_found(self.KIND.word, shown["id"])
+        needed = access.needs(self.RIGHT, found[0], self.KIND, lock=False)
+        return shown | {"may_manage": not access.refusal(call.caller, needed, call.rules)}
+
+    async def details(self) -> Json:
+        raise NotImplementedError
+
+
+def sharing(element: etree._Element) -> Json:
+    """Who besides the owner may use an object, and whether it is locked."""
+    used = texts(element, everybody="PERMISSIONS/OTHER_U", group="PERMISSIONS/GROUP_U")
+    shared = next((name for name, bit in used.items() if bit == "1"), "nobody")
+    return texts(element, group_name="GNAME", lock="LOCK/LOCKED") | {"shared_with": shared}
+
+
+def template_of(element: etree._Element) -> Template:
+    """Read the TEMPLATE of an object as the API has shown it."""
+    return Template.parse(etree.tostring(element.findall("TEMPLATE")[0], encoding="unicode"))
+
+
+class ImageView(ObjectView):
+    """Also of a backup."""
+
+    KIND, JOINED = Image.KIND, ("object_references", orders.TABLE)
+
+    async def details(self) -> Json:
+        image, call = self.viewer.document("one.image.info", self.query.id), self.viewer.call()
+        return summaries.image_row(image) | {
+            **sharing(image),
+            **texts(image, format="FORMAT", path="PATH", app="TEMPLATE/FROM_APP_NAME"),
+            **texts(image, description="TEMPLATE/DESCRIPTION", warning="TEMPLATE/WARNING"),
+            "error": (error := image.findtext("TEMPLATE/ERROR")) and plain.words(error),
+            "awaits_upload": bool(uploads.waiting_order(call, call.load(Image, self.query.id))),
+            "snapshots": [
+                numbers(it, id="ID", time="DATE", size_mb="SIZE") | texts(it, name="NAME")
+                for it in image.iterfind("SNAPSHOTS/SNAPSHOT")
+            ],
+            "chain": [
+                numbers(it, id="ID", time="DATE", size_mb="SIZE") | texts(it, type="TYPE")
+                for it in image.iterfind("BACKUP_INCREMENTS/INCREMENT")
+            ],
+        }
+
+
+class DatastoreView(ObjectView):
+    KIND, JOINED = Datastore.KIND, ("image_pool",)
+
+    async def details(self) -> Json:
+        store = self.viewer.document("one.datastore.info", self.query.id)
+        return summaries.datastore_row(store) | sharing(store) | texts(store, backend="DS_MAD")
+
+
+class AppView(ObjectView):
+    KIND = App.KIND
+
+    async def details(self) -> Json:
+        app = self.viewer.document("one.marketapp.info", self.query.id)
+        return summaries.app_row(app) | texts(
+            app,
+            description="DESCRIPTION",
+            format="FORMAT",
+            publisher="TEMPLATE/PUBLISHER",
+            architecture="TEMPLATE/ARCHITECTURE",
+            tags="TEMPLATE/TAGS",
+            error="TEMPLATE/ERROR",
+        )
+
+
+class SecurityGroupView(ObjectView):
+    KIND, JOINED = SecurityGroup.KIND, (MEMBERS.name,)
+
+    async def details(self) -> Json:
+        group = self.viewer.security_group(self.query.id)
+        is_used = MEMBERS.find(self.viewer.call().reader, group_id=self.query.id, limit=1)
+        rules = [summaries.rule_row(it) for it in template_of(group).vectors("RULE")]
+        return (
+            summaries.secgroup_row(group)
+            | sharing(group)
+            | {
+                "is_used": bool(is_used),
+                "rules": rules,
+            }
+        )
+
+
+class VmTemplateView(ObjectView):
+    KIND = VmTemplate.KIND
+
+    async def details(self) -> Json:
+        found = self.viewer.document("one.template.info", self.query.id)
+        return (
+            summaries.template_row(found)
+            | sharing(found)
+            | {
+                "is_router": found.findtext("TEMPLATE/VROUTER", "").upper() == "YES",
+                "text": template_of(found).to_text(),
+            }
+        )

@@ -1,0 +1,97 @@
+"""Builds the templates that an export of a marketplace app creates, for CLI and console alike."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Callable, Collection
+from typing import TYPE_CHECKING
+
+from oned.errors import TemplateError
+from oned.template.attributes import Vector
+from oned.template.model import Template
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+NAMING_IMAGE = ("IMAGE", "IMAGE_ID", "IMAGE_UID", "IMAGE_UNAME")
+POSITION = "POSITION"
+"""In the DISK of an app: its place among all disks, which include volatile ones."""
+
+_OF_OS = {"KERNEL": "KERNEL_DS", "RAMDISK": "INITRD_DS"}
+_FILE_TYPES = (*_OF_OS, "CONTEXT")
+_GROUPS = "SECURITY_GROUPS"
+_OF_APP = ("NAME", "APP", POSITION, *NAMING_IMAGE)
+
+
+def decoded(app: _Element, path: str) -> str:
+    """A template that an app has in base64; empty if it has none or a damaged one."""
+    try:
+        return base64.b64decode(app.findtext(path) or "").decode(errors="replace")
+    except ValueError:
+        return ""
+
+
+def parsed(app: _Element, path: str) -> Template:
+    """Like ``decoded``, and parse it or raise ``TemplateError``."""
+    try:
+        return Template.parse(decoded(app, path))
+    except TemplateError as error:
+        called = path.rpartition("/")[2]
+        raise TemplateError(
+            f"{called} of app {app.findtext('ID')} is no template: {error}"
+        ) from None
+
+
+def disks(app: _Element) -> list[dict[str, str]]:
+    """The disks of a VM template app. APP names an image app of the same owner."""
+    return [{str(it.tag): it.text or "" for it in each} for each in app.iterfind("TEMPLATE/DISK")]
+
+
+def image_template(app: _Element, name: str) -> Template:
+    template = parsed(app, "APPTEMPLATE64")
+    template.set("NAME", name)
+    template.set("FROM_APP", app.findtext("ID", ""))
+    return template
+
+
+def is_file(image: Template) -> bool:
+    """Whether an image belongs in a file datastore."""
+    return image.get("TYPE").upper() in _FILE_TYPES
+
+
+def attach(template: Template, oid: int, image: Template, disk: dict[str, str]) -> None:
+    """Make a VM template use the new image ``oid``, as its type and the app's DISK say."""
+    kind, file = image.get("TYPE").upper(), f"$FILE[IMAGE_ID={oid}]"
+    if kind in _OF_OS:
+        template.set("OS", Vector({**(template.vector("OS") or {}), _OF_OS[kind]: file}))
+    elif kind == "CONTEXT":
+        context = dict(template.vector("CONTEXT") or {})
+        context["FILES_DS"] = f"{context.get('FILES_DS', '')} {file}".lstrip()
+        template.set("CONTEXT", Vector(context))
+    else:
+        found, position = template.vectors("DISK"), disk.get(POSITION, "")
+        items = {key: it for key, it in disk.items() if key not in _OF_APP} | {"IMAGE_ID": str(oid)}
+        found.insert(int(position[:4]) if position.isdecimal() else len(found), Vector(items))
+        template.remove("DISK")
+        for each in found:
+            template.add("DISK", each)
+
+
+def drop_unusable_groups(
+    template: Template, usable: Callable[[], Collection[str | None]]
+) -> list[str]:
+    """Drop the security groups with which the VM would not start, and return a note on each.
+
+    Without a group, a NIC only passes less traffic. ``usable`` lists the IDs of the user's groups.
+    """
+    nics, notes = template.vectors("NIC"), []
+    template.remove("NIC")
+    for nic in nics:
+        items = dict(nic)
+        if named := nic.get(_GROUPS, "").replace(",", " ").split():
+            allowed = usable()
+            items[_GROUPS] = ",".join(it for it in named if it in allowed)
+            lost = [it for it in named if it not in allowed]
+            notes += [f"Left out security group {oid}, which you cannot use." for oid in lost]
+        template.add("NIC", Vector(items))
+    return notes

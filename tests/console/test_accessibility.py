@@ -1,0 +1,135 @@
+"""Every page and dialog passes axe-core, light and dark, fits a phone, and works by keyboard.
+
+The pages come from the console's routes, and the dialogs from its forms, so none can be forgotten.
+With ONEZONE_SCREENSHOTS=DIRECTORY, these tests leave a picture of each.
+"""
+
+from __future__ import annotations
+
+import pytest
+from playwright.sync_api import expect
+
+from lab import marketsite
+from oned.console import submits
+from tests.console import scenery
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
+
+_OBJECTS_OF_FORMS = {"vn": "networks", "cost": "vms", "zone": "hosts"}
+"""Where a form's name does not begin with the singular of its objects' path."""
+
+_ROUTES = "import('./routes.js').then((it) => Object.keys(it.PAGES))"
+_OPEN_FORM = "(target) => import('./forms.js').then((it) => void it.openForm(target))"
+_WATCH_FOCUS = """() => {
+  const root = document.querySelector("dialog") ?? document;
+  const native = "a[href], button, input, select, textarea, summary, [tabindex='0']";
+  const usable = [...root.querySelectorAll("*")].filter((it) => it.matches(native) || it.onclick);
+  window.unreached = new Set(usable.filter((it) => it.checkVisibility() && !it.disabled));
+  const focused = ({ target }) =>
+    getComputedStyle(target).outlineStyle !== "none" && unreached.delete(target);
+  removeEventListener("focusin", window.focused);
+  addEventListener("focusin", (window.focused = focused));
+  return unreached.size;
+}"""
+_UNREACHED = "[...unreached].filter((it) => it.isConnected).map((it) => it.outerHTML.slice(0, 200))"
+
+
+@pytest.fixture(scope="module")
+def objects(demo):
+    with marketsite.running() as site:
+        yield scenery.build(demo, site)
+
+
+def paths(user, objects):
+    for route in user.page.evaluate(_ROUTES):
+        yield route.replace(":", str(objects[route.partition("/")[0]])) if ":" in route else route
+
+
+def open_page(user, path):
+    user.page.goto(f"{user.url}#/{path}")
+    main = user.page.locator(f"main[data-key='{path.partition('?')[0]}']")
+    expect(main).to_have_attribute("aria-busy", "false")
+    expect(main).not_to_contain_text("Loading…")
+    expect(main.locator("h1")).to_be_visible()
+
+
+def check(user, name):
+    """Tab must reach everything that can be used, and show where it is."""
+    user.inspect(name)
+    for count in (_WATCH_FOCUS, "unreached.size && 30"):  # A date has several stops.
+        for _ in range(user.page.evaluate(count) + 1):
+            user.page.keyboard.press("Tab")
+    user.faults += [f"{name}: Tab does not reach {it}" for it in user.page.evaluate(_UNREACHED)]
+
+
+def test_every_page_of_an_administrator(demo, visit, objects):
+    admin = visit(demo.url, demo.session)
+    states = (f"images/{objects['backup']}", f"vms/new?template={objects['templates']}")
+    for path in (*paths(admin, objects), *states, "runbook?name=OneZoneQuorumLost"):
+        open_page(admin, path)
+        expect(admin.page.locator("h1")).not_to_have_text(["Not available"])
+        check(admin, path.replace("/", "-").replace("?", "-"))
+    for path in ("vms/999", "nowhere"):
+        open_page(admin, path)
+        check(admin, path.replace("/", "-"))
+    admin.button("Log out").press("Enter")
+    admin.page.get_by_label("User").fill("nobody")
+    admin.page.get_by_label("Password").fill("wrong")
+    admin.page.keyboard.press("Enter")
+    admin.sees("User or password is wrong")
+    check(admin, "login")
+
+
+def test_the_navigation_of_a_tenant_leads_only_to_pages_that_work(demo, visit, objects):
+    tenant = visit(demo.url, "jonas:secret")
+    links = tenant.page.locator("aside a").evaluate_all("all => all.map((it) => it.hash.slice(2))")
+    assert {"zone", "users", "groups"}.isdisjoint(links)
+    for path in links:
+        tenant.page.locator(f"aside a[href='#/{path}']").press("Enter")
+        open_page(tenant, path)
+        expect(tenant.page.locator("h1")).not_to_have_text("Not available")
+        tenant.inspect(f"tenant-{path}")
+    others = ("shop-", "maria", "ci-runner", "pg-data", f'"vm":{objects["vms"]}')
+    for path in (*paths(tenant, objects), f"images/{objects['backup']}"):
+        open_page(tenant, path)
+    assert [it for it in tenant.received if any(other in it for other in others)] == []
+
+    open_page(tenant, "vms")
+    tenant.page.set_viewport_size({"width": 390, "height": 800})
+    expect(tenant.page.get_by_role("link", name="Backups")).to_be_hidden()
+    tenant.button("Pages").press("Enter")
+    tenant.inspect("tenant-navigation")
+
+
+def test_every_dialog(demo, visit, objects):
+    admin = visit(demo.url, demo.session)
+    page, unseen, dialog = admin.page, set(submits.FORMS), admin.page.get_by_role("dialog")
+    # A form without questions would act at once. With a note, it waits in a dialog.
+    page.route("**/form", lambda it: it.fulfill(json=_with_note(it.fetch().json())))
+
+    def check_dialog(form):
+        expect(dialog).to_be_visible()
+        assert dialog.evaluate("(it) => it.contains(document.activeElement)"), form
+        check(admin, f"dialog-{form}")
+        page.keyboard.press("Escape")
+        expect(dialog).to_have_count(0)
+        unseen.remove(form)
+
+    for path in (*paths(admin, objects), f"images/{objects['backup']}"):
+        open_page(admin, path)
+        for form in sorted(unseen):
+            if (button := page.locator(f"main button[data-key^='{form} ']:visible").first).count():
+                button.press("Enter")
+                check_dialog(form)
+                expect(button).to_be_focused()
+    open_page(admin, "quotas")
+    for form in sorted(unseen):  # They are in menus, or need another state.
+        noun = form.partition("-")[0]
+        target = {"form": form, "id": objects[_OBJECTS_OF_FORMS.get(noun, f"{noun}s")]}
+        page.evaluate(_OPEN_FORM, target)
+        check_dialog(form)
+
+
+def _with_note(form):
+    is_immediate = not any(form.get(it) for it in ("fields", "warning", "refusal", "notes"))
+    return form | {"notes": ["This asks nothing."]} if is_immediate else form
