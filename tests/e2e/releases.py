@@ -39,3 +39,12 @@ def former_image(cluster: clusters.Cluster, present: str, commit: str, folder: P
     load = ("kind", "load", "docker-image", "--name", cluster.kind_name, "--nodes", workers)
     kube.run(*load, name, seconds=timeouts.STEP)
     return name
+
+
+def allow_owner_references(namespace: str) -> None:
+    """Give an operator before 0.4 the right that the cluster's admission asks for."""
+    where, name = ("-n", namespace), "owner-references"
+    owners = "onezones.onezone.dev/finalizers,onezonebackups.onezone.dev/finalizers"
+    kube.kubectl(*where, "create", "role", name, "--verb=update", f"--resource={owners}")
+    accounts = f"--group=system:serviceaccounts:{clusters.NAMESPACE}"
+    kube.kubectl(*where, "create", "rolebinding", name, f"--role={name}", accounts)

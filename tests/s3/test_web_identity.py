@@ -126,6 +126,15 @@ def test_a_wrong_setting_is_named_and_nothing_else_is_tried(
     assert service.requests == []
 
 
+def test_the_store_gets_the_session_token(bucket, service, s3, monkeypatch):
+    service.session = "session"
+    with token_service.running(s3) as recorder:
+        recorder.scripted = [(200, {}, "<ListBucketResult/>")]
+        monkeypatch.setenv("AWS_ENDPOINT_URL", recorder.endpoint)
+        assert place(bucket).files() == []
+    assert recorder.headers["x-amz-security-token"] == "session"
+
+
 def test_static_keys_come_first(bucket, service, secure_s3):
     assert place(bucket, os.environ | secure_s3.environment()).files() == []
     assert service.requests == []

@@ -29,9 +29,11 @@ class TokenService(ThreadingHTTPServer):
 
     Attributes:
         requests: the form of each request, whatever its method.
+        headers: of the last request.
         lifetime: of the keys, as the answer states it.
         scripted: status, headers and body of the next answers, instead of the true ones.
         revoked: tokens that count as expired.
+        session: the keys' session token. The real store accepts none that it has not issued.
     """
 
     def __init__(self, store: S3Server) -> None:
@@ -39,8 +41,10 @@ class TokenService(ThreadingHTTPServer):
         self.store, self.scheme = store, "http"
         self.requests: list[dict[str, str]] = []
         self.lifetime = timedelta(hours=1)
+        self.headers: dict[str, str] = {}
         self.scripted: list[tuple[int, dict[str, str], str]] = []
         self.revoked: set[str] = set()
+        self.session = ""
         self._key = secrets.token_bytes(32)
 
     @property
@@ -74,7 +78,7 @@ class TokenService(ThreadingHTTPServer):
         keys = {
             "AccessKeyId": self.store.access_key,
             "SecretAccessKey": self.store.secret_key,
-            "SessionToken": f"session-{len(self.requests)}",
+            "SessionToken": self.session,
             "Expiration": f"{datetime.now(UTC) + self.lifetime:%Y-%m-%dT%H:%M:%SZ}",
         }
         body = "".join(f"<{name}>{value}</{name}>" for name, value in keys.items())
@@ -105,6 +109,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         form = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        self.server.headers = {name.lower(): value for name, value in self.headers.items()}
         status, headers, body = self.server.answer(dict(parse_qsl(form)))
         self.send_response(status)
         for name, value in (headers | {"Content-Length": str(len(body.encode()))}).items():
