@@ -59,6 +59,16 @@ async def test_a_report_names_the_fix_for_each_problem(host: RealHost) -> None:
     assert (await anext(reports))["problems"] == []
 
 
+async def test_a_report_names_the_machine_types_and_cpu_models(host: RealHost) -> None:
+    leader = await host.connect()
+    reports = leader.reports(hypervisor="qemu", datastores="/srv/a", interval_seconds=60)
+    attributes = (await anext(reports))["attributes"]
+    assert {"pc", "q35"} <= set(attributes["KVM_MACHINES"].split(" "))
+    assert "qemu64" in attributes["KVM_CPU_MODELS"].split(" ")
+    assert "sse2" in attributes["KVM_CPU_FEATURES"].split(",")
+    assert attributes["KVM_CPU_MODEL"]
+
+
 async def test_copies_between_hosts_are_sparse_and_need_a_key(host: RealHost) -> None:
     leader, vm = await host.connect(), Vm()
     host.storage_node.run("qemu-img", "create", "/var/tmp/it's large", "100G")

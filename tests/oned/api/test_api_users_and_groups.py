@@ -203,6 +203,20 @@ async def test_a_service_acts_for_a_user(one, as_user):
             await as_user(bad)("user.info", -1)
 
 
+async def test_the_token_of_a_service_itself_acts_for_any_user(one, as_user):
+    """FireEdge reads the user and the VM with it before it opens a console."""
+    await one("user.allocate", "alice", "secret", "core")
+    stored = (await one("user.info", 1)).PASSWORD
+    token = seal_cipher_token(stored, "serveradmin:serveradmin", 2_000_000_000)
+    alice = as_user(f"serveradmin:alice:{token}")
+    assert (await alice("user.info", -1)).NAME == "alice"
+    with pytest.raises(pyone.OneAuthorizationException):
+        await alice("user.info", 0)
+    restricted = seal_cipher_token(stored, "serveradmin:serveradmin:0", 2_000_000_000)
+    with pytest.raises(pyone.OneAuthenticationException):
+        await as_user(f"serveradmin:alice:{restricted}")("user.info", -1)
+
+
 async def test_users_see_and_change_themselves_only(one, as_user):
     await one("user.allocate", "alice", "secret", "core")
     alice = as_user("alice:secret")

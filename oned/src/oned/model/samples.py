@@ -14,6 +14,16 @@ QUEUE_MAX = 100_000
 HOST, VM = 0, 1
 """The kinds of samples."""
 
+_COUNTERS = {
+    "DISKRDBYTES": "read_bytes",
+    "DISKRDIOPS": "reads",
+    "DISKWRBYTES": "written_bytes",
+    "DISKWRIOPS": "writes",
+    "NETRX": "received",
+    "NETTX": "sent",
+}
+"""The elements of a VM's counters, and their fields."""
+
 
 class _Sample(Struct, array_like=True, frozen=True, gc=False):
     """Files and peers get the fields by position: only append new ones, with a default."""
@@ -67,18 +77,29 @@ class VmSample(_Sample, tag=VM, frozen=True):
     writes: int
     disks: tuple[tuple[int, int], ...]
 
-    def to_xml(self) -> str:
+    def to_xml(self, previous: VmSample | None = None) -> str:
+        """With the VM's previous sample, each counter is followed by its rate since then."""
+        read_bytes, reads, written_bytes, writes, received, sent = self._counters(previous)
         sizes = [
             f"<DISK_SIZE><ID>{disk_id}</ID><SIZE>{size_mb}</SIZE></DISK_SIZE>"
             for disk_id, size_mb in self.disks
         ]
         return (
-            f"<MONITORING><CPU>{self.load / 100}</CPU><DISKRDBYTES>{self.read_bytes}</DISKRDBYTES>"
-            f"<DISKRDIOPS>{self.reads}</DISKRDIOPS><DISKWRBYTES>{self.written_bytes}</DISKWRBYTES>"
-            f"<DISKWRIOPS>{self.writes}</DISKWRIOPS>{''.join(sizes)}<ID>{self.oid}</ID>"
-            f"<MEMORY>{self.memory_kb}</MEMORY><NETRX>{self.received}</NETRX>"
-            f"<NETTX>{self.sent}</NETTX><TIMESTAMP>{self.time}</TIMESTAMP></MONITORING>"
+            f"<MONITORING><CPU>{self.load / 100}</CPU>{read_bytes}{reads}{written_bytes}{writes}"
+            f"{''.join(sizes)}<ID>{self.oid}</ID><MEMORY>{self.memory_kb}</MEMORY>{received}{sent}"
+            f"<TIMESTAMP>{self.time}</TIMESTAMP></MONITORING>"
         )
+
+    def _counters(self, previous: VmSample | None) -> Iterator[str]:
+        """A counter has no rate if a boot or migration has reset it."""
+        is_same_host = previous and previous.host_id == self.host_id
+        elapsed_ms = self.clock_ms - previous.clock_ms if previous and is_same_host else 0
+        for name, field in _COUNTERS.items():
+            value = getattr(self, field)
+            text = f"<{name}>{value}</{name}>"
+            if elapsed_ms > 0 and (growth := value - getattr(previous, field)) >= 0:
+                text += f"<{name}_BW>{1000 * growth / elapsed_ms:.2f}</{name}_BW>"
+            yield text
 
 
 Sample: TypeAlias = HostSample | VmSample

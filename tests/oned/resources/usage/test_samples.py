@@ -3,6 +3,7 @@
 import asyncio
 from contextlib import closing
 
+import msgspec
 import pytest
 
 from oned.agent.linux import meter
@@ -94,6 +95,24 @@ def test_methods_show_saved_and_current_samples(cloud, file):
     assert listed(cloud, "ID", "vmpool.monitoring", -2, -1, caller=ALICE) == []
     cloud.known.config = parse_config("VM_MONITORING_EXPIRATION_TIME=50")
     assert listed(cloud, "CPU", "vm.monitoring", 0) == ["150.0"]
+
+
+def test_a_series_has_the_rates_that_sunstone_draws(cloud, file):
+    _, first = report(cloud, 10)
+    samples = [first]
+    for changes in (
+        {"received": 1030, "reads": 25},
+        {"received": 0, "reads": 125},  # The NIC was replaced.
+        {"received": 900, "reads": 900, "host_id": first.host_id + 1},
+    ):
+        last = samples[-1]
+        later = {"time": last.time + 100, "clock_ms": last.clock_ms + 100_000}
+        samples.append(msgspec.structs.replace(last, **later, **changes))
+    file.save(samples, keep=range(2**31), complete_until=0)
+    rates = listed(cloud, "NETRX_BW DISKRDIOPS_BW", "vm.monitoring", 0)
+    assert rates == ["- -", "10.00 0.25", "- 1.00", "- -"]
+    others = "NETTX_BW DISKRDBYTES_BW DISKWRBYTES_BW DISKWRIOPS_BW"
+    assert listed(cloud, others, "vm.monitoring", 0)[1] == "0.00 0.00 0.00 0.00"
 
 
 def test_the_newest_sample_is_listed_until_it_expires(cloud, file):

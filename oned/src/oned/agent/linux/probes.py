@@ -9,7 +9,16 @@ from contextlib import suppress
 from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.linux import bridges, files, guest_support, libvirt, programs, sysfs, volumes
+from oned.agent.linux import (
+    bridges,
+    files,
+    guest_support,
+    libvirt,
+    machine_types,
+    programs,
+    sysfs,
+    volumes,
+)
 from oned.agent.linux.meter import Meter
 from oned.agent.protocol import Report, Space
 from oned.agent.protocol.inventory import DEVICES_MAX
@@ -24,6 +33,7 @@ class Probes:
 
     def __init__(self) -> None:
         self._domain_types: set[str] = set()
+        self._machine_types: dict[str, str] = {}
         self._can_create_bridges = False
         self._ticks = (0, 0)
         self._meter = Meter()
@@ -87,6 +97,9 @@ class Probes:
                 f" sudo modprobe {module}. Or delete the host and register it for emulation:"
                 " onehost create NAME -i qemu -v qemu"
             )
+        else:
+            self._machine_types = self._machine_types or await machine_types.attributes(hypervisor)
+            report["attributes"].update(self._machine_types)
 
     async def _check_bridges(self, report: Report) -> None:
         if self._can_create_bridges or bridges.existing():

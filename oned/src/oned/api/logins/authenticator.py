@@ -317,9 +317,10 @@ class Authenticator:
             return None
         egid = int(group or users.NO_EGID)
         # OpenNebula's services also put the group into the token, which then requires it.
+        # The service's own token is valid for every user: FireEdge opens consoles with it.
         expires = max(
             open_cipher_token(service.password, token, f"{service.name}:{name}") or 0
-            for name in {whom, target_name}
+            for name in {whom, target_name, service.name}
         )
         if expires <= now:
             return None

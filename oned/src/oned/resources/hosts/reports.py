@@ -34,6 +34,8 @@ def record(call: Call, oid: int, report: Report) -> None:
     for name, value in list(report["attributes"].items())[:ATTRIBUTES_MAX]:
         if _ATTRIBUTE.fullmatch(name):
             _put(host, name, value)
+    if host.template.get("HYPERVISOR") == "kvm" and "KVM_MACHINES" not in host.template:
+        host.template.set("KVM_MACHINES", "")  # Sunstone's forms crash if one host lacks it.
     _put(host, "WARNING", "\n".join(report["warnings"]))
     _list_strays(host, report)
     _write(call, host, before, "\n".join(report["problems"]))

@@ -65,6 +65,9 @@ DRY_RUN_EXTRA_MAX = 64 * 1024
 """A call that only reads parses its template without a pause."""
 
 _NAMING_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "OPENNEBULA_MANAGED")
+_REMOVABLE = ("DISK", "NIC", "SCHED_ACTION")
+_REMOVED = "![CDATA[]]"
+"""Sunstone's form sends this text for one of these if the user removes all that a template has."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -304,6 +307,9 @@ def is_for_routers(source: VmTemplate) -> bool:
 def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
     """Check extra attributes, and add them to a loaded template that will not be stored."""
     new, extra = source.template, given.accept()
+    for name in _REMOVABLE:
+        if extra.values(name) == [_REMOVED]:
+            extra.set(name, Vector())
     origin = Origin(Template.stored(new), is_trusted=AUTHORSHIP.is_trusted(call, source))
     acting.check_stored(call, source, extra, is_trusted=origin.is_trusted)
     if not origin.is_trusted and authorship.is_of_administrators(source):

@@ -74,8 +74,14 @@ def _render(call: Call, kind: int, oids: Iterable[int], seconds: int) -> Parts:
     for oid in oids if kept else ():
         is_newest = seconds == _NEWEST
         runs = [[known.newest(kind, oid, after)]] if is_newest else known.series(kind, oid, after)
+        previous = None
         for run in runs:
-            texts += [each.to_xml() for each in run if each]
+            for each in run:
+                if isinstance(each, samples.VmSample):
+                    texts.append(each.to_xml(previous))
+                    previous = each
+                elif each:
+                    texts.append(each.to_xml())
             cost += len(run) + (0 if is_newest and known.current(kind, oid) else _READ_COST)
             if cost >= _PART_COST:
                 yield "".join(texts)

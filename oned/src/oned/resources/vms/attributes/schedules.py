@@ -29,13 +29,17 @@ SNAPSHOT_ACTIONS = {
 """With their ARGS."""
 
 _TIME = Pattern(r"\+?[0-9]{1,10}", "seconds since 1970, or +seconds after the VM's creation")
+_WARNING = Pattern(
+    r"[+-]?[0-9]{1,10}",
+    "seconds since 1970, +seconds after the VM's creation, or -seconds before TIME",
+)
 
 SCHEMA = Schema(
     {
         "ACTION": Choice(*_STATE_ACTIONS, *SNAPSHOT_ACTIONS, BACKUP),
         "ARGS": Text(256),
         "TIME": _TIME,
-        "WARNING": _TIME,
+        "WARNING": _WARNING,
         "REPEAT": Integer(-1, 3),
         "DAYS": Pattern(r"[0-9]{1,3}( ?, ?[0-9]{1,3}){0,365}", "numbers separated by commas"),
         "END_TYPE": Integer(-1, 2),

@@ -1,0 +1,74 @@
+"""What Sunstone's forms send means what it means in OpenNebula, and they find what they read.
+
+``tests/fireedge`` uses the forms themselves.
+"""
+
+from contextlib import closing
+
+import pytest
+
+from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
+from oned.resources.hosts import reports
+from tests.oned.resources.support.backup_zone import Backups
+from tests.oned.resources.support.decisions import ALICE
+from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT
+
+parse = TemplateArgument.parse
+
+
+def form(**attributes) -> TemplateArgument:
+    """Encode attributes as Sunstone does: a dict is a vector, and a list repeats its name."""
+
+    def element(name, value):
+        if isinstance(value, list):
+            return "".join(element(name, each) for each in value)
+        if isinstance(value, dict):
+            value = "".join(element(*item) for item in value.items())
+        return f"<{name}>{value}</{name}>"
+
+    return parse(element("ROOT", attributes))
+
+
+@pytest.fixture
+def zone():
+    with closing(Backups()) as zone:
+        yield zone
+
+
+@pytest.mark.parametrize("removed", ["DISK", "NIC", "SCHED_ACTION"])
+def test_the_last_device_of_a_template_is_removed_at_instantiation(zone, removed):
+    devices = {
+        "DISK": {"IMAGE_ID": 0},
+        "NIC": {"NETWORK_ID": 0},
+        "SCHED_ACTION": {"ACTION": "reboot", "TIME": "+600"},
+    }
+    zone(ALICE, "one.template.allocate", form(NAME="web", CPU=1, MEMORY=64, **devices), -1)
+    zone(ALICE, "one.template.instantiate", 0, "", True, form(**{removed: "![CDATA[]]"}), False)
+    kept = {name for name in devices if zone.shown(f"TEMPLATE/{name} | USER_TEMPLATE/{name}")}
+    assert kept == set(devices) - {removed}
+
+
+def test_other_text_in_place_of_a_device_is_refused(zone):
+    zone(ALICE, "one.template.allocate", form(NAME="web", CPU=1, MEMORY=64), -1)
+    with pytest.raises(Failure, match="NIC must be a vector"):
+        zone(ALICE, "one.template.instantiate", 0, "", True, form(NIC="lan"), False)
+
+
+def test_a_charter_warns_relative_to_its_action(zone):
+    charter = {"ACTION": "terminate", "TIME": "+1209600", "WARNING": "-86400"}
+    zone(ALICE, "one.vm.allocate", form(CPU=1, MEMORY=64, SCHED_ACTION=charter), True)
+    assert zone.shown(".//SCHED_ACTION/TIME") == [str(zone.now + 1209600)]
+    assert zone.shown(".//SCHED_ACTION/WARNING") == ["-86400"]
+
+
+def test_a_kvm_host_always_has_a_list_of_machine_types(zone):
+    """Its libvirt may be down, or not installed yet."""
+
+    def report(**attributes):
+        zone.decide(reports.record, 0, REPORT | {"attributes": {"HYPERVISOR": "kvm", **attributes}})
+        return zone.shown("TEMPLATE/KVM_MACHINES", "host")
+
+    assert report() == [""]
+    assert report(KVM_MACHINES="pc q35") == ["pc q35"]
+    assert report() == ["pc q35"]
