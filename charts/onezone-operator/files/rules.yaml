@@ -79,6 +79,34 @@
   verbs:
   - patch
 - apiGroups:
+  - onezone.dev
+  resources:
+  - onegroups
+  - oneusers
+  - oneclusters
+  - onehosts
+  - onedatastores
+  - onenetworks
+  - oneimages
+  - onetemplates
+  verbs:
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - onezone.dev
+  resources:
+  - onegroups/status
+  - oneusers/status
+  - oneclusters/status
+  - onehosts/status
+  - onedatastores/status
+  - onenetworks/status
+  - oneimages/status
+  - onetemplates/status
+  verbs:
+  - patch
+- apiGroups:
   - batch
   resources:
   - jobs

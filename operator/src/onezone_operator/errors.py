@@ -57,7 +57,11 @@ class ZoneUnreachable(ZoneError):
 
 
 class ZoneRefused(ZoneError):
-    """The server answered with an error: nothing was changed."""
+    """The server answered with an error: nothing was changed. ``code`` is OpenNebula's."""
+
+    def __init__(self, text: str, code: int = 0) -> None:
+        super().__init__(text)
+        self.code = code
 
 
 class VolumeRefused(OperatorError):

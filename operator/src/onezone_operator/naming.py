@@ -353,6 +353,17 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "verbs": ["list", "watch", "create", "delete"],
     },
     {"apiGroups": [GROUP], "resources": [f"{BACKUP_PLURAL}/status"], "verbs": ["patch"]},
+    # Patched only for the finalizer.
+    {
+        "apiGroups": [GROUP],
+        "resources": [*FIXTURE_PLURALS.values()],
+        "verbs": ["list", "watch", "patch"],
+    },
+    {
+        "apiGroups": [GROUP],
+        "resources": [f"{each}/status" for each in FIXTURE_PLURALS.values()],
+        "verbs": ["patch"],
+    },
     {"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["list", "watch", "create"]},
     {
         "apiGroups": [""],

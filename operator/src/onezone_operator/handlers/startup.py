@@ -26,6 +26,7 @@ from prometheus_client import start_http_server
 from onezone_operator import naming
 from onezone_operator.config import Settings
 from onezone_operator.errors import KubeError, NotFound
+from onezone_operator.handlers.fixtures import FixtureReconciler
 from onezone_operator.handlers.lease_holder import LeaseHolder
 from onezone_operator.handlers.metrics import CACHED, note_api_call
 from onezone_operator.handlers.reconciler import Reconciler
@@ -40,7 +41,7 @@ from onezone_operator.kube import (
 )
 from onezone_operator.kube.cache import CATCH_UP_SECONDS
 from onezone_operator.kube.store import version_of, zone_of
-from onezone_operator.zone import ZoneApi, ZoneClient
+from onezone_operator.zone import ZoneClient
 
 WRITTEN_BY_USERS = frozenset({naming.KIND, naming.TASK_KIND, naming.BACKUP_KIND})
 """Kinds that kopf watches."""
@@ -57,6 +58,8 @@ class Runtime:
     """None while another replica is active."""
     wakeups: Wakeups | None = None
     """None until the cache is filled."""
+    fixture_wakeups: Wakeups | None = None
+    """Likewise."""
     task: asyncio.Task[None] | None = None
     resources: contextlib.AsyncExitStack = field(default_factory=contextlib.AsyncExitStack)
 
@@ -64,6 +67,11 @@ class Runtime:
         """Reconcile a zone soon, if this operator is the active one."""
         if self.wakeups is not None:
             self.wakeups.wake(namespace, name)
+
+    def wake_fixtures(self, namespace: str, name: str) -> None:
+        """Reconcile a zone's fixtures soon, likewise."""
+        if self.fixture_wakeups is not None:
+            self.fixture_wakeups.wake(namespace, name)
 
     def __copy__(self) -> Self:
         """Return self: kopf copies the memo for every object, but all must share this one."""
@@ -125,7 +133,7 @@ async def start(*, settings: kopf.OperatorSettings, memo: Runtime, **_: Any) -> 
 async def _require_crd(client: KubeClient, own: Settings) -> None:
     """Fail without the OneZone CRD: kopf discovers kinds only at startup.
 
-    The CRDs of tasks and backups are optional, because `helm upgrade` installs no new CRDs.
+    The other CRDs are optional, because `helm upgrade` installs no new CRDs.
     """
     namespace = own.namespaces[0] if own.namespaces else None
     try:
@@ -152,12 +160,18 @@ def _exit_on_error(task: asyncio.Task[None]) -> None:
 
 @contextlib.asynccontextmanager
 async def look_after(
-    memo: Runtime, client: KubeClient, zone_api: ZoneApi, holder: LeaseHolder
+    memo: Runtime, client: KubeClient, zone_api: ZoneClient, holder: LeaseHolder
 ) -> AsyncIterator[None]:
     """Fill a fresh cache, and reconcile all zones until the context exits."""
     own = memo.settings
     # Set before listing, so that an event from kopf is either in the list or waits for it.
-    memo.store = store = Store(WATCHED, own.namespaces, memo.wake, silent=WRITTEN_BY_USERS)
+    memo.store = store = Store(
+        WATCHED,
+        own.namespaces,
+        memo.wake,
+        silent=WRITTEN_BY_USERS,
+        wake_fixtures=memo.wake_fixtures,
+    )
     try:
         async with Informers(client, store) as informers:
             kube = CachedKube(
@@ -172,17 +186,26 @@ async def look_after(
                 concurrent_passes=own.concurrent_passes,
                 backoff_max_seconds=own.backoff_max_seconds,
             )
+            fixtures = Wakeups(
+                FixtureReconciler(kube, zone_api, own).run_pass,
+                concurrent_passes=own.concurrent_passes,
+                backoff_max_seconds=own.backoff_max_seconds,
+                has_metrics=False,
+            )
             await store.wait_until_listed()
             CACHED.set_function(store.count)
-            memo.wakeups = wakeups
+            memo.wakeups, memo.fixture_wakeups = wakeups, fixtures
             log.info("looking after the zones", objects=store.count())
             for live in store.all_of(naming.KIND):
                 wakeups.wake(live["metadata"]["namespace"], live["metadata"]["name"])
+            for kind in naming.FIXTURE_PLURALS:
+                for live in store.all_of(kind):
+                    fixtures.wake(live["metadata"]["namespace"], live["spec"]["zoneRef"]["name"])
             try:
                 yield
             finally:
-                memo.wakeups = None
-                await wakeups.stop()
+                memo.wakeups = memo.fixture_wakeups = None
+                await asyncio.gather(wakeups.stop(), fixtures.stop())
                 CACHED.set_function(lambda: 0)
     finally:
         memo.store = None

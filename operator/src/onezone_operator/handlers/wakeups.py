@@ -32,7 +32,10 @@ Key = tuple[str, str]
 
 
 class Wakeups:
-    """Schedules reconciliations. ``wake`` may be called from anywhere in the event loop."""
+    """Schedules reconciliations. ``wake`` may be called from anywhere in the event loop.
+
+    Only one instance, with ``has_metrics``, may report the zones and their queue.
+    """
 
     def __init__(
         self,
@@ -40,7 +43,9 @@ class Wakeups:
         *,
         concurrent_passes: int,
         backoff_max_seconds: float,
+        has_metrics: bool = True,
     ) -> None:
+        self._has_metrics = has_metrics
         self._run_pass = run_pass
         self._slots = asyncio.Semaphore(concurrent_passes)
         self._backoff_max = backoff_max_seconds
@@ -54,7 +59,8 @@ class Wakeups:
         if key not in self._signals:
             self._signals[key] = asyncio.Event()
             self._tasks[key] = asyncio.create_task(self._work(key), name=f"zone {namespace}/{name}")
-            ZONES.set(len(self._tasks))
+            if self._has_metrics:
+                ZONES.set(len(self._tasks))
         self._due_since.setdefault(key, time.monotonic())
         self._signals[key].set()
 
@@ -86,13 +92,14 @@ class Wakeups:
         finally:
             del self._signals[key], self._tasks[key]
             self._due_since.pop(key, None)
-            forget_zone(*key)
-            ZONES.set(len(self._tasks))
+            if self._has_metrics:
+                forget_zone(*key)
+                ZONES.set(len(self._tasks))
 
     def _note_wait(self, key: Key) -> None:
         """Record the time spent in the queue. Later wake-ups count for the next reconciliation."""
         since = self._due_since.pop(key, None)
-        if since is not None:
+        if since is not None and self._has_metrics:
             QUEUE_SECONDS.observe(time.monotonic() - since)
 
     async def _attempt(self, key: Key) -> Outcome | None:
@@ -114,7 +121,8 @@ class Wakeups:
             ERRORS.labels(_UNEXPECTED).inc()
             log.exception("reconciliation failed unexpectedly", zone=name, namespace=namespace)
             return None
-        note_success(namespace, name)
+        if self._has_metrics:
+            note_success(namespace, name)
         log.debug("pass", zone=name, namespace=namespace, outcome=outcome.sentence)
         return outcome
 

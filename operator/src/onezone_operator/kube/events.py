@@ -1,4 +1,4 @@
-"""Events on a OneZone, for ``kubectl describe`` and ``kubectl get events``."""
+"""Events on a OneZone or a fixture, for ``kubectl describe`` and ``kubectl get events``."""
 
 from __future__ import annotations
 
@@ -8,15 +8,18 @@ from datetime import datetime
 from onezone_operator import naming
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.base import timestamp
+from onezone_operator.models.fixture import AnyFixture
 from onezone_operator.models.onezone import OneZone
 
 _MESSAGE_MAX = 1024
 """The API server's limit, in bytes."""
+_PREFIX_MAX = 200
+"""With its suffix, an Event's name must stay within 253 characters."""
 
 
 async def create_event(
     kube: KubeApi,
-    zone: OneZone,
+    zone: OneZone | AnyFixture,
     *,
     kind: str,
     reason: str,
@@ -29,14 +32,14 @@ async def create_event(
         "apiVersion": "v1",
         "kind": "Event",
         "metadata": {
-            "name": f"{zone.name}.{uuid.uuid4().hex[:16]}",
-            "namespace": zone.namespace,
+            "name": f"{zone.name[:_PREFIX_MAX].rstrip('.-')}.{uuid.uuid4().hex[:16]}",
+            "namespace": zone.metadata.namespace,
         },
         "involvedObject": {
             "apiVersion": naming.API_VERSION,
-            "kind": naming.KIND,
+            "kind": type(zone).__name__,
             "name": zone.name,
-            "namespace": zone.namespace,
+            "namespace": zone.metadata.namespace,
             "uid": zone.metadata.uid,
         },
         "type": kind,

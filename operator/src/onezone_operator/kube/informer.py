@@ -15,7 +15,7 @@ from typing import Self
 import structlog
 
 from onezone_operator import naming
-from onezone_operator.errors import Gone, KubeError, NotFound
+from onezone_operator.errors import Forbidden, Gone, KubeError, NotFound
 from onezone_operator.kube.client import KubeClient
 from onezone_operator.kube.store import Place, Store
 
@@ -26,6 +26,7 @@ WATCHED: Mapping[str, list[tuple[str, str]]] = {
     naming.KIND: [],
     naming.TASK_KIND: [],
     naming.BACKUP_KIND: [],
+    **{kind: [] for kind in naming.FIXTURE_PLURALS},
     "ConfigMap": _ZONES,
     # Exclude the slices that Kubernetes creates for the other Services.
     "EndpointSlice": [
@@ -122,14 +123,13 @@ class Informers:
                 version = await self._watch(place, version)
             except Gone:
                 version = ""
-            except NotFound:
-                # `helm upgrade` installs no new CRDs. Treat a missing kind as empty.
-                version = ""
-                self._store.replace(place, (), "")
-                self._heard[place] = self._clock()
-                await asyncio.sleep(ABSENT_KIND_SECONDS)
             except KubeError as error:
                 version = ""
+                if _is_absent(place[0], error):
+                    self._store.replace(place, (), "")
+                    self._heard[place] = self._clock()
+                    await asyncio.sleep(ABSENT_KIND_SECONDS)
+                    continue
                 failures += 1
                 if failures > 1:
                     log.warning("watch failed", kind=place[0], reason=str(error))
@@ -155,3 +155,11 @@ class Informers:
             version = str(event["object"]["metadata"]["resourceVersion"])
         self._heard[place] = self._clock()
         return version
+
+
+def _is_absent(kind: str, error: KubeError) -> bool:
+    """Whether to treat a kind as empty: `helm upgrade` updates neither CRDs nor a user's roles."""
+    if isinstance(error, Forbidden) and kind in naming.FIXTURE_PLURALS:
+        log.warning("the operator's role lacks a kind", kind=kind, reason=str(error))
+        return True
+    return isinstance(error, NotFound)

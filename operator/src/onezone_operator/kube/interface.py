@@ -31,6 +31,7 @@ KINDS = {
     naming.CERTIFICATE_KIND: Resource(naming.CERTIFICATE_API_VERSION, "certificates"),
     naming.TASK_KIND: Resource(naming.API_VERSION, naming.TASK_PLURAL),
     naming.BACKUP_KIND: Resource(naming.API_VERSION, naming.BACKUP_PLURAL),
+    **{kind: Resource(naming.API_VERSION, it) for kind, it in naming.FIXTURE_PLURALS.items()},
     "ConfigMap": Resource("v1", "configmaps"),
     "EndpointSlice": Resource("discovery.k8s.io/v1", "endpointslices"),
     "Event": Resource("v1", "events"),

@@ -43,6 +43,7 @@ class Store:
         namespaces: the namespaces to watch; all if empty.
         wake: called with namespace and zone when one of the zone's objects changes.
         silent: kinds for which ``wake`` is not called, because kopf watches them.
+        wake_fixtures: called instead of ``wake`` when a fixture changes.
     """
 
     def __init__(
@@ -52,6 +53,7 @@ class Store:
         wake: Callable[[str, str], None] = lambda *_: None,
         *,
         silent: Collection[str] = (),
+        wake_fixtures: Callable[[str, str], None] = lambda *_: None,
     ) -> None:
         places: tuple[str | None, ...] = namespaces or (None,)
         self._is_everywhere = not namespaces
@@ -59,6 +61,7 @@ class Store:
             (kind, place): _Known() for kind in kinds for place in places
         }
         self._wake = wake
+        self._wake_fixtures = wake_fixtures
         self._silent = silent
         self._changed: dict[Place, asyncio.Event] = {}
 
@@ -177,13 +180,15 @@ class Store:
             event.set()
 
     def _notify(self, kind: str, live: Manifest) -> None:
-        zone = zone_of(kind, live)
-        if zone and kind not in self._silent:
-            self._wake(live["metadata"].get("namespace", ""), zone)
+        if (zone := zone_of(kind, live)) and kind not in self._silent:
+            wake = self._wake_fixtures if kind in naming.FIXTURE_PLURALS else self._wake
+            wake(live["metadata"].get("namespace", ""), zone)
 
 
 def zone_of(kind: str, live: Manifest) -> str | None:
     """Return the name of an object's zone. ``kind`` is needed because list items have none."""
+    if kind in naming.FIXTURE_PLURALS:
+        return str(live["spec"]["zoneRef"]["name"])
     return str(live["metadata"]["name"]) if kind == naming.KIND else _zone_of(live)
 
 

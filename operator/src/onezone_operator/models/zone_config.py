@@ -159,7 +159,7 @@ def _attribute(name: str, given: Any) -> Iterator[Setting]:
 def _value(path: str, given: Any) -> str | SecretKey:
     rule = find_rule(path) or Rule()
     if isinstance(given, dict) and _REFERENCE in given:
-        return _reference(path, given)
+        return parse_reference(path, given)
     if rule.is_secret:
         raise BadConfig(f"{path} is a secret: give it as {_REFERENCE} with name and key")
     match given:
@@ -176,7 +176,8 @@ def _value(path: str, given: Any) -> str | SecretKey:
             raise BadConfig(f"{path} must be {rule.expected}, or a {_REFERENCE}")
 
 
-def _reference(path: str, given: dict[str, Any]) -> SecretKey:
+def parse_reference(path: str, given: dict[str, Any]) -> SecretKey:
+    """Read a value that has a ``secretKeyRef``, or raise ``BadConfig``."""
     match given[_REFERENCE]:
         case {"name": str(name), "key": str(key), **rest} if len(given) == 1 and not rest:
             if _SECRET_NAME.fullmatch(name) and _SECRET_KEY.fullmatch(key):

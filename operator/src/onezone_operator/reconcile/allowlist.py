@@ -52,6 +52,11 @@ def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
     return None if refused is None else Wait(NOT_ALLOWED, refused, is_trouble=True)
 
 
+def find_refused(uses: Iterator[Use], allowed: Allowed) -> str | None:
+    """Why one of these is not allowed; None when all are."""
+    return _find_refused(uses, allowed)
+
+
 def find_refused_settings(settings: tuple[Setting, ...], allowed: Allowed) -> str | None:
     """Why spec.config may not have these settings; None when it may."""
     entries = (find_guard(each.path) for each in settings)

@@ -9,6 +9,7 @@ import asyncio
 import json
 import ssl
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 from typing import Any, Self
 
 import aiohttp
@@ -16,6 +17,7 @@ import aiohttp
 from onezone_operator import naming
 from onezone_operator.errors import ZoneError, ZoneUnreachable
 from onezone_operator.models.observed import ServerReport
+from onezone_operator.models.zone_objects import Parameter
 from onezone_operator.zone.codec import (
     build_server_template,
     decode_answer,
@@ -27,8 +29,15 @@ from onezone_operator.zone.interface import ApiAddress
 _ANSWER_MAX = 1024 * 1024
 """Largest response, in bytes. The status of nine servers has a few thousand."""
 
-_PROMOTION = aiohttp.ClientTimeout(total=60)
-"""A standby first waits for its archive, its primary and the hosts."""
+POOL_BYTES_MAX = 16 * 1024 * 1024
+"""Largest list of a zone's objects. Parsing it takes several times as much memory."""
+
+_SLOW = {
+    # A standby first waits for its archive, its primary and the hosts.
+    "one.zone.promote": aiohttp.ClientTimeout(total=60),
+    # A host first reads the source's size.
+    "one.image.allocate": aiohttp.ClientTimeout(total=30),
+}
 
 
 class ZoneClient:
@@ -106,6 +115,9 @@ class ZoneClient:
     async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
         await self._call(address, "one.zone.promote", session, address.zone_id, mode)
 
+    async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:
+        return await self._call(address, method, *parameters, most=POOL_BYTES_MAX)
+
     async def _read_report(self, address: str) -> ServerReport:
         url = f"http://{_host(address)}:{naming.ADMIN_PORT}/status"
         body = await self._request("GET", url, deadline=self._status_timeout)
@@ -115,14 +127,17 @@ class ZoneClient:
             raise ZoneError(f"{url} is no JSON") from error
         return parse_report(data)
 
-    async def _call(self, address: ApiAddress, method: str, *parameters: str | int | bool) -> Any:
+    async def _call(
+        self, address: ApiAddress, method: str, *parameters: Parameter, most: int = _ANSWER_MAX
+    ) -> Any:
         self._may_write()
         scheme = "http" if address.authority is None else "https"
         url = f"{scheme}://{_host(address.address)}:{naming.API_PORT}/RPC2"
         body = await self._request(
             "POST",
             url,
-            deadline=_PROMOTION if method == "one.zone.promote" else self._call_timeout,
+            deadline=_SLOW.get(method, self._call_timeout),
+            most=most,
             data=encode_call(method, *parameters),
             tls={} if address.authority is None else _tls(address.host, address.authority),
         )
@@ -134,6 +149,7 @@ class ZoneClient:
         url: str,
         *,
         deadline: aiohttp.ClientTimeout,
+        most: int = _ANSWER_MAX,
         data: bytes | None = None,
         tls: Mapping[str, Any] | None = None,
     ) -> bytes:
@@ -150,19 +166,20 @@ class ZoneClient:
                 allow_redirects=False,
                 **(tls or {}),
             ) as response:
-                body = await response.content.read(_ANSWER_MAX + 1)
-                while not response.content.at_eof() and len(body) <= _ANSWER_MAX:
-                    body += await response.content.read(_ANSWER_MAX + 1 - len(body))
+                body = bytearray()
+                while not response.content.at_eof() and len(body) <= most:
+                    body += await response.content.read(most + 1 - len(body))
                 status = response.status
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
             raise ZoneUnreachable(f"{url}: {type(error).__name__} {error}".rstrip()) from error
-        if len(body) > _ANSWER_MAX:
-            raise ZoneError(f"{url} answers with more than {_ANSWER_MAX} bytes")
+        if len(body) > most:
+            raise ZoneError(f"{url} answers with more than {most} bytes")
         if status != 200:  # noqa: PLR2004 - OK
             raise ZoneError(f"{url} answers {status}")
-        return body
+        return bytes(body)
 
 
+@lru_cache(maxsize=256)  # Connections are reused only with the same context.
 def _tls(host: str, authority: str) -> dict[str, Any]:
     """Return TLS options that verify the server's DNS name, although it is called by IP address.
 

@@ -17,6 +17,7 @@ from onezone_operator.models.observed import (
     ReportedStandby,
     ServerReport,
 )
+from onezone_operator.models.zone_objects import Parameter
 
 _T = TypeVar("_T")
 
@@ -24,7 +25,7 @@ _TEXT_MAX = 600
 _LAG_SECONDS_MAX = 2**30
 
 
-def encode_call(method: str, *parameters: str | int | bool) -> bytes:
+def encode_call(method: str, *parameters: Parameter) -> bytes:
     return xmlrpc.client.dumps(parameters, method).encode()
 
 
@@ -44,7 +45,7 @@ def decode_answer(body: bytes) -> Any:
     if not isinstance(answer, list) or len(answer) < 2 or not isinstance(answer[0], bool):  # noqa: PLR2004
         raise ZoneError("the server's answer is not one of OpenNebula")
     if not answer[0]:
-        raise ZoneRefused(str(answer[1]))
+        raise ZoneRefused(str(answer[1]), *answer[2:3])
     return answer[1]
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Any, Protocol
 
 from onezone_operator.models.observed import ServerReport
+from onezone_operator.models.zone_objects import Parameter
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,4 +60,16 @@ class ZoneApi(Protocol):
 
     async def join_federation(self, address: ApiAddress, session: str, *, token: str) -> None:
         """Make the zone a slave of the master that issued ``token``. It can be repeated."""
+        ...
+
+
+class ObjectApi(Protocol):
+    """What the reconciliation of fixtures needs from the servers."""
+
+    async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
+        """As in ``ZoneApi``."""
+        ...
+
+    async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:
+        """Make any XML-RPC call, and return its value."""
         ...

@@ -1,0 +1,208 @@
+"""Carries out the plans for one zone's fixtures, and reads what the planner asks for."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+
+import structlog
+
+from onezone_operator.errors import KubeError, ZoneError, ZoneRefused
+from onezone_operator.fixtures.cloud import NOUNS, Cloud, SecretData
+from onezone_operator.fixtures.outage import Outage, plan_outage
+from onezone_operator.fixtures.plan import plan
+from onezone_operator.fixtures.steps import Change, Plan, Reason, Setback, UnreadPool, UnreadSecret
+from onezone_operator.kube.events import create_event
+from onezone_operator.kube.fixtures import read_secret_data, set_finalizer, write_fixture_status
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.fixture import AnyFixture
+from onezone_operator.reconcile.steps import Notice
+from onezone_operator.zone.objects import ZoneObjects
+
+STEPS_MAX = 16
+"""Steps for one fixture in one reconciliation."""
+
+RETRY_SECONDS_MAX = 60
+"""The wait before a change is repeated doubles from a second up to this."""
+
+log = structlog.get_logger()
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """A fixture's last change since it was in sync, and how often in a row it was made."""
+
+    change: Change
+    count: int
+    time: datetime
+    error: ZoneError | None
+
+    def setback(self, now: datetime) -> Setback:
+        wait = timedelta(seconds=min(2 ** min(self.count - 1, 16), RETRY_SECONDS_MAX))
+        is_refused = isinstance(self.error, ZoneRefused)
+        return Setback(self.change, str(self.error or ""), is_refused, now >= self.time + wait)
+
+
+@dataclass(frozen=True, slots=True)
+class Connection:
+    """A zone whose objects may be changed."""
+
+    objects: ZoneObjects
+    cloud: Cloud
+
+
+@dataclass
+class FixtureExecutor:
+    """Lives for one reconciliation.
+
+    Attributes:
+        attempts: by the fixture's uid. They outlive this object.
+        secrets: values that were read in earlier reconciliations, by name; likewise.
+        is_brief: the zone answered a moment ago.
+        failures: why a pool could not be read, by noun.
+    """
+
+    kube: KubeApi
+    zone: Connection | Outage
+    clock: Callable[[], datetime]
+    attempts: dict[str, Attempt]
+    secrets: dict[str, SecretData | None]
+    is_brief: bool
+    failures: dict[str, str] = field(default_factory=dict)
+    _fresh_secrets: set[str] = field(default_factory=set)
+    _reading: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+    async def plan(self, fixture: AnyFixture, written: Mapping[str, str] | None = None) -> Plan:
+        """Plan the next step. Each pool is read at most once."""
+        zone, now = self.zone, self.clock()
+        if isinstance(zone, Outage):
+            return plan_outage(fixture, zone, now)
+        attempt = self.attempts.get(fixture.metadata.uid)
+        setback = attempt.setback(now) if attempt else None
+        while True:
+            try:
+                planned = plan(fixture, zone.cloud, now, setback=setback, written=written)
+            except UnreadPool as unread:
+                if (error := await self._read_pool(zone, unread.noun)) is not None:
+                    return plan_outage(fixture, Outage(error, is_brief=self.is_brief), now)
+            except UnreadSecret as unread:
+                await self._load_secret(zone.cloud, fixture, unread.name, is_fresh=False)
+            else:
+                is_ready = any(it.reason == Reason.IN_SYNC for it in planned.status.conditions)
+                if attempt and is_ready and planned.change is None:
+                    del self.attempts[fixture.metadata.uid]
+                return planned
+
+    async def reconcile(self, fixture: AnyFixture) -> None:
+        """Take steps until the fixture is in sync, or has to wait.
+
+        Raises:
+            OperatorError: the next reconciliation finds out how far it got.
+        """
+        written: Mapping[str, str] = {}
+        is_confirmed = False
+        for _ in range(STEPS_MAX):
+            planned = await self.plan(fixture, written)
+            if planned.change is not None and not is_confirmed:
+                # The object and the Secrets may have been read a while ago.
+                await self._read_again(fixture, planned.oid, planned.secrets)
+                planned = await self.plan(fixture, written)
+            before = fixture.status
+            if planned.status != before or (planned.change is not None and not is_confirmed):
+                fixture = await write_fixture_status(self.kube, fixture, planned.status)
+            if planned.finalizer is not None:
+                fixture = await set_finalizer(self.kube, fixture, is_wanted=planned.finalizer)
+                await self._record(fixture, planned.notice)
+                continue
+            if planned.change is None:
+                return
+            is_confirmed, written = True, {}
+            oid, error = await self._execute(fixture, planned.change, planned.oid)
+            if error is None:
+                written = planned.change.forms
+                await self._record(fixture, planned.notice)
+                if planned.change.is_elsewhere:
+                    return
+                await self._read_again(fixture, oid)
+            elif planned.oid is None and isinstance(error, ZoneRefused):
+                # This call created nothing, so an object of that name would be a stranger's.
+                undone = {"creation": before.creation, "history": before.history}
+                status = fixture.status.model_copy(update=undone)
+                fixture = await write_fixture_status(self.kube, fixture, status)
+
+    async def _execute(
+        self, fixture: AnyFixture, change: Change, oid: int | None
+    ) -> tuple[int | None, ZoneError | None]:
+        """Make all calls, even if one is refused. Return the object's ID and the first error."""
+        assert isinstance(self.zone, Connection)
+        error: ZoneError | None = None
+        for each in change.calls:
+            try:
+                answer = await self.zone.objects.call(each)
+                oid = int(answer) if oid is None else oid
+            except ZoneRefused as refusal:
+                error = error or refusal
+            except ZoneError as failure:
+                error = failure
+                break
+        last = self.attempts.get(fixture.metadata.uid)
+        count = last.count + 1 if last and change.repeats(last.change) else 1
+        self.attempts[fixture.metadata.uid] = Attempt(change, count, self.clock(), error)
+        # The zone's text is in the status, where secrets are removed from it.
+        outcome = "done" if error is None else type(error).__name__
+        log.info(
+            "fixture", kind=fixture.kind, name=fixture.name, step=change.sentence, outcome=outcome
+        )
+        return oid, error
+
+    async def _read_pool(self, zone: Connection, noun: str) -> str | None:
+        """Read a pool, or say why that failed."""
+        async with self._reading:
+            if noun not in zone.cloud.pools and noun not in self.failures:
+                try:
+                    zone.cloud.pools[noun] = await zone.objects.read_pool(noun)
+                except ZoneError as error:
+                    self.failures[noun] = f"The zone's {noun} pool cannot be read: {error}"
+        return self.failures.get(noun)
+
+    async def _read_again(
+        self, fixture: AnyFixture, oid: int | None, secrets: tuple[str, ...] = ()
+    ) -> None:
+        assert isinstance(self.zone, Connection)
+        cloud, noun = self.zone.cloud, NOUNS[type(fixture)]
+        for name in secrets:
+            await self._load_secret(cloud, fixture, name, is_fresh=True)
+        if oid is not None:
+            if (found := await self.zone.objects.read(noun, oid)) is None:
+                cloud.pool(noun).discard(oid)
+            else:
+                cloud.pool(noun).put(found)
+
+    async def _load_secret(
+        self, cloud: Cloud, fixture: AnyFixture, name: str, *, is_fresh: bool
+    ) -> None:
+        is_new = fixture.status.observed_generation != fixture.metadata.generation
+        if name not in self.secrets or ((is_fresh or is_new) and name not in self._fresh_secrets):
+            data = await read_secret_data(self.kube, fixture.metadata.namespace, name)
+            self.secrets.pop(name, None)  # The order is that of reading.
+            self.secrets[name] = data
+            self._fresh_secrets.add(name)
+        cloud.secrets[name] = self.secrets[name]
+
+    async def _record(self, fixture: AnyFixture, notice: Notice | None) -> None:
+        """Record an Event. A failure is only logged."""
+        if notice is None:
+            return
+        try:
+            await create_event(
+                self.kube,
+                fixture,
+                kind=notice.type,
+                reason=str(notice.reason),
+                message=notice.message,
+                now=self.clock(),
+            )
+        except KubeError as error:
+            log.warning("event was not written", error=str(error))

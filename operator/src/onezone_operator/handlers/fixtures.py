@@ -1,0 +1,224 @@
+"""One reconciliation of all fixtures of one zone. It runs apart from that of the zone's servers."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import json
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime, timedelta
+
+import structlog
+from pydantic import ValidationError
+from structlog.contextvars import bound_contextvars
+
+from onezone_operator import naming
+from onezone_operator.config import Settings
+from onezone_operator.errors import Conflict, KubeError, NotFound, ZoneError
+from onezone_operator.execute.fixtures import Attempt, Connection, FixtureExecutor
+from onezone_operator.fixtures import outage
+from onezone_operator.fixtures.cloud import Cloud, SecretData
+from onezone_operator.fixtures.outage import Outage
+from onezone_operator.fixtures.privileges import added_restrictions
+from onezone_operator.handlers.metrics import ERRORS
+from onezone_operator.handlers.reconciler import Outcome
+from onezone_operator.kube.fixtures import list_fixtures, list_zone_secrets, read_digest_key
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.observe import observe_kubernetes, read_zone
+from onezone_operator.models.fixture import AnyFixture
+from onezone_operator.models.fixture_kinds import FIXTURES
+from onezone_operator.models.observed import Manifest
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.allowlist import plan_not_allowed
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import keeps_volumes, live_request
+from onezone_operator.reconcile.identity import zone_uuid
+from onezone_operator.reconcile.quorum import diagnose
+from onezone_operator.resources.metadata import digest
+from onezone_operator.zone.interface import ApiAddress, ObjectApi
+from onezone_operator.zone.objects import ZoneObjects
+
+WORKERS_PER_KIND = 4
+"""Each kind has its own, so that slow calls for one kind delay no other."""
+
+WORK_SECONDS = 5
+"""After this long, a reconciliation leaves the remaining fixtures to the next one."""
+
+SECONDS_PER_ITEM = 0.01
+"""At rest, the pause grows with the fixtures and the objects read, which bounds the use of CPU."""
+
+SECRETS_PER_PASS = 16
+"""Users' Secrets are not watched. Each reconciliation reads this many again, the oldest first."""
+
+log = structlog.get_logger()
+
+
+def _now() -> datetime:
+    return datetime.now(UTC)
+
+
+@dataclass(slots=True)
+class FixtureMemory:
+    """What is kept between reconciliations of a zone's fixtures. Losing it costs a few calls.
+
+    Attributes:
+        parsed: by uid.
+        served: when each fixture was last worked on.
+        silent_since: since when the zone has not answered.
+        pause: seconds before the present reconciliation.
+    """
+
+    parsed: dict[str, AnyFixture] = field(default_factory=dict)
+    attempts: dict[str, Attempt] = field(default_factory=dict)
+    served: dict[str, datetime] = field(default_factory=dict)
+    secrets: dict[str, SecretData | None] = field(default_factory=dict, repr=False)
+    silent_since: datetime | None = None
+    pause: float = 0.0
+
+    def update(self, listed: list[tuple[str, Manifest]]) -> None:
+        """Parse what has changed, and forget what is gone."""
+        known, self.parsed = self.parsed, {}
+        for kind, live in listed:
+            metadata = live["metadata"]
+            found = known.get(metadata["uid"])
+            try:
+                if found is None or found.metadata.resource_version != metadata["resourceVersion"]:
+                    found = FIXTURES[kind].model_validate(live)
+                self.parsed[metadata["uid"]] = found
+            except ValidationError:
+                log.warning("the CRD is of another version", kind=kind, name=metadata["name"])
+        for uid in known.keys() - self.parsed.keys():
+            self.attempts.pop(uid, None)
+            self.served.pop(uid, None)
+        missing = [name for name, data in self.secrets.items() if data is None]
+        for name in [
+            *missing[:SECRETS_PER_PASS],
+            *itertools.islice(self.secrets, SECRETS_PER_PASS),
+        ]:
+            self.secrets.pop(name, None)
+
+
+@dataclass(slots=True)
+class FixtureReconciler:
+    """Reconciles fixtures. ``Wakeups`` ensures that reconciliations of one zone do not overlap."""
+
+    kube: KubeApi
+    zone_api: ObjectApi
+    settings: Settings
+    clock: Callable[[], datetime] = _now
+    memories: dict[tuple[str, str], FixtureMemory] = field(default_factory=dict)
+
+    async def run_pass(self, namespace: str, name: str) -> Outcome:
+        """Reconcile a zone's fixtures once. The zone need not exist.
+
+        Raises:
+            OperatorError: Kubernetes could not be read.
+        """
+        with bound_contextvars(namespace=namespace, zone=name):
+            if not (listed := await list_fixtures(self.kube, namespace, name)):
+                self.memories.pop((namespace, name), None)
+                return Outcome("The zone has no fixtures", None)
+            memory = self.memories.setdefault((namespace, name), FixtureMemory())
+            memory.update(listed)
+            fixtures, now = list(memory.parsed.values()), self.clock()
+            is_brief = now - (memory.silent_since or now) < timedelta(seconds=outage.BRIEF_SECONDS)
+            zone = await self._connect(namespace, name, fixtures, is_brief=is_brief)
+            executor = FixtureExecutor(
+                self.kube, zone, self.clock, memory.attempts, memory.secrets, is_brief
+            )
+            busy = await _find_busy(executor, fixtures)
+            await self._work(executor, busy, memory)
+            is_silent = isinstance(zone, Outage) or bool(executor.failures)
+            memory.silent_since = (memory.silent_since or now) if is_silent else None
+            read = sum(map(len, zone.cloud.pools.values())) if isinstance(zone, Connection) else 0
+            longest = max(self.settings.steady_seconds, SECONDS_PER_ITEM * (len(fixtures) + read))
+            # What follows from a change, such as a host's first report, tends to follow soon.
+            least = self.settings.progress_seconds
+            memory.pause = least if busy else min(max(2 * memory.pause, least), longest)
+            return Outcome(f"{len(busy)} of {len(fixtures)} fixtures needed work", memory.pause)
+
+    async def _connect(
+        self, namespace: str, name: str, fixtures: list[AnyFixture], *, is_brief: bool
+    ) -> Connection | Outage:
+        """Find the zone's leader, unless the zone's objects must not be changed now."""
+        if (raw := await read_zone(self.kube, namespace, name)) is None:
+            return Outage(f"There is no OneZone {name}", is_final=True)
+        try:
+            zone = OneZone.model_validate(raw)
+        except ValidationError:
+            return Outage(f"OneZone {name} is unreadable")
+        if (found := outage.find_zone_outage(zone)) is not None:
+            return found
+        observation = await observe_kubernetes(self.kube, zone)
+        addresses = {it.name: it.address for it in observation.zone.pods if it.address is not None}
+        observed = replace(
+            observation.zone,
+            reports=await self.zone_api.read_reports(addresses),
+            allowed=self.settings.allowed,
+            default_image=self.settings.oned_image,
+        )
+        if plan_not_allowed(zone, observed) is not None:
+            return Outage(f"OneZone {name} is not allowed")
+        if keeps_volumes(observed):
+            return Outage(f"OneZone {name} is being rebuilt")
+        uuid, credentials = zone_uuid(zone, observed), observation.credentials
+        leader = diagnose(observed, zone_uuid=uuid).leader if uuid else None
+        key = await read_digest_key(self.kube, namespace, name)
+        if leader is None or credentials is None or key is None:
+            return Outage(f"Waiting for a leader of OneZone {name}", is_brief=is_brief)
+        if (found := outage.find_leader_outage(zone, leader)) is not None:
+            return found
+        host = naming.server_host(name, namespace, leader.name)
+        trusted = credentials.authority if zone.spec.tls.enabled else None
+        address = ApiAddress(addresses[leader.name], host, trusted, leader.zone_id)
+        rebuild = json.loads(live_request(zone, observed) or "{}").get("id")
+        cloud = Cloud(
+            fixtures,
+            self.settings.allowed,
+            history=digest([zone.metadata.uid, uuid, rebuild]),
+            key=key,
+            is_slave=leader.federation is not None and leader.federation.role != "master",
+            restricted=added_restrictions(zone.spec.config),
+            zone_secrets=await list_zone_secrets(self.kube, namespace),
+        )
+        return Connection(ZoneObjects(self.zone_api, address, credentials.session), cloud)
+
+    async def _work(
+        self, executor: FixtureExecutor, busy: list[AnyFixture], memory: FixtureMemory
+    ) -> None:
+        """Work on those first that have waited longest."""
+        end = self.clock() + timedelta(seconds=WORK_SECONDS)
+
+        async def work(queue: Iterator[AnyFixture]) -> None:
+            for fixture in queue:
+                if self.clock() > end:
+                    return
+                memory.served[fixture.metadata.uid] = self.clock()
+                try:
+                    await executor.reconcile(fixture)
+                except (Conflict, NotFound):
+                    pass  # It has changed, which triggers another reconciliation.
+                except (KubeError, ZoneError) as error:
+                    ERRORS.labels(type(error).__name__).inc()
+                    log.warning(
+                        "fixture failed", kind=fixture.kind, name=fixture.name, reason=str(error)
+                    )
+
+        never = datetime.min.replace(tzinfo=UTC)
+        busy = sorted(busy, key=lambda each: memory.served.get(each.metadata.uid, never))
+        queues = [iter([each for each in busy if each.kind == kind]) for kind in FIXTURES]
+        workers = (work(queue) for queue in queues for _ in range(WORKERS_PER_KIND if busy else 0))
+        for result in await asyncio.gather(*workers, return_exceptions=True):
+            if result is not None:
+                raise result
+
+
+async def _find_busy(executor: FixtureExecutor, fixtures: list[AnyFixture]) -> list[AnyFixture]:
+    """Return the fixtures that need a write."""
+    busy = []
+    for each in fixtures:
+        planned = await executor.plan(each)
+        if planned.change or planned.finalizer is not None or planned.status != each.status:
+            busy.append(each)
+        await asyncio.sleep(0)  # Other zones and the Lease share the event loop.
+    return busy

@@ -1,0 +1,115 @@
+"""A zone's objects, such as hosts and images, as its API shows them, and the calls on them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+from xml.etree.ElementTree import Element
+
+from onezone_operator import naming
+
+Value = str | dict[str, str]
+"""A plain value or a vector."""
+Template = Mapping[str, list[Value]]
+"""Attributes by name. Most have one value."""
+Parameter = str | int | bool | list[int]
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """An XML-RPC call. Its parameters may be secret, so they are never printed."""
+
+    method: str
+    parameters: tuple[Parameter, ...] = field(repr=False)
+
+
+def call(method: str, *parameters: Parameter) -> Call:
+    """Build a call of ``one.<method>``."""
+    return Call(f"one.{method}", parameters)
+
+
+def items_of(vector: Element) -> dict[str, str]:
+    return {each.tag: each.text or "" for each in vector}
+
+
+class ZoneObject:
+    """One object. ``uid`` is None if its kind has no owner. An ACL rule's name is its user."""
+
+    def __init__(self, xml: Element) -> None:
+        self.xml = xml
+        self.id = self.number("ID")
+        self.name = self.text("USER" if xml.tag == "ACL" else "NAME")
+        self.uid = self.number("UID") if self.text("UID") else None
+        template = xml.find("TEMPLATE")
+        self.mark = "" if template is None else template.findtext(naming.FIXTURE_MARK, "")
+
+    def text(self, path: str) -> str:
+        return self.xml.findtext(path, "")
+
+    def number(self, path: str) -> int:
+        """An element's integer; 0 if it is absent."""
+        return int(self.text(path) or 0)
+
+    def ids(self, name: str) -> list[int]:
+        """The IDs in a list such as VMS."""
+        found = self.xml.find(name)
+        return [] if found is None else [int(each.text or 0) for each in found.findall("ID")]
+
+    @property
+    def marked_by(self) -> str:
+        """The name of the fixture in its mark, which anybody may have copied or written."""
+        return self.mark.partition(" ")[0]
+
+    @cached_property
+    def template(self) -> Template:
+        found: dict[str, list[Value]] = {}
+        for each in self.xml.findall("TEMPLATE/*"):
+            found.setdefault(each.tag, []).append(items_of(each) if len(each) else each.text or "")
+        return found
+
+    def attribute(self, name: str) -> str:
+        """The first plain value of an attribute; empty if it has none."""
+        return next((it for it in self.template.get(name, ()) if isinstance(it, str)), "")
+
+
+class Pool:
+    """All objects of one kind, indexed by ID, name and mark."""
+
+    def __init__(self, objects: Iterable[ZoneObject] = ()) -> None:
+        self.last_id = -1
+        self._objects: dict[int, ZoneObject] = {}
+        self._index: dict[tuple[str, str], dict[int, ZoneObject]] = {}
+        for each in objects:
+            self.put(each)
+
+    def __iter__(self) -> Iterator[ZoneObject]:
+        return iter(self._objects.values())
+
+    def __len__(self) -> int:
+        return len(self._objects)
+
+    def get(self, oid: int | None) -> ZoneObject | None:
+        return None if oid is None else self._objects.get(oid)
+
+    def named(self, name: str) -> list[ZoneObject]:
+        return list(self._index.get(("name", name), {}).values())
+
+    def marked_by(self, fixture: str) -> list[ZoneObject]:
+        return list(self._index.get(("mark", fixture), {}).values())
+
+    def put(self, found: ZoneObject) -> None:
+        self.discard(found.id)
+        self._objects[found.id] = found
+        self.last_id = max(self.last_id, found.id)
+        for key in _keys(found):
+            self._index.setdefault(key, {})[found.id] = found
+
+    def discard(self, oid: int) -> None:
+        if (found := self._objects.pop(oid, None)) is not None:
+            for key in _keys(found):
+                del self._index[key][oid]
+
+
+def _keys(found: ZoneObject) -> tuple[tuple[str, str], ...]:
+    return ("name", found.name), ("mark", found.marked_by)

@@ -1,0 +1,75 @@
+"""Reads and changes a zone's objects through one server, as oneadmin."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+from xml.etree import ElementTree as ET
+
+from onezone_operator.errors import ZoneError, ZoneRefused, ZoneUnreachable
+from onezone_operator.models.zone_objects import Call, Pool, ZoneObject, call
+from onezone_operator.zone.interface import ApiAddress, ObjectApi
+
+_FILTERED = frozenset({"vn", "image", "template"})
+"""Their lists take an owner and a range of IDs."""
+_EVERYBODY, _ANY_ID = -2, -1
+_NO_EXISTS = 0x0400
+_TRANSIENT = ("] Cannot process request", "] Outcome unknown")
+"""How errors begin, after the method's name, that say nothing about the call itself."""
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneObjects:
+    """A ``noun`` is the middle of a method's name, such as ``vn``.
+
+    All methods raise ``ZoneRefused`` if nothing was changed and a retry is unlikely to help, and
+    another ``ZoneError`` if the outcome is unknown.
+    """
+
+    api: ObjectApi
+    address: ApiAddress
+    session: str = field(repr=False)
+
+    async def call(self, made: Call) -> Any:
+        try:
+            return await self.api.call(self.address, made.method, self.session, *made.parameters)
+        except ZoneRefused as error:
+            if any(each in f"] {error}" for each in _TRANSIENT):
+                raise ZoneUnreachable(str(error)) from error
+            raise
+
+    async def read_pool(self, noun: str) -> Pool:
+        if noun == "acl":
+            return Pool(await self._list(call("acl.info")))
+        everything = (_EVERYBODY, _ANY_ID, _ANY_ID) if noun in _FILTERED else ()
+        return Pool(await self._list(call(f"{noun}pool.info", *everything)))
+
+    async def read(self, noun: str, oid: int) -> ZoneObject | None:
+        """Read one object as its list shows it; None if it does not exist."""
+        if noun in _FILTERED:
+            # A network's own info has all its leases.
+            return next(
+                iter(await self._list(call(f"{noun}pool.info", _EVERYBODY, oid, oid))), None
+            )
+        try:
+            return ZoneObject(_parse(await self.call(call(f"{noun}.info", oid))))
+        except ZoneRefused as error:
+            if error.code == _NO_EXISTS:
+                return None
+            raise
+
+    async def _list(self, made: Call) -> list[ZoneObject]:
+        root = _parse(await self.call(made))
+        objects = [ZoneObject(each) for each in root.findall(root.tag.removesuffix("_POOL"))]
+        # The lists of users and groups have the quotas beside them.
+        quotas = {each.findtext("ID"): each for each in root.findall("QUOTAS")}
+        for each in objects:
+            each.xml.extend(quotas.get(str(each.id), ()))
+        return objects
+
+
+def _parse(answer: Any) -> ET.Element:
+    try:
+        return ET.fromstring(answer)  # noqa: S314 - the zone's own XML, of limited size
+    except (ET.ParseError, TypeError) as error:
+        raise ZoneError("the server's answer is not XML") from error
