@@ -183,7 +183,7 @@ def test_a_registry_that_refuses_leaves_the_release_unchanged(release: Path, reg
     before = content(release)
     storage = {"inmemory": {}, "maintenance": {"readonly": {"enabled": True}}}
     registry.start(settings={"storage": storage})
-    with pytest.raises(SystemExit, match="skopeo"):
+    with pytest.raises(SystemExit, match="cannot push"):
         run(release, registry.address)
     registry.stop()
     with pytest.raises(SystemExit, match="connection refused"):

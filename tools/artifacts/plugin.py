@@ -18,15 +18,13 @@ PROJECT = commands.ROOT / "operator"
 
 def fetch() -> list[Path]:
     """Download the dependencies, and return their wheels."""
-    found = {}
-    for python in PYTHONS:
+    found: dict[str, Path] = {}
+    # Of a file that several wheels have, the last one's stays: the oldest Python's suits them all.
+    for python in reversed(PYTHONS):
         folder = wheels.CACHE / f"plugin-{python}"
         wheels.collect(python, [commands.ROOT / "requirements" / "operator.txt"], folder)
-        # Where wheels share a file, the oldest Python's comes last: the stable ABI works upwards.
-        found |= {
-            path.name: path for path in sorted(folder.glob("*.whl")) if path.name not in found
-        }
-    return list(reversed(found.values()))
+        found |= {path.name: path for path in sorted(folder.glob("*.whl"))}
+    return list(found.values())
 
 
 def build(own_wheel: Path, target: Path, time: int) -> None:

@@ -55,8 +55,7 @@ def publish(
             registry.push_image(Path(scratch, target), f"{target}:{version}")
         # The chart comes last, so that nobody installs it before its images exist.
         commands.say(f"pushing {registry.name}/{chart.NAME}:{version}")
-        registry.push_chart(result.chart)
-        digests[chart.NAME] = str(registry.digest(f"{chart.NAME}:{version}"))
+        digests[chart.NAME] = registry.push_chart(result.chart, f"{chart.NAME}:{version}")
         references = [f"{registry.name}/{name}@{digest}" for name, digest in digests.items()]
         if signer:
             for reference in references:

@@ -14,8 +14,8 @@ NAME = re.compile(
     r"(?P<host>[a-z0-9]+([.-]+[a-z0-9]+)*)(?P<port>:\d{1,5})?(/[a-z0-9]+((\.|__?|-+)[a-z0-9]+)*)*"
 )
 LOOPBACK = re.compile(r"localhost|127(\.\d{1,3}){3}")
-ABSENT = re.compile(r"(manifest|name)[ _]unknown|not found|not known to registry", re.IGNORECASE)
-"""How registries say that they lack a tag or a repository."""
+ABSENT = re.compile(r"(?i)(manifest|name).unknown|not found|denied|unauthorized|forbidden")
+"""How registries say that they lack a tag. Many deny access to a repository that does not exist."""
 SECONDS = 120
 
 
@@ -42,25 +42,29 @@ class Registry:
         return cls(name, is_local=bool(LOOPBACK.fullmatch(found["host"])))
 
     def digest(self, reference: str) -> str | None:
-        """Return the digest of ``<repository>:<tag>``, or None if the registry lacks it."""
-        url = f"docker://{self.name}/{reference}"
+        """Return the digest of ``<repository>:<tag>``, or None if the registry does not show it."""
         command = ["skopeo", f"--command-timeout={SECONDS}s", "inspect", "--raw"]
-        command += [f"--tls-verify={not self.is_local}", url]
+        command += [f"--tls-verify={not self.is_local}", f"docker://{self.name}/{reference}"]
         done = subprocess.run(command, capture_output=True, check=False)
         if done.returncode == 0:
             return oci.digest_of(done.stdout)
         if not ABSENT.search(problem := done.stderr.decode().strip()):
-            commands.fail(
-                f"cannot read {self.name}/{reference}: {problem}",
-                next_command=f"check the name, or docker login {self.name.partition('/')[0]}",
-            )
+            commands.fail(f"cannot read {self.name}/{reference}: {problem}")
         return None
 
     def push_image(self, layout: Path, reference: str) -> None:
         """Push an OCI layout's index with all its images, unchanged."""
         options = ("--all", "--preserve-digests", f"--dest-tls-verify={not self.is_local}")
-        commands.run(*oci.COPY, *options, f"oci:{layout}", f"docker://{self.name}/{reference}")
+        command = [*oci.COPY, *options, f"oci:{layout}", f"docker://{self.name}/{reference}"]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        if done.returncode:
+            commands.fail(
+                f"cannot push {self.name}/{reference}: {done.stderr.strip()}",
+                next_command=f"check the name, or docker login {self.name.partition('/')[0]}",
+            )
 
-    def push_chart(self, package: Path) -> None:
+    def push_chart(self, package: Path, reference: str) -> str:
+        """Push a chart, which Helm stores under ``reference``, and return its digest."""
         options = ["--plain-http"] if self.is_local else []
         commands.run("helm", "push", *options, package, f"oci://{self.name}", quiet=True)
+        return self.digest(reference) or commands.fail(f"cannot read {self.name}/{reference}")
