@@ -171,7 +171,7 @@ SLOW = (
             *_files("tests/oned/processes", "backup_verified usage_survives"),
             *_files("tests/oned/processes", "upgrade_of_a_full_zone federation_of_old_data"),
             "tests/oned/server/enrolment/test_machines_join.py",
-            "tests/oned/processes/test_hooks_and_events.py",
+            *_files("tests/oned/processes", "hooks_and_events while_leading"),
             "tests/oned/processes/test_onedb_on_a_running_zone.py",
         ),
         needs=("network tools", "MariaDB"),

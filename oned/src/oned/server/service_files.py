@@ -7,7 +7,7 @@ after a failover.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import structlog
@@ -40,32 +40,29 @@ def provide(var: Path, reader: Reader) -> None:
 
     Write errors are only logged, because the server itself does not need the files.
     """
-    _write(var, _wanted(var, reader))
-
-
-def provide_forecasts(var: Path) -> None:
-    """Create the folder that FireEdge needs in ``var``, if it is missing."""
-    _write(var, _forecasts(var))
-
-
-def _write(var: Path, files: Iterable[tuple[Path, str]]) -> None:
     try:
-        for path, text in files:
-            write_whole(path, text.encode())
-            _give_to_owner(path, var)
+        for path, text in _wanted(var, reader):
+            write(var, path, text)
             _log.info("written for OpenNebula's services", file=str(path))
     except (OSError, StorageError) as error:
         _log.warning("OpenNebula's services may lack files on this server", error=str(error))
 
 
-def _forecasts(var: Path) -> Iterator[tuple[Path, str]]:
+def write(var: Path, path: Path, text: str) -> None:
+    """Write a file for the owner of ``var``; raises OSError or StorageError."""
+    write_whole(path, text.encode())
+    _give_to_owner(path, var)
+
+
+def missing_forecasts(var: Path) -> Iterator[tuple[Path, str]]:
+    """Yield the file that FireEdge needs in ``var``, unless it has such a folder."""
     probes = var / "remotes" / "etc" / "im"
     if not any(probes.glob("*-probes.d")):
         yield probes / "kvm-probes.d" / "forecast.conf", FORECASTS
 
 
 def _wanted(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
-    yield from _forecasts(var)
+    yield from missing_forecasts(var)
     password = services.password(reader)
     if not password:
         return

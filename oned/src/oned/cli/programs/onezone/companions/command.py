@@ -60,7 +60,10 @@ def configure(
     else:
         _write(etc, settings)
         _write(config_path.parent, own)
-        service_files.provide_forecasts(keys.parent)
+        if any(it.reads_forecasts for it in programs):
+            for path, text in service_files.missing_forecasts(keys.parent):
+                service_files.write(keys.parent, path, text)
+                echo(f"{path} written")
     changed = serversync.install_keys(keys, secrets, dry_run=dry_run)
     if dry_run:
         echo(f"Files that differ: {len(settings + own + changed)}. Nothing was changed.")

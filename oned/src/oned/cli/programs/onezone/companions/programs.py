@@ -76,10 +76,12 @@ class Program(Protocol):
     Attributes:
         stem: the name of its files in /etc/one, without ``.conf`` and ``.env``.
         authority_variable: the variable that names the CA of the API's certificate.
+        reads_forecasts: whether it needs the settings of forecasts in the state directory.
     """
 
     stem: str
     authority_variable: str
+    reads_forecasts: bool
 
     def defaults(self) -> Settings:
         """The settings that it cannot start without. A user's values are kept."""
@@ -99,6 +101,7 @@ class FireEdge:
 
     stem = "fireedge-server"
     authority_variable = "NODE_EXTRA_CA_CERTS"
+    reads_forecasts = True
 
     def defaults(self) -> Settings:
         guacd = {"host": "localhost", "port": 4822}
@@ -147,6 +150,7 @@ class OneFlow:
 
     stem = "oneflow-server"
     authority_variable = "SSL_CERT_FILE"
+    reads_forecasts = False
 
     def defaults(self) -> Settings:
         return {":host": "127.0.0.1", ":port": ONEFLOW_PORT}

@@ -38,7 +38,7 @@ def with_settings(text: str, wanted: Mapping[str, object], name: str) -> str:
     old = load(text, name)
     changed = {key: value for key, value in wanted.items() if old.get(key) != value}
     root = yaml.compose(text, yaml.SafeLoader)
-    for key, value in reversed(root.value if old else []):
+    for key, value in reversed(root.value if root and old else []):
         if key.value in changed:
             written = f": {_one_line(changed[key.value])}"
             text = text[: key.end_mark.index] + written + text[_end(value, text) :]
