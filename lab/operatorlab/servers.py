@@ -1,4 +1,4 @@
-"""The servers of many zones, simulated in one process: ``/status`` and two XML-RPC methods.
+"""The servers of many zones, simulated in one process: ``/status`` and a few XML-RPC methods.
 
 Each server has its own address, since the ports are fixed. Raft is barely modelled, because only
 the operator is measured.
@@ -21,6 +21,11 @@ CATCH_UP_SECONDS = 0.3
 """A learner votes after this."""
 API_PORT, ADMIN_PORT = 2633, 2636
 _NAME = re.compile(r'NAME = "([^"]+)"')
+_READS = {
+    "one.zonepool.info": "<ZONE_POOL><ZONE><ID>0</ID><NAME>OpenNebula</NAME><TEMPLATE>"
+    "<ENDPOINT>http://cloud.example:2633/RPC2</ENDPOINT></TEMPLATE></ZONE></ZONE_POOL>",
+    "one.serveradmin.info": "<SERVERADMIN><PASSWORD>simulated</PASSWORD></SERVERADMIN>",
+}
 
 
 @dataclass
@@ -146,6 +151,8 @@ class Servers:
         parameters, method = xmlrpc.client.loads(await request.text())
         if server != zone.leader:
             return _answer(False, "this server does not lead")
+        if method in _READS:
+            return _answer(True, _READS[method])
         if method == "one.zone.addserver":
             found = _NAME.search(str(parameters[2]))
             assert found is not None

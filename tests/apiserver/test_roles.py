@@ -18,7 +18,7 @@ NOT_ITS_OWN = {("endpointslices", "update")}
 
 FOR_ADMISSION = {
     *((f"{owner}/finalizers", "update") for owner in ("onezones", "onezonebackups")),
-    *((kind, "delete") for kind in ("configmaps", "secrets", "serviceaccounts", "certificates")),
+    *((kind, "delete") for kind in ("serviceaccounts", "certificates")),
     *((kind, "delete") for kind in ("roles", "rolebindings")),
     *((kind, "delete") for kind in ("endpointslices", "poddisruptionbudgets")),
 }
@@ -149,6 +149,22 @@ def expose(lab: Lab, namespace: str) -> None:
     wait_until(lambda: not lab.api.find(ingress) and not lab.api.find(service), "both are gone", 30)
 
 
+def add_companions(lab: Lab, namespace: str) -> None:
+    """FireEdge and OneFlow get their workloads, and are then removed."""
+    made = [
+        f"/apis/apps/v1/namespaces/{namespace}/deployments/zone-fireedge",
+        f"/apis/apps/v1/namespaces/{namespace}/statefulsets/zone-oneflow",
+        f"/api/v1/namespaces/{namespace}/configmaps/zone-fireedge",
+        f"/api/v1/namespaces/{namespace}/secrets/zone-service-keys",
+    ]
+    spec = {"replicas": 1, "image": "example.org/oned:other"}
+    companion = {"image": "example.org/companion:1"}
+    lab.declare(namespace, "zone", **spec, fireEdge=companion, oneFlow=companion)
+    wait_until(lambda: all(map(lab.api.find, made)), "their objects exist", 60)
+    lab.declare(namespace, "zone", **spec)
+    wait_until(lambda: not any(map(lab.api.find, made)), "their objects are gone", 60)
+
+
 def exercise(lab: Lab, namespace: str) -> None:
     """Every kind of work: make a zone, grow, roll, hand over, replace, shrink, back up, repair."""
     lab.make_storage_class("growing-by-default", expandable=True, is_default=True)
@@ -187,6 +203,7 @@ def exercise(lab: Lab, namespace: str) -> None:
             20,
         )
     expose(lab, namespace)
+    add_companions(lab, namespace)
     policy = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/zone"
     lab.api.request("DELETE", policy)
     wait_until(lambda: lab.api.find(policy), "back: the budget", 10)

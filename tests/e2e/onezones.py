@@ -121,9 +121,8 @@ class Zone:
 
     def pods(self) -> list[str]:
         """Names of the servers' pods."""
-        items = kube.kubectl_json(
-            "-n", self.namespace, "get", "pods", "-l", f"app.kubernetes.io/instance={self.name}"
-        )["items"]
+        servers = f"app.kubernetes.io/instance={self.name},app.kubernetes.io/component=oned"
+        items = kube.kubectl_json("-n", self.namespace, "get", "pods", "-l", servers)["items"]
         return sorted(item["metadata"]["name"] for item in items)
 
     def leader(self) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 
-from tests.e2e import kube, onezones, timeouts
+from tests.e2e import kube, onezones, policing, stand_ins, timeouts
 
 pytestmark = timeouts.limit(600)
 
@@ -14,13 +14,14 @@ session = open(os.environ["ONE_AUTH"]).read().strip()
 one = xmlrpc.client.ServerProxy("http://127.0.0.1:{onezones.API_PORT}/RPC2").one
 """
 SUBSCRIBE = r"""
-import zmq
+import xmlrpc.client, zmq
+one = xmlrpc.client.ServerProxy("http://hooked:2633/RPC2").one
 with zmq.Context() as context, context.socket(zmq.SUB) as events:
     events.linger = 0
     events.subscribe("EVENT STATE VM/HOLD")
     events.connect("tcp://hooked:2101")
     events.poll(1000)
-    one.vm.allocate(session, "CPU=1\nMEMORY=64", True)
+    one.vm.allocate({session!r}, "CPU=1\nMEMORY=64", True)
     print(events.recv_string() if events.poll(3000) else "")
 """
 HOOK = "NAME=greet\nTYPE=state\nRESOURCE=VM\nSTATE=HOLD\nCOMMAND="
@@ -32,9 +33,11 @@ def test_hooks_and_events_follow_the_leader(namespace: str) -> None:
         return zone.python(zone.follower(), script).strip()
 
     def expect_event_and_run() -> None:
+        command = ("-n", namespace, "exec", "-i", "subscriber", "--", "python3", "-")
+        script = SUBSCRIBE.format(session=zone.session())
         kube.wait_until(
             "an event arrives",
-            lambda: "VM/HOLD" in zone.python(zone.follower(), CLIENT + SUBSCRIBE),
+            lambda: "VM/HOLD" in kube.kubectl(*command, stdin=script),
             timeouts.STEP,
         )
         output = b64encode(f"{zone.leader()}\n".encode()).decode()
@@ -45,9 +48,9 @@ def test_hooks_and_events_follow_the_leader(namespace: str) -> None:
     kube.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": scripts})
     manifest = onezones.example("hooks")
     manifest["spec"]["endpoint"] = {"type": "ClusterIP"}
-    # The subscriber runs in a server's pod.
-    manifest["spec"]["networkPolicy"] |= {"eventsFrom": [{"podSelector": {}}], "hookPorts": [2101]}
+    manifest["spec"]["networkPolicy"] |= {"eventsFrom": [{"podSelector": {}}]}
     zone = onezones.make(namespace, manifest, 3)
+    policing.Visitor.make(namespace, "subscriber", stand_ins.build()["oneflow"], {})
 
     assert "spec.hooks.configMapRef" in call("hook.allocate", HOOK + "/bin/true")
     assert call("hook.allocate", HOOK + "greet") == "0"

@@ -111,6 +111,12 @@ reasons:
   ClientsLearnAuthority:
     means: 'The CA is being rotated: clients have time to load the new `ca.crt`.'
     do: 'Update the clients: [TLS](../how-to/tls.md).'
+  CompanionNotReady:
+    means: The pods of FireEdge or OneFlow are starting, or the leader has not told their credentials yet. OneFlow restarts after each election.
+    do: Wait. The message names the pod and its state.
+  CompanionNotStarting:
+    means: A pod of FireEdge or OneFlow has not become ready, or has not ended, for ten minutes.
+    do: 'Correct the image or its settings: [Sunstone](../how-to/sunstone.md#on-kubernetes), [OneFlow](../how-to/oneflow.md#on-kubernetes).'
   CredentialsMissing:
     means: The Secret in `spec.credentialsSecretRef` does not exist.
     do: 'Create it with the key `one_auth`: `oneadmin:PASSWORD`.'
@@ -123,6 +129,9 @@ reasons:
   Elected:
     means: A server leads.
     do: Nothing.
+  EndpointUnusable:
+    means: FireEdge cannot use the zone's `ENDPOINT`, or the API's certificate lacks the name that FireEdge or OneFlow calls.
+    do: The message has the command or field. See [Sunstone](../how-to/sunstone.md#the-zones-endpoint).
   ExpansionRefused:
     means: Kubernetes refuses to expand a volume.
     do: See [Resize volumes](../how-to/resize-volumes.md).
@@ -273,6 +282,9 @@ reasons:
   SeedStarting:
     means: The first server creates the database.
     do: If the message names trouble of its pod, correct that.
+  ServerAdminPasswordUnknown:
+    means: FireEdge and OneFlow log in as `serveradmin`, whose password was changed or imported. The zone has only its hash.
+    do: Put it into a Secret, and set `spec.serverAdminSecretRef`. See [Sunstone](../how-to/sunstone.md#change-serveradmins-password).
   ServerFenced:
     means: A server is fenced, and other changes wait for it.
     do: '`kubectl onezone unfence ZONE SERVER` when you have finished.'

@@ -503,7 +503,8 @@ spec:
                   enabled:
                     default: false
                     description: 'Publish them on port 2101, inside the cluster only. The port has no
-                      login and shows every user''s VMs: restrict it with networkPolicy.eventsFrom.'
+                      login and shows every user''s VMs: restrict it with networkPolicy.eventsFrom. spec.fireEdge
+                      and spec.oneFlow open the port too.'
                     type: boolean
                 default:
                   enabled: false
@@ -2444,6 +2445,211 @@ spec:
                       the hold.'
                 default:
                   leader: Auto
+              fireEdge:
+                description: 'Run FireEdge behind the Service <zone>-fireedge. It needs events: unless
+                  they are on already, setting it restarts the servers one by one.'
+                required:
+                - image
+                type: object
+                properties:
+                  image:
+                    description: An image whose entrypoint starts the program. The chart's allowed.images
+                      must list it.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  settings:
+                    description: Further settings of its file in /etc/one, by name and without a leading
+                      colon. The operator sets the addresses. A change restarts it.
+                    maxProperties: 64
+                    type: object
+                    additionalProperties:
+                      nullable: true
+                      x-kubernetes-preserve-unknown-fields: true
+                  resources:
+                    description: What each of its pods requests and may use.
+                    type: object
+                    properties:
+                      requests:
+                        description: 'Reserved for the server. Absent: 100m CPU and 128Mi.'
+                        type: object
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: CPUs, such as 1 or 500m.
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Memory, such as 256Mi or 1Gi.
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Bytes of the node's disk.
+                      limits:
+                        description: 'Upper bounds. Absent: 1Gi of memory and no bound on CPU, whose throttling
+                          would look like a lost leader.'
+                        type: object
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: CPUs, such as 1 or 500m.
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Memory, such as 256Mi or 1Gi.
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Bytes of the node's disk.
+                  replicas:
+                    default: 2
+                    description: Number of pods. Each keeps its own sessions.
+                    maximum: 16
+                    minimum: 1
+                    type: integer
+              oneFlow:
+                description: Run one OneFlow behind the Service <zone>-oneflow. It needs events, too.
+                required:
+                - image
+                type: object
+                properties:
+                  image:
+                    description: An image whose entrypoint starts the program. The chart's allowed.images
+                      must list it.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  settings:
+                    description: Further settings of its file in /etc/one, by name and without a leading
+                      colon. The operator sets the addresses. A change restarts it.
+                    maxProperties: 64
+                    type: object
+                    additionalProperties:
+                      nullable: true
+                      x-kubernetes-preserve-unknown-fields: true
+                  resources:
+                    description: What each of its pods requests and may use.
+                    type: object
+                    properties:
+                      requests:
+                        description: 'Reserved for the server. Absent: 100m CPU and 128Mi.'
+                        type: object
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: CPUs, such as 1 or 500m.
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Memory, such as 256Mi or 1Gi.
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Bytes of the node's disk.
+                      limits:
+                        description: 'Upper bounds. Absent: 1Gi of memory and no bound on CPU, whose throttling
+                          would look like a lost leader.'
+                        type: object
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: CPUs, such as 1 or 500m.
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Memory, such as 256Mi or 1Gi.
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Bytes of the node's disk.
+              serverAdminSecretRef:
+                description: Secret whose key sunstone_auth holds serveradmin:<password>, for fireEdge
+                  and oneFlow. It is needed only if that password was changed or imported.
+                required:
+                - name
+                type: object
+                properties:
+                  name:
+                    description: Name of the Secret.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
               backup:
                 description: When backups are taken, and where they are stored.
                 type: object
@@ -3469,6 +3675,17 @@ spec:
                   ingress:
                     type: string
                     description: Name of the Ingress, from before it is created until it is deleted.
+              companions:
+                description: Present from before the first object of FireEdge or OneFlow until the last
+                  is deleted.
+                type: object
+                properties:
+                  fireEdge:
+                    type: string
+                    description: URL of FireEdge's Service.
+                  oneFlow:
+                    type: string
+                    description: URL of OneFlow's Service.
               diagnosis:
                 description: The zone's health, and the reason.
                 type: object

@@ -30,7 +30,8 @@ class Allowed(BaseModel):
     )
 
     images: Patterns = ()
-    """Images of servers, in addition to every version of the default image."""
+    """Images of FireEdge, OneFlow and servers. Servers may always run any version of the default
+    image."""
 
     secrets: Patterns = ("onezone-*",)
     """Secrets of the same namespace, for certificates, passwords, S3 keys and pulling images."""

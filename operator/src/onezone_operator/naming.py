@@ -135,6 +135,10 @@ It is stored with the credentials, which are kept as long as the volumes, and in
 from which the pods read it.
 """
 
+SUNSTONE_AUTH_KEY: Final = "sunstone_auth"
+ONEFLOW_AUTH_KEY: Final = "oneflow_auth"
+FIREEDGE_KEY: Final = "fireedge_key"
+
 AUTHORITY_KEY: Final = "ca.crt"
 TLS_CERTIFICATE_KEY: Final = "tls.crt"
 TLS_PRIVATE_KEY: Final = "tls.key"
@@ -158,6 +162,8 @@ ADMIN_PORT: Final = 2636
 FEDERATION_PORT: Final = 2638
 EVENTS_PORT: Final = 2101
 ONEGATE_PORT: Final = 5030
+FIREEDGE_PORT: Final = 2616
+ONEFLOW_PORT: Final = 2474
 
 CONSOLE_PATH: Final = "/console"
 
@@ -233,6 +239,16 @@ def console_name(zone: str) -> str:
     return f"{zone}-console"
 
 
+def companion_name(zone: str, companion: str) -> str:
+    """The workload, Service, ConfigMap and NetworkPolicy of FireEdge or OneFlow."""
+    return f"{zone}-{companion}"
+
+
+def companion_keys_name(zone: str) -> str:
+    """The Secret with the keys of FireEdge and OneFlow."""
+    return f"{zone}-service-keys"
+
+
 def leader_slice_name(zone: str) -> str:
     return f"{zone}-leader"
 
@@ -299,6 +315,15 @@ def selector_labels(zone: str) -> dict[str, str]:
     }
 
 
+def companion_labels(zone: str, companion: str) -> dict[str, str]:
+    """The labels that select the pods of FireEdge or OneFlow."""
+    return {
+        "app.kubernetes.io/name": f"opennebula-{companion}",
+        "app.kubernetes.io/instance": zone,
+        "app.kubernetes.io/component": companion,
+    }
+
+
 def object_labels(zone: str) -> dict[str, str]:
     """The labels of every object of a zone."""
     return {
@@ -339,6 +364,8 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {"apiGroups": [GROUP], "resources": [f"{TASK_PLURAL}/status"], "verbs": ["patch"]},
     # Deleted only to be recreated for the same pods: see reconcile.servers.volumes.
     {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": [*_CHILD]},
+    # Only for zones with spec.fireEdge.
+    {"apiGroups": ["apps"], "resources": ["deployments"], "verbs": [*_CHILD]},
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch", "patch", "delete"]},
     # Patched to expand volumes. Deleted only by a task that replaces the server: see
     # reconcile.tasks.

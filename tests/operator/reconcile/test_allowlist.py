@@ -140,6 +140,16 @@ def test_the_ldap_secret_must_be_listed(name: str, *, is_allowed: bool):
     assert is_refused({"ldap": {"secretRef": {"name": name}}}, Allowed()) is not is_allowed
 
 
+@pytest.mark.parametrize(("name", "is_allowed"), [("onezone-x", True), ("payments", False)])
+def test_what_companions_use_must_be_listed(name: str, *, is_allowed: bool):
+    for spec in (
+        {"fireEdge": {"image": name}},
+        {"oneFlow": {"image": name}},
+        {"serverAdminSecretRef": {"name": name}},
+    ):
+        assert is_refused(spec, Allowed(images=("onezone-*",))) is not is_allowed
+
+
 def references(model: type[BaseModel], path: str = "spec") -> set[str]:
     """Paths of all fields of a model that name another object, a bucket or an image."""
     found = set()
@@ -175,6 +185,9 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.credentialsSecretRef",
         "spec.hooks.configMapRef",
         "spec.ldap.secretRef",
+        "spec.fireEdge.image",
+        "spec.oneFlow.image",
+        "spec.serverAdminSecretRef",
         "spec.federation.tokenSecretRef",
         "spec.outbound.caSecretRef",
         "spec.bootstrap.import.oneKeySecretRef",

@@ -36,6 +36,12 @@ def variables(container: dict[str, Any]) -> dict[str, Any]:
     return {each["name"]: each.get("value") for each in container["env"]}
 
 
+def build_storage_templates(*arguments, **spec):
+    """The templates of the servers and the Jobs. FireEdge and OneFlow use no storage."""
+    templates = build_templates(*arguments, **spec)
+    return {name: each for name, each in templates.items() if name not in {"fireedge", "oneflow"}}
+
+
 def test_every_pod_and_container_gets_the_settings():
     for template in build_templates(pods=PODS).values():
         assert template["metadata"]["labels"].items() > PODS["labels"].items()
@@ -73,7 +79,7 @@ def test_the_account_has_its_annotations_and_a_change_reaches_the_pods():
 
 
 def test_jobs_follow_node_affinity_but_not_the_rules_between_servers():
-    templates = build_templates(
+    templates = build_storage_templates(
         scheduling={"affinity": AFFINITY, "topologySpreadConstraints": SPREAD}
     )
     server = templates.pop("server")["spec"]
@@ -116,7 +122,7 @@ def test_a_pod_names_a_pvc_once():
 
 
 def test_every_container_that_uses_s3_gets_a_token_for_it_and_no_keys():
-    for template in build_templates({"s3": IDENTITY}).values():
+    for template in build_storage_templates({"s3": IDENTITY}).values():
         spec = template["spec"]
         assert (spec["serviceAccountName"], spec["automountServiceAccountToken"]) == ("zone", False)
         volumes = {each["name"]: each for each in spec["volumes"]}
@@ -137,7 +143,9 @@ def test_every_container_that_uses_s3_gets_a_token_for_it_and_no_keys():
 
 def test_without_a_role_the_variables_are_left_to_the_webhook():
     """EKS's webhook injects nothing into a container that defines them."""
-    for template in build_templates({"s3": {"bucket": "backups", "webIdentity": {}}}).values():
+    for template in build_storage_templates(
+        {"s3": {"bucket": "backups", "webIdentity": {}}}
+    ).values():
         assert template["spec"]["serviceAccountName"] == "zone"
         for container in containers(template):
             assert not [name for name in variables(container) if name.startswith("AWS_")]

@@ -146,7 +146,7 @@ class Cluster:
             raise Conflict(name)
         if live is not None and not conditions.items() <= live["metadata"].items():
             raise Conflict(name)
-        if kind == "StatefulSet":
+        if (kind, name) == ("StatefulSet", ZONE):
             self.check_resize(manifest["spec"]["replicas"])
             if live is not None:
                 self._check_claims(manifest, live)
@@ -228,7 +228,7 @@ class Cluster:
             raise Conflict(name)
         if version is not None and live["metadata"]["resourceVersion"] != version:
             raise Conflict(name)
-        if kind == "StatefulSet":
+        if (kind, name) == ("StatefulSet", ZONE):
             assert orphans
             self.check_orphaning()
             live["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
@@ -244,7 +244,8 @@ class Cluster:
             self.check_delete_backup(name)
             self.writes += 1
         else:
-            assert kind in {naming.TASK_KIND, "NetworkPolicy", "Ingress", "Service"}
+            is_companion = name.removeprefix(f"{ZONE}-") in {"fireedge", "oneflow", "service-keys"}
+            assert is_companion or kind in {naming.TASK_KIND, "NetworkPolicy", "Ingress", "Service"}
             del self.objects[(kind, name)]
             self.writes += 1
         self._end()
@@ -332,6 +333,17 @@ class Cluster:
         size = claim["spec"]["resources"]["requests"]["storage"]
         claim["status"] = {"phase": "Bound", "capacity": {"storage": size}}
         self.put("PersistentVolumeClaim", name, claim)
+
+    def run_companions(self) -> None:
+        """Report the workloads of FireEdge and OneFlow as ready. Their pods are not modelled."""
+        for key in (("Deployment", f"{ZONE}-fireedge"), ("StatefulSet", f"{ZONE}-oneflow")):
+            if (live := self.objects.get(key)) is not None:
+                counts = ("replicas", "updatedReplicas", "readyReplicas")
+                status = dict.fromkeys(counts, live["spec"]["replicas"])
+                status["observedGeneration"] = live["metadata"]["generation"]
+                if live.get("status") != status:
+                    live["status"] = status
+                    self.touch(live, spec=False)
 
     def run_volumes(self) -> None:
         """Volumes get what their PVCs ask for, after a while."""

@@ -76,6 +76,7 @@ def _promote(world: World) -> None:
     world.declare(standby={"zoneName": "primary", "storage": storage, "promote": "Planned"})
 
 
+COMPANIONS = {"fireEdge": {"image": "edge:1"}, "oneFlow": {"image": "flow:1"}}
 EXPOSED = {"ingress": {"host": "cloud.example"}}
 HTTPS = {"tls": {"enabled": True, "authorityOverlapSeconds": 3}}
 
@@ -352,6 +353,13 @@ OPERATIONS = (
         is_done=_is_from_backup,
     ),
     Operation("import an OpenNebula", 0, _import, is_outage=True, is_done=_is_imported),
+    Operation(
+        "add FireEdge and OneFlow",
+        1,
+        _declare(**COMPANIONS),
+        is_outage=True,
+        is_done=lambda world: ("Deployment", "zone-fireedge") in world.objects,
+    ),
     Operation("grow the volumes", 3, _declare(**LARGER), is_done=_keeps_pods),
     Operation(
         "grow the volumes that go with their StatefulSet",

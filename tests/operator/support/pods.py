@@ -7,6 +7,9 @@ from typing import Any
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.resources.backup_job import build_backup_job, build_delete_job
+from onezone_operator.resources.companion_objects import build_companion
+from onezone_operator.resources.companions import COMPANIONS
+from onezone_operator.resources.companions.base import Link
 from onezone_operator.resources.importing import build_dry_run_job
 from onezone_operator.resources.pod import build_pod_template
 from tests.operator.support.facts import build_zone
@@ -74,6 +77,8 @@ def build_templates(
     zone = build_zone(
         archive={"storage": storage},
         bootstrap={"import": IMPORT | {"storage": storage}},
+        fireEdge={"image": "fireedge:1"},
+        oneFlow={"image": "oneflow:1"},
         status={"bootstrapped": False},
         **spec,
     ).model_copy(update={"platform_assigns_users": platform_assigns_users})
@@ -93,6 +98,9 @@ def build_templates(
         "dry run": build_dry_run_job(zone, zone.pending_import),
     }
     templates = {name: job["spec"]["template"] for name, job in jobs.items()}
+    link = Link(0, {0: ("OpenNebula", "http://cloud.example:2633/RPC2")}, 1, "10.96.0.7", "")
+    for each in COMPANIONS:
+        templates[each.name] = build_companion(zone, each, link)[-1]["spec"]["template"]
     return {"server": build_pod_template(zone, place), **templates}
 
 

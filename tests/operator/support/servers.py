@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -10,6 +11,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import ZoneRefused, ZoneUnreachable
+from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import (
     Member,
     ReportedCertificate,
@@ -26,6 +28,7 @@ from tests.operator.support.cluster import NAMESPACE, ZONE, Cluster, Disk, Viola
 LONG_AGO = datetime(2025, 12, 31, tzinfo=UTC)
 """The last contact with a server that is down."""
 
+SERVICE_PASSWORD = "of-the-services"
 TOKEN = "invited"
 """The one token that the master accepts."""
 
@@ -76,6 +79,10 @@ class Servers(Cluster):
     """100 once the zone has joined a federation."""
     is_standby: bool = False
     """Its primary has handed over, and it is not promoted yet."""
+    endpoint: str = ""
+    """The zone's ENDPOINT, unless it is the leader Service."""
+    changed_password: str = ""
+    """That of serveradmin, once the zone has only its hash."""
     _unsettled: int = 0
     _leading_pod: str = ""
     _ids: int = 0
@@ -312,6 +319,17 @@ class Servers(Cluster):
         self.zone_id = 100
         self._end()
 
+    async def read_companion_access(self, address: ApiAddress, session: str) -> ZoneAnswer:
+        self._begin("read serveradmin's credentials")
+        if session != self.session:
+            raise ZoneRefused("User couldn't be authenticated, aborting call.")
+        scheme = "http" if address.authority is None else "https"
+        endpoint = self.endpoint or naming.zone_endpoint(ZONE, NAMESPACE, scheme=scheme)
+        hashed = hashlib.sha256((self.changed_password or SERVICE_PASSWORD).encode()).hexdigest()
+        known = "" if self.changed_password else SERVICE_PASSWORD
+        self._end()
+        return ZoneAnswer({self.zone_id: ("OpenNebula", endpoint)}, hashed, known)
+
     async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
         self._begin(f"promote the standby: {mode}", writes=True)
         self._check_call(address, session)
@@ -439,6 +457,7 @@ class Servers(Cluster):
             level=self._level_of(name),
             zone_id=self.zone_id,
             federation=ReportedFederation("slave") if self.zone_id else None,
+            activation="inactive" if self.is_standby else "active",
             standby=ReportedStandby("history", 1, True) if self.is_standby and is_leader else None,
             members=tuple(self._member(each, is_leader) for each in self.members) if knows else (),
         )

@@ -97,6 +97,7 @@ class World(Backups):
         self.run_raft()
         self.run_pods(self.ready_servers())
         self.run_jobs()
+        self.run_companions()
         if self.approves_imports:
             self.approve_import()
         self._check_import()

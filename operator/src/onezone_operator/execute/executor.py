@@ -43,6 +43,7 @@ from onezone_operator.kube.authority import (
     trusted_pem,
 )
 from onezone_operator.kube.backups import create_object, write_backup_status
+from onezone_operator.kube.companions import write_keys
 from onezone_operator.kube.configuration import write_config_secret
 from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.interface import KubeApi
@@ -83,6 +84,7 @@ from onezone_operator.reconcile.steps import (
     SetCredentialsOwner,
     SetReplicas,
     Step,
+    WriteCompanionKeys,
     WriteConfigSecret,
 )
 from onezone_operator.zone.interface import ApiAddress, ZoneApi
@@ -219,6 +221,12 @@ class Executor:
     @_do.register
     async def _write_config_secret(self, step: WriteConfigSecret) -> None:
         await write_config_secret(self.kube, self.zone, step.version)
+
+    @_do.register
+    async def _write_companion_keys(self, step: WriteCompanionKeys) -> None:
+        address, session, _ = await self._confirm_leader(step.leader)
+        answer = await self.zone_api.read_companion_access(address, session)
+        await write_keys(self.kube, self.zone, answer, step.version)
 
     async def _read_authority(self) -> tuple[Manifest, dict[str, bytes], str]:
         """The CA's Secret, its values, and the zone's uuid."""

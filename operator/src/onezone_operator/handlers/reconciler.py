@@ -25,6 +25,7 @@ from onezone_operator.errors import (
     ZoneRefused,
 )
 from onezone_operator.execute import Executor
+from onezone_operator.handlers.companions import observe_companions
 from onezone_operator.handlers.memory import ZoneMemory
 from onezone_operator.handlers.metrics import (
     PASS_SECONDS,
@@ -129,6 +130,9 @@ class Reconciler:
             allowed=self.settings.allowed,
             default_image=self.settings.oned_image,
         )
+        observed = await observe_companions(
+            self.kube, self.zone_api, zone, observed, observation.credentials
+        )
         step = self._plan(zone, observed)
         bind_contextvars(step=type(step).__name__, leader=zone.status.leader, term=zone.status.term)
         if not zone.is_deleted:
@@ -223,6 +227,9 @@ class Reconciler:
                     | "ImportApproval"
                     | "ImportRefused"
                     | "ImportFailed"
+                    | "EndpointUnusable"
+                    | "CompanionNotStarting"
+                    | "ServerAdminPasswordUnknown"
                 )
             ):
                 # These waits can take hours, and a user's change triggers a reconciliation.

@@ -28,6 +28,7 @@ WATCHED: Mapping[str, list[tuple[str, str]]] = {
     naming.BACKUP_KIND: [],
     **{kind: [] for kind in naming.FIXTURE_PLURALS},
     "ConfigMap": _ZONES,
+    "Deployment": _ZONES,
     # Exclude the slices that Kubernetes creates for the other Services.
     "EndpointSlice": [
         ("labelSelector", f"{naming.ZONE_LABEL},{naming.SLICE_MANAGED_BY_LABEL}={naming.OPERATOR}")

@@ -33,6 +33,7 @@ KINDS = {
     naming.BACKUP_KIND: Resource(naming.API_VERSION, naming.BACKUP_PLURAL),
     **{kind: Resource(naming.API_VERSION, it) for kind, it in naming.FIXTURE_PLURALS.items()},
     "ConfigMap": Resource("v1", "configmaps"),
+    "Deployment": Resource("apps/v1", "deployments"),
     "EndpointSlice": Resource("discovery.k8s.io/v1", "endpointslices"),
     "Event": Resource("v1", "events"),
     "Ingress": Resource("networking.k8s.io/v1", "ingresses"),

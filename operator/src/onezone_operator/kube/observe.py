@@ -24,6 +24,7 @@ from onezone_operator.kube.certificates import (
     parse_authority,
     parse_peers,
 )
+from onezone_operator.kube.companions import read_companion_objects
 from onezone_operator.kube.configuration import observe_config
 from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.interface import KubeApi
@@ -110,6 +111,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         found.append(certificate)
     objects = {key: value for key, value in zip(keys, found, strict=True) if value is not None}
     objects |= policies | await _foreign_volumes(kube, zone, volumes)
+    objects |= await read_companion_objects(kube, zone)
     authority_secret = objects.get(("Secret", naming.authority_secret_name(zone.name)))
     peers_secret = objects.get(("Secret", naming.peers_secret_name(zone.name)))
     tls_secret = objects.get(("Secret", api_secret_name(zone))) if zone.spec.tls.enabled else None
@@ -132,7 +134,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         if zone.spec.tls.enabled
         else None,
         statefulset=None if statefulset is None else _statefulset(statefulset),
-        pods=tuple(_pod(each) for each in sorted(pods, key=_name)),
+        pods=tuple(parse_pod(each) for each in sorted(pods, key=_name)),
         volumes=tuple(_volume(each) for each in sorted(volumes, key=_name)),
         route=None if route is None else _route(route),
         tasks=tasks,
@@ -279,7 +281,8 @@ def _statefulset(live: Manifest) -> ObservedStatefulSet:
     )
 
 
-def _pod(live: Manifest) -> ObservedPod:
+def parse_pod(live: Manifest) -> ObservedPod:
+    """Return the facts about a pod."""
     metadata, status = live["metadata"], live.get("status", {})
     conditions = {each["type"]: each for each in status.get("conditions") or []}
     return ObservedPod(

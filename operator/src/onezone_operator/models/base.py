@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Annotated, Any
 
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import BaseModel, ConfigDict, Field, WithJsonSchema
 from pydantic.alias_generators import to_camel
 
 Name = Annotated[str, Field(max_length=253)]
@@ -13,6 +13,11 @@ Text = Annotated[str, Field(max_length=1024)]
 Moment = Annotated[str, Field(json_schema_extra={"format": "date-time"})]
 HostName = Annotated[str, Field(max_length=253, pattern=r"^(\*\.)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?$")]
 StringMap = dict[Annotated[str, Field(max_length=317)], Annotated[str, Field(max_length=4096)]]
+
+ConfigValue = Annotated[
+    Any, WithJsonSchema({"x-kubernetes-preserve-unknown-fields": True, "nullable": True})
+]
+"""A CRD cannot express "value, map or list": the operator validates it, null included."""
 
 ATOMIC: dict[str, Any] = {"x-kubernetes-list-type": "atomic"}
 """A list that is replaced as a whole."""

@@ -10,8 +10,15 @@ from typing import Annotated, Any, Generic, Literal, TypeVar
 from pydantic import ConfigDict, Field
 
 from onezone_operator import naming
-from onezone_operator.models.base import Model, Moment, Text, map_list, rules, unchanged
-from onezone_operator.models.onezone import ConfigValue
+from onezone_operator.models.base import (
+    ConfigValue,
+    Model,
+    Moment,
+    Text,
+    map_list,
+    rules,
+    unchanged,
+)
 from onezone_operator.models.request import RequestMetadata, ZoneReference
 from onezone_operator.models.status import Condition
 

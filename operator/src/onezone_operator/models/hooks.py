@@ -18,4 +18,5 @@ class Events(Model):
 
     enabled: bool = False
     """Publish them on port 2101, inside the cluster only. The port has no login and shows every
-    user's VMs: restrict it with networkPolicy.eventsFrom."""
+    user's VMs: restrict it with networkPolicy.eventsFrom. spec.fireEdge and spec.oneFlow open the
+    port too."""

@@ -12,6 +12,7 @@ from datetime import datetime
 from typing import Any, Literal
 
 from onezone_operator.config import Allowed
+from onezone_operator.models.companions import ObservedCompanions
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
 
@@ -327,6 +328,7 @@ class ObservedZone:
     allowed: Allowed = EVERYTHING
     default_image: str = ""
     config: ObservedConfig = field(default_factory=ObservedConfig)
+    companions: ObservedCompanions = field(default_factory=ObservedCompanions)
 
     @property
     def ready_servers(self) -> frozenset[str]:

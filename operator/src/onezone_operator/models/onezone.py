@@ -6,15 +6,16 @@ CEL rules and their messages are declared next to the fields that they validate.
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
-from pydantic import ConfigDict, Field, WithJsonSchema
+from pydantic import ConfigDict, Field
 
 from onezone_operator import naming
 from onezone_operator.models.archive import Archive
 from onezone_operator.models.backups import BackupSchedule, RestoreSource
-from onezone_operator.models.base import Model, SecretReference, map_list, rules
+from onezone_operator.models.base import ConfigValue, Model, SecretReference, map_list, rules
 from onezone_operator.models.bootstrap import Bootstrap, ImportSource
+from onezone_operator.models.companions import CompanionSpec, FireEdgeSpec
 from onezone_operator.models.console import Console
 from onezone_operator.models.endpoint import Endpoint
 from onezone_operator.models.federation import Federation
@@ -31,11 +32,6 @@ from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.models.storage import Database, DataRetention, Storage
 from onezone_operator.models.tls import Tls
 from onezone_operator.models.updates import UpdateStrategy
-
-ConfigValue = Annotated[
-    Any, WithJsonSchema({"x-kubernetes-preserve-unknown-fields": True, "nullable": True})
-]
-"""A CRD cannot express "value, map or list": ``zone_config`` validates it, null included."""
 
 
 class OneZoneSpec(Model):
@@ -142,6 +138,17 @@ class OneZoneSpec(Model):
     update_strategy: UpdateStrategy = Field(default_factory=UpdateStrategy)
     """How and when running servers are changed."""
 
+    fire_edge: FireEdgeSpec | None = None
+    """Run FireEdge behind the Service <zone>-fireedge. It needs events: unless they are on already,
+    setting it restarts the servers one by one."""
+
+    one_flow: CompanionSpec | None = None
+    """Run one OneFlow behind the Service <zone>-oneflow. It needs events, too."""
+
+    server_admin_secret_ref: SecretReference | None = None
+    """Secret whose key sunstone_auth holds serveradmin:<password>, for fireEdge and oneFlow. It is
+    needed only if that password was changed or imported."""
+
     backup: BackupSchedule | None = None
     """When backups are taken, and where they are stored."""
 
@@ -186,6 +193,15 @@ class OneZoneSpec(Model):
 
     paused: bool = False
     """The operator updates the status and changes nothing else. The zone keeps running."""
+
+    @property
+    def has_companions(self) -> bool:
+        return self.fire_edge is not None or self.one_flow is not None
+
+    @property
+    def has_events(self) -> bool:
+        """Whether other pods can reach the servers' event port."""
+        return self.events.enabled or self.has_companions
 
 
 class Metadata(Model):

@@ -8,6 +8,7 @@ from pydantic import Field
 
 from onezone_operator.models.base import ATOMIC, Model, Moment, Name, map_list
 from onezone_operator.models.bootstrap import ImportStatus
+from onezone_operator.models.companions import CompanionsStatus
 from onezone_operator.models.console import ConsoleStatus
 from onezone_operator.models.federation import FederationStatus
 from onezone_operator.models.standby import StandbyStatus
@@ -152,6 +153,8 @@ class OneZoneStatus(Model):
     """XML-RPC URL of the leader Service."""
     console: ConsoleStatus | None = None
     """Where the web console is; absent while it is disabled."""
+    companions: CompanionsStatus | None = None
+    """Present from before the first object of FireEdge or OneFlow until the last is deleted."""
     diagnosis: DiagnosisStatus = Field(default_factory=DiagnosisStatus)
     """The zone's health, and the reason."""
     plan: PlanStatus = Field(default_factory=PlanStatus)

@@ -103,6 +103,7 @@ def _uses(spec: OneZoneSpec, default_image: str, namespace: str) -> Iterator[Use
         yield Use("spec.ldap.secretRef", spec.ldap.secret_ref.name, "secrets")
     if spec.hooks.config_map_ref is not None:
         yield Use("spec.hooks.configMapRef", spec.hooks.config_map_ref.name, "config_maps")
+    yield from _companion_uses(spec)
     yield from _federation_uses(spec)
     yield from _outbound_uses(spec)
     yield from _tls_uses(spec)
@@ -165,6 +166,14 @@ def _import_uses(source: ImportSource, namespace: str) -> Iterator[Use]:
         yield from _storage_uses(f"{path}.storage", source.storage, namespace)
     if source.mysql is not None:
         yield Use(f"{path}.mysql", source.mysql.address, "databases")
+
+
+def _companion_uses(spec: OneZoneSpec) -> Iterator[Use]:
+    for field, companion in (("fireEdge", spec.fire_edge), ("oneFlow", spec.one_flow)):
+        if companion is not None:
+            yield Use(f"spec.{field}.image", companion.image, "images")
+    if spec.server_admin_secret_ref is not None:
+        yield Use("spec.serverAdminSecretRef", spec.server_admin_secret_ref.name, "secrets")
 
 
 def _federation_uses(spec: OneZoneSpec) -> Iterator[Use]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from datetime import datetime
+from functools import partial
 
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
@@ -38,6 +39,7 @@ from onezone_operator.reconcile.objects.certificates import (
     plan_rotation,
     plan_spare_certificates,
 )
+from onezone_operator.reconcile.objects.companions import companion_keys, plan_companions
 from onezone_operator.reconcile.objects.configuration import (
     choose_config,
     plan_config_secret,
@@ -123,7 +125,18 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
         # Join last: a master that refuses, or does not answer, must block nothing else.
         diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
         step = refusal or plan_spare_config_secret(observed) or plan_join(zone, diagnosis) or step
+    if isinstance(step, Rest) and (zone.spec.has_companions or zone.status.companions is not None):
+        return _with_companions(zone, observed, step, now)
     return step
+
+
+def _with_companions(zone: OneZone, observed: ObservedZone, rest: Rest, now: datetime) -> Step:
+    """Return a change for FireEdge or OneFlow, or else what the zone or they wait for."""
+    diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
+    steps = plan_companions(zone, observed, diagnosis, partial(_plan_drift, zone, observed), now)
+    # A refusal is shown before the wait for a pod.
+    ordered = sorted(steps, key=lambda step: step.awaited == "CompanionNotReady")
+    return _prefer_change(None if isinstance(rest, Nothing) else rest, *ordered) or rest
 
 
 def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
@@ -275,7 +288,7 @@ def _plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
     for (kind, name), live in observed.objects.items():
         if (kind == "Secret" and _is_provided(zone, name, live)) or not is_foreign(zone, live):
             continue
-        if is_dispensable(zone, (kind, name)):
+        if is_dispensable(zone, (kind, name)) or (kind, name) in companion_keys(zone):
             continue
         if live.get("metadata", {}).get("deletionTimestamp"):
             return Wait("OldObjectTerminating", f"Waiting until an older {kind} {name} is gone")

@@ -103,6 +103,18 @@ class CreateSshKey(Step):
 
 
 @dataclass(frozen=True, slots=True)
+class WriteCompanionKeys(Step):
+    """Write the keys of FireEdge and OneFlow, for this version of the password."""
+
+    leader: str
+    version: str
+
+    @property
+    def sentence(self) -> str:
+        return "Writing the keys of FireEdge and OneFlow"
+
+
+@dataclass(frozen=True, slots=True)
 class WriteConfigSecret(Step):
     """Write the oned.conf that holds values of Secrets; an empty version removes it."""
 

@@ -92,7 +92,7 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_retention(zone)}\
 {render_archive(zone)}\
 {render_standby(zone)}\
-{events if zone.spec.events.enabled else ""}\
+{events if zone.spec.has_events else ""}\
 RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader {route} {naming.API_PORT}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {naming.API_PORT}" ]
 """

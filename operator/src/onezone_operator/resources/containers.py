@@ -8,7 +8,7 @@ from typing import Any
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.models.scheduling import Amounts
+from onezone_operator.models.scheduling import Amounts, Resources
 from onezone_operator.resources.configuration import is_config_secret
 from onezone_operator.resources.pod_settings import build_affinity
 from onezone_operator.resources.services import service_account_name
@@ -87,9 +87,9 @@ def build_confinement() -> dict[str, Any]:
     }
 
 
-def build_resources(zone: OneZone) -> dict[str, Any]:
-    """A container's requests and limits, from spec.resources."""
-    resources = zone.spec.resources
+def build_resources(zone: OneZone, own: Resources | None = None) -> dict[str, Any]:
+    """A container's requests and limits: its own, or else spec.resources."""
+    resources = own or zone.spec.resources
     return {
         name: amounts.model_dump(by_alias=True, exclude_none=True)
         for name, amounts in (("requests", resources.requests), ("limits", resources.limits))

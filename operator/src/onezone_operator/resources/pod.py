@@ -94,7 +94,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             {"name": "api", "containerPort": naming.API_PORT, "protocol": "TCP"},
             {"name": "peer", "containerPort": naming.PEER_PORT, "protocol": "TCP"},
             {"name": "admin", "containerPort": naming.ADMIN_PORT, "protocol": "TCP"},
-            *([events] if zone.spec.events.enabled else []),
+            *([events] if zone.spec.has_events else []),
             *([onegate] if zone.spec.one_gate else []),
         ],
         # Five minutes to start: a server may have a long log to apply first.

@@ -1,11 +1,11 @@
-"""Builds the NetworkPolicies for a zone's servers and its backup Jobs.
+"""Builds the NetworkPolicies for a zone's servers, backup Jobs and companions.
 
 They allow only what is needed. Policies are additive, so users can allow more with their own.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -14,6 +14,7 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.networkpolicy import LabelSelector, NetworkPeer
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.companions import COMPANIONS
 from onezone_operator.resources.metadata import build_metadata
 
 POLICY = "NetworkPolicy"
@@ -100,6 +101,43 @@ def build_policies(
     )
 
 
+def build_companion_rules(
+    zone: OneZone,
+    name: str,
+    *,
+    port: int,
+    visitors: Sequence[NetworkPeer],
+    callers: Sequence[str],
+    called: Mapping[str, int],
+    outside_ports: tuple[int, ...],
+) -> dict[str, Any]:
+    """The spec of a companion's policy. Whoever may call the API may call it too.
+
+    Args:
+        zone: the zone.
+        name: the companion's.
+        port: where it listens.
+        visitors: who else may reach it.
+        callers: the companions that call it.
+        called: the ports of the companions that it calls.
+        outside_ports: what it connects to at any address.
+    """
+    clients = [_peer(each) for each in zone.spec.network_policy.clients_from]
+    if clients:
+        clients += [*map(_peer, visitors), *(_companion(zone, each) for each in callers)]
+    return {
+        **_companion(zone, name),
+        "policyTypes": ["Ingress", "Egress"],
+        "ingress": [_rule((port,), origin=clients)],
+        "egress": [
+            _dns(),
+            _rule((naming.API_PORT, naming.EVENTS_PORT), to=[_servers(zone)]),
+            *(_rule((number,), to=[_companion(zone, each)]) for each, number in called.items()),
+            *([_rule(outside_ports)] if outside_ports else []),
+        ],
+    }
+
+
 def find_operator_namespace(live: Manifest | None) -> str | None:
     """Read the operator's namespace from the servers' policy, for the plugin."""
     for rule in ((live or {}).get("spec") or {}).get("ingress") or []:
@@ -114,11 +152,13 @@ def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
     """Build the ingress rules. The kubelet's probes need none: the pod's node is always allowed."""
     policy, operator = zone.spec.network_policy, _operator(zone)
     clients = [_peer(each) for each in policy.clients_from]
+    companions = [_companion(zone, it.name) for it in COMPANIONS if it.spec(zone) is not None]
     if clients:
         backups = {"podSelector": {"matchLabels": _backup_labels(zone)}}
-        clients = [_servers(zone), backups, operator, *clients]
+        clients = [_servers(zone), backups, operator, *companions, *clients]
         clients += [_peer(each) for each in policy.console_from if zone.spec.console.enabled]
     subscribers = [_peer(each) for each in policy.events_from if zone.spec.events.enabled]
+    subscribers += companions
     guests = [_peer(each) for each in policy.one_gate_from]
     zones = [_peer(each) for each in policy.federation_from]
     watchers = [operator, *(_peer(each) for each in policy.metrics_from)]
@@ -163,6 +203,10 @@ def _policy(zone: OneZone, name: str, spec: dict[str, Any]) -> Manifest:
 
 def _servers(zone: OneZone) -> dict[str, Any]:
     return {"podSelector": {"matchLabels": naming.selector_labels(zone.name)}}
+
+
+def _companion(zone: OneZone, name: str) -> dict[str, Any]:
+    return {"podSelector": {"matchLabels": naming.companion_labels(zone.name, name)}}
 
 
 def _backup_labels(zone: OneZone) -> dict[str, str]:

@@ -16,7 +16,7 @@ def build_leader_service(zone: OneZone) -> Manifest:
     """Build the leader Service. It has no selector, because the leader writes its slice."""
     endpoint = zone.spec.endpoint
     annotations = dict(endpoint.annotations)
-    spec: dict[str, Any] = {"type": endpoint.type, **_family(zone)}
+    spec: dict[str, Any] = {"type": endpoint.type, **build_family(zone)}
     port: dict[str, Any] = _port("api", naming.API_PORT, target=naming.API_PORT)
     onegate = _onegate(zone, targetPort=naming.ONEGATE_PORT)
     federation = _federation(zone, targetPort=naming.FEDERATION_PORT)
@@ -62,7 +62,7 @@ def build_any_service(zone: OneZone) -> Manifest:
         "metadata": build_metadata(zone, naming.any_service_name(zone.name)),
         "spec": {
             "type": "ClusterIP",
-            **_family(zone),
+            **build_family(zone),
             "selector": naming.selector_labels(zone.name),
             "ports": [
                 _port("api", naming.API_PORT),
@@ -84,7 +84,7 @@ def build_servers_service(zone: OneZone) -> Manifest:
         "metadata": build_metadata(zone, naming.servers_service_name(zone.name)),
         "spec": {
             "type": "ClusterIP",
-            **_family(zone),
+            **build_family(zone),
             "clusterIP": "None",
             "publishNotReadyAddresses": True,
             "selector": naming.selector_labels(zone.name),
@@ -107,7 +107,7 @@ def build_console_service(zone: OneZone, *, ready_only: bool) -> Manifest:
         "metadata": build_metadata(zone, naming.console_name(zone.name)),
         "spec": {
             "type": "ClusterIP",
-            **_family(zone),
+            **build_family(zone),
             "publishNotReadyAddresses": not ready_only,
             "selector": naming.selector_labels(zone.name),
             # Ingress controllers take the protocol from the port's name or its appProtocol.
@@ -179,12 +179,12 @@ def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
 
 
 def _events(zone: OneZone) -> list[dict[str, Any]]:
-    return [_port("events", naming.EVENTS_PORT)] if zone.spec.events.enabled else []
+    return [_port("events", naming.EVENTS_PORT)] if zone.spec.has_events else []
 
 
 def _leader_events(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
     """FireEdge expects events at the zone's endpoint. They must not leave the cluster."""
-    if not zone.spec.events.enabled or zone.spec.endpoint.type != "ClusterIP":
+    if not zone.spec.has_events or zone.spec.endpoint.type != "ClusterIP":
         return []
     return [{"name": "events", "port": naming.EVENTS_PORT, "protocol": "TCP", **fields}]
 
@@ -199,7 +199,7 @@ def _federation(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
     return [port] if zone.spec.federation else []
 
 
-def _family(zone: OneZone) -> dict[str, Any]:
+def build_family(zone: OneZone) -> dict[str, Any]:
     """Ask for IPv6 explicitly: on a dual-stack cluster, Services may default to IPv4."""
     return {"ipFamilies": ["IPv6"]} if zone.address_type == "IPv6" else {}
 

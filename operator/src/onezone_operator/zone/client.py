@@ -16,12 +16,14 @@ import aiohttp
 
 from onezone_operator import naming
 from onezone_operator.errors import ZoneError, ZoneUnreachable
+from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import ServerReport
 from onezone_operator.models.zone_objects import Parameter
 from onezone_operator.zone.codec import (
     build_server_template,
     decode_answer,
     encode_call,
+    parse_companion_access,
     parse_report,
 )
 from onezone_operator.zone.interface import ApiAddress
@@ -85,6 +87,11 @@ class ZoneClient:
             if answer.name == name:
                 reports[name] = answer
         return reports
+
+    async def read_companion_access(self, address: ApiAddress, session: str) -> ZoneAnswer:
+        zones = await self._call(address, "one.zonepool.info", session)
+        user = await self._call(address, "one.serveradmin.info", session)
+        return parse_companion_access(zones, user, address.zone_id)
 
     async def add_server(
         self, address: ApiAddress, session: str, *, name: str, endpoint: str, peer: str

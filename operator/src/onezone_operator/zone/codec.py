@@ -5,9 +5,11 @@ from __future__ import annotations
 import xmlrpc.client
 from datetime import datetime
 from typing import Any, TypeVar
+from xml.etree import ElementTree as ET
 from xml.parsers.expat import ExpatError
 
 from onezone_operator.errors import ZoneError, ZoneRefused
+from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import (
     Member,
     ReportedArchive,
@@ -52,6 +54,30 @@ def decode_answer(body: bytes) -> Any:
 def build_server_template(*, name: str, endpoint: str, peer: str) -> str:
     """Build the SERVER vector for addserver. Kubernetes names need no escaping."""
     return f'SERVER = [ NAME = "{name}", ENDPOINT = "{endpoint}", ENDPOINT_PEER = "{peer}" ]'
+
+
+def parse_companion_access(zones: Any, user: Any, zone_id: int) -> ZoneAnswer:
+    """Read the answers of ``one.zonepool.info`` and ``one.serveradmin.info`` of zone ``zone_id``.
+
+    Raises:
+        ZoneError: one of them is malformed.
+    """
+    try:
+        pool, account = (ET.fromstring(each) for each in (zones, user))  # noqa: S314 - expat limits
+        found = {
+            int(it.findtext("ID", "")): (
+                it.findtext("NAME", ""),
+                it.findtext("TEMPLATE/ENDPOINT", ""),
+            )
+            for it in pool.iterfind("ZONE")
+        }
+    except (ET.ParseError, TypeError, ValueError) as error:
+        raise ZoneError("the server's list of zones or serveradmin is unreadable") from error
+    if zone_id not in found:
+        raise ZoneError(f"the server does not list its own zone {zone_id}")
+    return ZoneAnswer(
+        found, account.findtext("PASSWORD_SHA256", ""), account.findtext("PASSWORD", "")
+    )
 
 
 def parse_report(data: Any) -> ServerReport:

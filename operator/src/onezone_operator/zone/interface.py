@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import ServerReport
 from onezone_operator.models.zone_objects import Parameter
 
@@ -32,6 +33,10 @@ class ZoneApi(Protocol):
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
         """Read ``/status`` concurrently, from name → address. Omit servers that do not answer."""
+        ...
+
+    async def read_companion_access(self, address: ApiAddress, session: str) -> ZoneAnswer:
+        """Read the zones' endpoints and serveradmin's credentials."""
         ...
 
     async def add_server(

@@ -25,6 +25,7 @@ from onezone_operator.reconcile.bootstrap.importing import build_import_status
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import certificate_ends
+from onezone_operator.reconcile.objects.companions import build_companions_status
 from onezone_operator.reconcile.objects.console import build_console_status
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, diagnose
 from onezone_operator.reconcile.reporting.conditions import judge
@@ -65,6 +66,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         term=leader.term if leader is not None else None,
         endpoint=_endpoint(zone, observed),
         console=build_console_status(zone, observed),
+        companions=build_companions_status(zone, observed),
         diagnosis=DiagnosisStatus(health=str(finding.health), message=finding.message),
         plan=planned,
         history=_history(zone.status, planned, now)

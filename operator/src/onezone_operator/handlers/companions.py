@@ -1,0 +1,72 @@
+"""Collects the facts about FireEdge and OneFlow that only a running zone or its pods can give."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import datetime
+
+from onezone_operator import naming
+from onezone_operator.errors import ZoneError, ZoneRefused
+from onezone_operator.kube.companions import list_companion_pods, observe_access
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.observe import Credentials, parse_pod
+from onezone_operator.models.companions import ObservedAccess, ObservedCompanions, UnreadyPod
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.allowlist import plan_not_allowed
+from onezone_operator.reconcile.identity import zone_uuid
+from onezone_operator.reconcile.objects.companions import is_ready
+from onezone_operator.reconcile.quorum import diagnose
+from onezone_operator.resources.companions import COMPANIONS
+from onezone_operator.zone.interface import ApiAddress, ZoneApi
+
+_TERMINATING = "terminating. If its node is lost, delete the Node or mark it out of service"
+
+
+async def observe_companions(
+    kube: KubeApi,
+    zone_api: ZoneApi,
+    zone: OneZone,
+    observed: ObservedZone,
+    credentials: Credentials | None,
+) -> ObservedZone:
+    """Return ``observed`` with these facts. A zone without companions costs no call."""
+    if not zone.spec.has_companions or credentials is None or plan_not_allowed(zone, observed):
+        return observed
+    leader = diagnose(observed, zone_uuid=zone_uuid(zone, observed)).leader
+    pod = observed.pod(leader.name) if leader is not None else None
+    if leader is None or leader.activation != "active" or pod is None or pod.address is None:
+        return observed
+    host = naming.server_host(zone.name, zone.namespace, leader.name)
+    trusted = credentials.authority if zone.spec.tls.enabled else None
+    try:
+        answer = await zone_api.read_companion_access(
+            ApiAddress(pod.address, host, trusted, leader.zone_id), credentials.session
+        )
+    except ZoneError as error:
+        cause = str(error) if isinstance(error, ZoneRefused) else "it does not answer"
+        message = f"Waiting for serveradmin's credentials from {leader.name}, 0.4 or later: {cause}"
+        access = ObservedAccess(problem=("CompanionNotReady", message))
+    else:
+        access = await observe_access(kube, zone, answer)
+    unready = await _unready_pods(kube, zone, observed)
+    return replace(observed, companions=ObservedCompanions(access, unready))
+
+
+async def _unready_pods(
+    kube: KubeApi, zone: OneZone, observed: ObservedZone
+) -> dict[str, UnreadyPod]:
+    found: dict[str, UnreadyPod] = {}
+    for companion in COMPANIONS:
+        workload = observed.objects.get((companion.kind, companion.object_name(zone)))
+        if workload is None or is_ready(workload):
+            continue
+        for live in await list_companion_pods(kube, zone, companion.name):
+            pod = parse_pod(live)
+            if pod.is_terminating:
+                since = datetime.fromisoformat(live["metadata"]["deletionTimestamp"])
+                found.setdefault(companion.name, UnreadyPod(pod.name, since, _TERMINATING))
+            elif not pod.ready:
+                trouble = pod.trouble or f"it does not listen on port {companion.port} yet"
+                found[companion.name] = UnreadyPod(pod.name, pod.created, trouble)
+    return found

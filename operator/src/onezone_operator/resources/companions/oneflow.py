@@ -1,0 +1,62 @@
+"""OneFlow: one pod at most, which is restarted after each election."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+
+from onezone_operator import naming
+from onezone_operator.models.companions import CompanionSpec
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.companions.base import Companion, Json, Link, events_url
+
+
+class OneFlow(Companion):
+    """Two at once would create each VM of a service twice."""
+
+    name, title, field = "oneflow", "OneFlow", "oneFlow"
+    # Unlike a Deployment, a StatefulSet creates no pod while the old one may still run.
+    kind = "StatefulSet"
+    port = naming.ONEFLOW_PORT
+    settings_file = "oneflow-server.conf"
+    keys = (naming.ONEFLOW_AUTH_KEY,)
+    authority_variable = "SSL_CERT_FILE"
+
+    def spec(self, zone: OneZone) -> CompanionSpec | None:
+        return zone.spec.one_flow
+
+    def api_url(self, zone: OneZone, link: Link) -> str:  # noqa: ARG002
+        return naming.zone_endpoint(zone.name, zone.namespace, scheme=zone.spec.tls.scheme)
+
+    def own_settings(self, zone: OneZone, link: Link) -> Json:
+        return {
+            "host": naming.ANY_ADDRESS[zone.address_type],
+            "port": self.port,
+            "one_xmlrpc": self.api_url(zone, link),
+            "subscriber_endpoint": events_url(zone),
+        }
+
+    def render(self, settings: Json) -> str:
+        return "".join(_lines({"log": {"level": 2}} | settings, ""))
+
+    def workload(self, zone: OneZone) -> Json:
+        # With OrderedReady, a pod with a broken image would block the update that corrects it.
+        return {
+            "replicas": 1,
+            "serviceName": self.object_name(zone),
+            "podManagementPolicy": "Parallel",
+        }
+
+    def restarts_with(self, link: Link) -> object:
+        """It repeats no call that failed in a failover, but resumes its work when it starts."""
+        return link.term
+
+
+def _lines(settings: Json, indent: str) -> Iterator[str]:
+    """Yield YAML whose keys are Ruby's symbols."""
+    for key, value in settings.items():
+        if isinstance(value, dict) and value:
+            yield f"{indent}:{key}:\n"
+            yield from _lines(value, f"{indent}  ")
+        else:
+            yield f"{indent}:{key}: {json.dumps(value, ensure_ascii=False)}\n"
