@@ -169,6 +169,7 @@ async def test_a_service_of_two_roles_runs_and_scales_while_leaders_die(front_en
 
     async def living_vms():
         pool = etree.fromstring(await call("vmpool.info", -2, -1, -1, -1))
+        assert set(pool.xpath("VM/UNAME/text()")) <= {"alice"}
         return sorted(map(int, pool.xpath("VM/ID/text()")))
 
     # Both reports arrive while no OneFlow runs, so their events are missed.

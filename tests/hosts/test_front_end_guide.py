@@ -137,14 +137,14 @@ def test_commands_of_the_page_make_the_cluster(zone: dict[str, Computer]) -> Non
 THERE = {
     "auth/ldap_auth.conf": ":host: ldap.example.com\n:password: hush",
     "onegate-server.conf": ":host: 0.0.0.0",
-    "oneflow-server.conf": ":host: 127.0.0.1",
+    "oneform-server.conf": ":host: 127.0.0.1",
 }
 HERE = {
     "auth/ldap_auth.conf": ":host: old.example.com\n:password: former",
     "auth/own": "stays",
-    "oneflow-server.conf": ":host: 127.0.0.1",
+    "oneform-server.conf": ":host: 127.0.0.1",
 }
-SERVICES = ("opennebula", "opennebula-gate", "opennebula-flow")
+SERVICES = ("opennebula", "opennebula-gate", "opennebula-form")
 OWN_ID = "sed -i 's/SERVER_ID .*/SERVER_ID = 2, # here: ]/' /etc/one/oned.conf"
 
 
@@ -201,6 +201,41 @@ def test_serversync_brings_the_ssh_files(zone: dict[str, Computer]) -> None:
     ]
     here.shell(f"onezone serversync {FIRST}")
     assert here.shell(files) == there.shell(files)
+
+
+def test_oneflow_is_configured_once_and_runs_beside_the_leader(zone: dict[str, Computer]) -> None:
+    """A program that only waits stands in for Ruby."""
+    first, *others = servers = list(zone.values())
+    first.shell("rm /var/lib/one/.one/oneflow_auth; echo >> /var/lib/one/.one/fireedge_key")
+    first.shell("onezone configure")
+    for each in others:
+        each.shell(f"rm /var/lib/one/.one/fireedge_key; onezone serversync {FIRST} --keep-ha")
+    files = "/etc/one/{fireedge,oneflow}-server.conf ~/.one/{fireedge_key,{oneflow,sunstone}_auth}"
+    (same,) = {each.shell(f"su oneadmin -c 'sha256sum {files}'") for each in servers}
+    assert len(same.splitlines()) == 5
+    key = "stat -c '%U %a %s' /var/lib/one/.one/fireedge_key"
+    assert {each.shell(key) for each in servers} == {"oneadmin 600 32\n"}
+    assert f"http://{FLOATING}:2474" in others[0].shell("cat /etc/one/fireedge-server.conf")
+    at_once(
+        servers,
+        "mkdir /usr/lib/one/oneflow; ln -s /bin/sh /usr/bin/ruby;"
+        " echo 'flock /var/lib/one/flow sleep 500' > /usr/lib/one/oneflow/oneflow-server.rb;"
+        " systemctl start opennebula-flow",
+    )
+
+    def runs_beside_leader() -> list[str]:
+        running = "su oneadmin -c 'flock -s -n /var/lib/one/flow true' || echo runs"
+        names = [name for name, each in zone.items() if each.shell(running)]
+        has_address = names and FLOATING in zone[names[0]].shell("ip -o address")
+        return names if has_address and len(names) == 1 else []
+
+    wait_until(runs_beside_leader, "OneFlow runs beside the leader", 60)
+    (leader,) = runs_beside_leader()
+    zone[leader].shell("systemctl stop opennebula")
+    wait_until(lambda: runs_beside_leader() not in ([], [leader]), "it follows the leader", 60)
+    zone[leader].shell("systemctl start opennebula")
+    at_once(servers, "systemctl stop opennebula-flow")
+    wait_until(lambda: states(first) == WHOLE, "all servers take part")
 
 
 def test_the_server_sees_images_in_var_tmp(zone: dict[str, Computer]) -> None:

@@ -40,6 +40,7 @@ from oned.resources.images import Image
 from oned.resources.markets import app_texts
 from oned.resources.markets.model import App, Marketplace
 from oned.resources.templates import template_details
+from oned.resources.templates.service_owners import for_service_owner
 from oned.resources.vms import attributes
 from oned.resources.vms.definition import allocation, client_saves, spec
 from oned.resources.vms.model import Vm
@@ -262,6 +263,7 @@ def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool)
         made.template.add("DISK", Vector(values))
 
 
+@for_service_owner
 def _instantiate(  # noqa: PLR0917  # the parameters of the API
     call: Call, oid: int, name: str, hold: bool, given: TemplateArgument, persistent: bool
 ) -> int:

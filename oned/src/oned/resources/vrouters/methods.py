@@ -19,6 +19,7 @@ from oned.model.common.resource import Resource
 from oned.model.pools.objects import NO_OID
 from oned.model.vm_states import State
 from oned.resources.templates import vm_templates
+from oned.resources.templates.service_owners import for_service_owner
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vm_sets.vrouters.model import SCHEMA, VM_ATTRIBUTES, VMS_MAX, VirtualRouter
 from oned.resources.vms import attributes, lifecycle
@@ -137,6 +138,7 @@ def _take_nics(call: Call, given: Template) -> list[dict[str, str]]:
     return attributes.take(vm, "NIC")
 
 
+@for_service_owner
 def _allocate(call: Call, given: TemplateArgument) -> int:
     new = given.accept()
     call.authorize(create(_KIND))
@@ -151,6 +153,7 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
     return router.oid
 
 
+@for_service_owner
 def _instantiate(  # noqa: PLR0917  # the parameters of the API
     call: Call,
     oid: int,

@@ -60,10 +60,7 @@ def configure(
     else:
         _write(etc, settings)
         _write(config_path.parent, own)
-        if any(it.reads_forecasts for it in programs):
-            for path, text in service_files.missing_forecasts(keys.parent):
-                service_files.write(keys.parent, path, text)
-                echo(f"{path} written")
+        _write_forecasts(keys.parent, programs)
     changed = serversync.install_keys(keys, secrets, dry_run=dry_run)
     if dry_run:
         echo(f"Files that differ: {len(settings + own + changed)}. Nothing was changed.")
@@ -154,6 +151,13 @@ def _changes(directory: Path, texts: Mapping[str, str]) -> list[Change]:
         for name, file in new.items()
         if name not in old or old[name].content != file.content
     ]
+
+
+def _write_forecasts(var: Path, programs: Iterable[Program]) -> None:
+    if any(it.reads_forecasts for it in programs):
+        for path, text in service_files.missing_forecasts(var):
+            service_files.write(var, path, text)
+            echo(f"{path} written")
 
 
 def _write(directory: Path, changes: list[Change]) -> None:

@@ -1,0 +1,53 @@
+"""Creates the VMs of a OneFlow service for the service's owner, also after a failover.
+
+OneFlow acts as the owner, until it is restarted: it then resumes a deployment as ``serveradmin``.
+The remaining VMs would escape the owner's quotas and rights, and the owner could not delete them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import wraps
+from typing import Concatenate, ParamSpec
+
+from oned.model.access.callers import Caller
+from oned.model.accounts import services
+from oned.model.calls.call import Call
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables.counters import OID_MAX
+from oned.resources.documents import Document
+from oned.resources.vms import callers
+from oned.template.types import Integer
+
+SERVICE = 100
+"""The type of a document that is a service."""
+
+_P = ParamSpec("_P")
+
+
+def for_service_owner(
+    handler: Callable[Concatenate[Call, _P], int],
+) -> Callable[Concatenate[Call, _P], int]:
+    """Run a handler as the owner of the service that serveradmin's template argument names."""
+
+    @wraps(handler)
+    def handle(call: Call, /, *arguments: _P.args, **options: _P.kwargs) -> int:
+        before = call.caller, call.author
+        if call.caller.uname == services.NAME and call.caller.is_admin:
+            (given,) = (it for it in arguments if isinstance(it, TemplateArgument))
+            call.caller = call.author = _owner(call, given)
+        try:
+            return handler(call, *arguments, **options)
+        finally:
+            call.caller, call.author = before
+
+    return handle
+
+
+def _owner(call: Call, given: TemplateArgument) -> Caller:
+    """Return the user and group as which OneFlow scales the service; the caller without one."""
+    oid = Integer(0, OID_MAX).read(given.accept().get("SERVICE_ID"), None)
+    service = None if oid is None else Document.load(call.reader, oid)
+    if service is None or service.type != SERVICE or service.uid == call.caller.uid:
+        return call.caller
+    return callers.caller(call, service.uid, service.gid)
