@@ -188,6 +188,10 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
         configured.add(("Secret", "onezone-old"))
     if world.zone().spec.federation:
         configured.add(("Secret", "onezone-token"))
+    if world.zone().spec.has_companions:
+        configured |= {(kind, "zone-fireedge") for kind in ("Deployment", "Service", "ConfigMap")}
+        configured |= {(kind, "zone-oneflow") for kind in ("StatefulSet", "Service", "ConfigMap")}
+        configured.add(("Secret", "zone-service-keys"))
     optional = configured | _https_objects(world) | _policies(world) | _console(world)
     assert objects == _objects(names, pods) | optional
     assert set(world.disks) == names
