@@ -17,9 +17,9 @@ from pathlib import Path
 import pytest
 
 from lab.processes import free_ports
+from onezone_operator.resources.companion_objects import build_companion
 from onezone_operator.resources.companions.base import Link
 from onezone_operator.resources.companions.fireedge import FireEdge
-from onezone_operator.resources.companion_objects import build_companion
 from onezone_operator.resources.companions.oneflow import OneFlow
 from tests.operator.support.facts import build_zone
 
