@@ -146,7 +146,9 @@ def test_the_chart_asks_for_exactly_what_the_operator_needs(upgrade: Upgrade, la
     error = upgrade({"NAMESPACES": TEAM}, watchNamespaces=[TEAM], **none)
     assert asked_for(error) == needed, error
 
-    values = {f"allowed.{kind}": ["onezone-[a-c]?t*"] for kind in EVERYTHING.keys() - {"config"}}
+    # What these lists refuse leaves the OneZone managed.
+    others = {"config", "hosts", "imageSources", "attributes", "adoptions", "administrators"}
+    values = {f"allowed.{kind}": ["onezone-[a-c]?t*"] for kind in EVERYTHING.keys() - others}
     assert {value for _, _, value in needed} == values.keys(), "SPECS must use every list"
     for entry, value in {each[1:] for each in needed}:
         values[value].append(entry)

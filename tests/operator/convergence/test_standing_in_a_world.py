@@ -64,6 +64,28 @@ async def test_a_read_that_is_forbidden_stalls_the_zone(world, monkeypatch):
         ({"ldap": {"secretRef": {"name": "given"}}}, "Secret", "ldap_auth.conf"),
         ({"outbound": {"caSecretRef": {"name": "given"}}}, "Secret", "ca.crt"),
         ({"hooks": {"configMapRef": {"name": "given"}}}, "ConfigMap", "script"),
+        (
+            {
+                "pods": {
+                    "volumes": [
+                        {"name": "a", "mountPath": "/mnt/a", "configMap": {"name": "given"}}
+                    ]
+                }
+            },
+            "ConfigMap",
+            "file",
+        ),
+        (
+            {
+                "pods": {
+                    "env": [
+                        {"name": "A", "valueFrom": {"secretKeyRef": {"name": "given", "key": "a"}}}
+                    ]
+                }
+            },
+            "Secret",
+            "a",
+        ),
     ],
 )
 async def test_an_optional_mount_that_is_missing_stalls_the_zone(world, spec, kind, key):

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from onezone_operator import naming
+from onezone_operator.kube.backups import _termination_message
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.resources.drift import template_difference
 from onezone_operator.resources.importing import dry_run_name
@@ -121,6 +122,18 @@ def test_a_pod_names_a_pvc_once():
         assert mounts["/mnt/a"] == mounts["/mnt/b"] == name
 
 
+@pytest.mark.parametrize("second", [False, True])
+def test_a_pvc_is_read_only_if_all_of_its_mounts_are(*, second: bool):
+    source = {"persistentVolumeClaim": {"claimName": "shared"}}
+    volumes = [
+        {"name": name, "mountPath": f"/mnt/{name}", "readOnly": read_only, **source}
+        for name, read_only in (("a", True), ("b", second))
+    ]
+    built = build_pod_template(build_zone(pods={"volumes": volumes}))["spec"]["volumes"]
+    (claim,) = filter(None, (each.get("persistentVolumeClaim") for each in built))
+    assert claim["readOnly"] == second
+
+
 def test_every_container_that_uses_s3_gets_a_token_for_it_and_no_keys():
     for template in build_storage_templates({"s3": IDENTITY}).values():
         spec = template["spec"]
@@ -168,3 +181,11 @@ def test_a_dry_run_is_repeated_for_new_settings_but_not_for_a_new_operator():
     assert name(keys) == "zone-import-4e1ebb76"
     assert name(keys, pods={"runAsUser": 7}) != name(keys)
     assert name(IDENTITY) != name(IDENTITY | {"webIdentity": {"roleArn": f"{ROLE}2"}})
+
+
+def test_an_injected_sidecar_does_not_hide_a_jobs_result():
+    statuses = [
+        {"name": name, "state": {"terminated": {"message": f"from {name}"}}}
+        for name in ("istio-proxy", naming.BACKUP_CONTAINER)
+    ]
+    assert _termination_message({"status": {"containerStatuses": statuses}}) == "from onedb"

@@ -8,7 +8,7 @@ old one, so they are checked here too.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 from itertools import chain, combinations
 from pathlib import PurePosixPath
@@ -149,7 +149,9 @@ def _placement_keys(scheduling: Scheduling) -> Iterator[tuple[str, str]]:
         yield "spec.scheduling.topologySpreadConstraints", constraint.topology_key
 
 
-def _reserved(path: str, names: Iterable[str], table: dict[str, tuple[str, ...]]) -> Iterator[str]:
+def _reserved(
+    path: str, names: Iterable[str], table: Mapping[str, tuple[str, ...]]
+) -> Iterator[str]:
     for name in names:
         for reason, patterns in table.items():
             if any(fnmatchcase(name, each) for each in patterns):

@@ -53,12 +53,12 @@ def secret_keys(source: ImportSource) -> Iterator[tuple[str, str, str]]:
 def dry_run_name(zone: OneZone, source: ImportSource) -> str:
     """The Job's name, which changes with everything in the spec that can change its result."""
     described = source.model_dump(exclude={"storage": {"s3": {"web_identity"}}})
-    inputs = [zone.metadata.uid, described, zone.spec.image, config_digest(zone)]
+    inputs: list[object] = [zone.metadata.uid, described, zone.spec.image, config_digest(zone)]
     inputs += [build_resources(zone), zone.spec.outbound.model_dump()]
     # These count only if they are set, so that the Job of an older operator keeps its name.
-    identity = source.storage and source.storage.s3 and source.storage.s3.web_identity
+    s3 = source.storage.s3 if source.storage else None
     optional = (
-        identity and identity.model_dump(),
+        s3.web_identity.model_dump() if s3 and s3.web_identity else None,
         zone.spec.pods.model_dump(exclude_defaults=True),
         build_affinity(zone, is_server=False),
         "runAsUser" not in build_user(zone),

@@ -16,6 +16,8 @@ from onezone_operator.resources.metadata import digest
 _VOLUME_PREFIX = "extra-"
 """No volume of the operator's has it."""
 
+_CLAIM = "persistentVolumeClaim"
+
 
 def adapt_pod(zone: OneZone, template: dict[str, Any]) -> dict[str, Any]:
     """Return a pod template with the zone's labels, annotations, variables and volumes.
@@ -25,7 +27,8 @@ def adapt_pod(zone: OneZone, template: dict[str, Any]) -> dict[str, Any]:
     """
     pods, spec = zone.spec.pods, dict(template["spec"])
     volumes = list(spec.get("volumes", ()))
-    mounts = [_attach(each, volumes) for each in pods.volumes]
+    # Writable ones first: the first mount of a PVC decides whether its volume is read-only.
+    mounts = [_attach(each, volumes) for each in sorted(pods.volumes, key=lambda it: it.read_only)]
     # They come last, so that no $(NAME) in a value of the operator's can refer to them.
     variables = [each.model_dump(by_alias=True, exclude_none=True) for each in pods.env]
     for kind in spec.keys() & {"initContainers", "containers"}:
@@ -80,16 +83,15 @@ def _attach(volume: Volume, volumes: list[dict[str, Any]]) -> dict[str, Any]:
     for kind, mode in (("configMap", 0o555), ("secret", 0o440)):
         if kind in source:
             source[kind]["defaultMode"] = mode
-    # A pod that names one PVC twice may never start.
-    claim = source.get("persistentVolumeClaim")
-    name = next(
-        (each["name"] for each in volumes if claim and each.get("persistentVolumeClaim") == claim),
-        None,
-    )
-    if name is None:
-        name = _VOLUME_PREFIX + volume.name
-        volumes.append({"name": name, **source})
-    return {"name": name, "mountPath": volume.mount_path, "readOnly": volume.read_only}
+    mount = {"mountPath": volume.mount_path, "readOnly": volume.read_only}
+    if (claim := source.get(_CLAIM)) is not None:
+        for other in volumes:
+            if other.get(_CLAIM, {}).get("claimName") == claim["claimName"]:
+                return {"name": other["name"], **mount}  # a pod that names it twice may never start
+        # A read-only mount alone would not keep the kubelet from changing the files' group.
+        claim["readOnly"] = volume.read_only
+    volumes.append({"name": _VOLUME_PREFIX + volume.name, **source})
+    return {"name": volumes[-1]["name"], **mount}
 
 
 def _extend(container: dict[str, Any], **lists: list[dict[str, Any]]) -> dict[str, Any]:
