@@ -25,6 +25,7 @@ PACKAGE_OF = {
     "haproxy": "haproxy",
     "ip": "iproute2",
     "iptables": "iptables",
+    "lua5.1": "lua5.1",
     "mariadb-dump": "mariadb-client",
     "mariadbd": "mariadb-server-core",
     "mmdebstrap": "mmdebstrap",

@@ -20,7 +20,16 @@ from pathlib import Path
 
 from lab.processes import BenchmarkError
 
-__all__ = ["ACTIONLINT", "CERT_MANAGER", "HELM", "KUBERNETES", "S3_SERVER", "GoProgram", "NotBuilt"]
+__all__ = [
+    "ACTIONLINT",
+    "CERT_MANAGER",
+    "HELM",
+    "KSTATUS",
+    "KUBERNETES",
+    "S3_SERVER",
+    "GoProgram",
+    "NotBuilt",
+]
 
 ROOT = Path(__file__).resolve().parents[1]
 CACHE = Path(os.environ.get("ONEZONE_CACHE", Path.home() / ".cache" / "onezone")) / "go"
@@ -144,6 +153,7 @@ CERT_MANAGER = GoProgram("certmanager", ROOT / "tests" / "certmanager")
 ACTIONLINT = GoProgram(
     "actionlint", ROOT / "tests" / "workflows", "github.com/rhysd/actionlint/cmd/actionlint"
 )
+KSTATUS = GoProgram("kstatus", ROOT / "tests" / "gitops" / "kstatus")
 
 
 @contextmanager
@@ -165,7 +175,8 @@ def _environment() -> dict[str, str]:
 def main() -> None:
     """Compile the programs that the command line names, or all."""
     known = {
-        program.name: program for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER, ACTIONLINT)
+        program.name: program
+        for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER, ACTIONLINT, KSTATUS)
     }
     for program in (known[name] for name in sys.argv[1:] or known):
         try:
