@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-untyped]
@@ -16,9 +16,9 @@ _OFFLINE = (
     "--disable-component-update",
     "--disable-sync",
     "--no-proxy-server",
-    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 )
 _VIOLATIONS = "axe.run({ resultTypes: ['violations'] }).then((found) => found.violations)"
+_NO_NAMES = "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"
 
 
 def executable() -> str | None:
@@ -26,9 +26,12 @@ def executable() -> str | None:
 
 
 @contextmanager
-def chromium() -> Iterator[Browser]:
+def chromium(hosts: Mapping[str, str] | None = None) -> Iterator[Browser]:
+    """Start a browser. ``hosts`` gives names to addresses of the lab."""
+    rules = [f"MAP {name} {address}" for name, address in (hosts or {}).items()]
+    arguments = (*_OFFLINE, f"--host-resolver-rules={', '.join([*rules, _NO_NAMES])}")
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=executable(), args=_OFFLINE)
+        browser = playwright.chromium.launch(executable_path=executable(), args=arguments)
         try:
             yield browser
         finally:

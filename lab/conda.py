@@ -16,6 +16,7 @@ from lab.goprograms import NotBuilt
 
 VERSIONS = {
     "cosign": "3.0.4",
+    "traefik": "3.7.1",
 }
 """Each program is in the package of the same name."""
 CACHE = goprograms.CACHE.parent / "conda"

@@ -38,6 +38,9 @@ PREPARATIONS = {
     "API server": "-m lab.goprograms kube",
     "S3 server": "-m lab.goprograms versitygw",
     "cert-manager": "-m lab.goprograms certmanager",
+    "kstatus": "-m lab.goprograms kstatus",
+    "Lua": "-m lab.apt lua5.1",
+    "Traefik": "-m lab.conda traefik",
 }
 """Arguments of Python that install or build something once, in the order in which they run."""
 
@@ -286,7 +289,11 @@ SLOW = (
     Part("clients", ("tests/clients/",), needs=("network tools", "Ansible"), workers_per_cpu=1),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
     Part("publishing", ("tests/publishing/",), needs=("Helm", "registry", "cosign")),
-    Part("apiserver", ("tests/apiserver/",), needs=("Helm", "API server", "cert-manager")),
+    Part(
+        "apiserver",
+        ("tests/apiserver/", "tests/gitops/"),
+        needs=("Helm", "API server", "cert-manager", "kstatus", "Lua"),
+    ),
     _on_kind(
         "kind-faults",
         _files(
@@ -301,12 +308,20 @@ SLOW = (
         _files(
             "tests/e2e",
             """backup_to_a_volume backup_to_s3 former_release import operator_upgrade tasks
-            point_in_time restored_copy standby_promoted volumes_grow""",
+            point_in_time restored_copy standby_promoted volumes_grow archive_on_a_volume""",
         ),
         "MariaDB",
         "S3 server",
     ),
     _on_kind("kind-release", ("tests/e2e/test_release.py",), "host lab", "registry"),
+    _on_kind(
+        "kind-ingress",
+        _files("tests/e2e", "console_ingress"),
+        "OpenSSH",
+        "browser",
+        "host lab",
+        "Traefik",
+    ),
     _on_kind(
         "kind-features", ("tests/e2e/",), "OpenLDAP", "Prometheus", "host lab", "cert-manager"
     ),

@@ -85,6 +85,11 @@ class Zone:
         seen: set[str] = set()
         kube.wait_until(f"{self.name} is Ready with {replicas} servers", is_ready, seconds)
 
+    def wait_until_reconciled(self, seconds: int = timeouts.ZONE_READY) -> None:
+        """Wait as the manual says, until the spec is in force."""
+        wait = ("wait", "--for=condition=Reconciled", f"--timeout={seconds}s")
+        kube.kubectl("-n", self.namespace, *wait, f"onezone/{self.name}", seconds=seconds + 10)
+
     def wait_until_rolled(self, memory: str, seconds: float) -> None:
         """Wait until every server runs in a pod with this memory request."""
 

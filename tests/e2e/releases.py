@@ -1,7 +1,8 @@
-"""Images with the daemon of an earlier commit."""
+"""Images with the daemon or the operator of an earlier commit."""
 
 from __future__ import annotations
 
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -13,11 +14,15 @@ from tools.envs import clusters
 DOCKERFILE = """
 FROM {image}
 USER 0
-COPY oned/src/oned /former
-RUN place=$(python3 -c 'import oned; print(oned.__path__[0])') \
-    && rm -r $place && mv /former $place && python3 -m compileall -q $place
+COPY {source} /former
+RUN place=$(python3 -c 'import {package}; print({package}.__path__[0])') \
+    && rm -r $place && mv /former $place && python3 -m compileall -q $place \
+    && find /opt/onezone/bin -name onedb -exec sed -i s/oned.cli.server.onedb/oned.cli.onedb/ {{}} +
 USER 10001:10001
 """
+"""Every release has the module oned.cli.onedb."""
+
+SOURCES = {"oned": "oned/src/oned", "operator": "operator/src/onezone_operator"}
 
 
 def image_of(zone: onezones.Zone) -> str:
@@ -27,12 +32,15 @@ def image_of(zone: onezones.Zone) -> str:
 
 
 def former_image(cluster: clusters.Cluster, present: str, commit: str, folder: Path) -> str:
-    """The former release's daemon, on the nodes: this one's image with that source."""
+    """The former release's daemon or operator, on the nodes: this one's image with that source."""
+    source = SOURCES[present.rpartition(":")[0].rpartition("/")[2]]
+    folder = Path(tempfile.mkdtemp(dir=folder))
     try:
-        history.extract(commit, folder, "oned/src/oned")
+        history.extract(commit, folder, source)
     except history.UnknownCommit as error:
         pytest.skip(str(error))
-    (folder / "Dockerfile").write_text(DOCKERFILE.format(image=present))
+    text = DOCKERFILE.format(image=present, source=source, package=Path(source).name)
+    (folder / "Dockerfile").write_text(text)
     name = f"{present.rpartition(':')[0]}:{commit}"
     kube.run("docker", "build", "--quiet", "-t", name, folder, seconds=timeouts.STEP)
     workers = ",".join(set(kube.nodes()) - {kube.entry_node()})

@@ -1,4 +1,4 @@
-"""A newer chart with a newer operator, and back again: zones do not notice.
+"""A newer chart with a newer operator, and back again; and the way from the last release to here.
 
 What docs/how-to/upgrade.md tells users to type is what runs here.
 """
@@ -10,18 +10,26 @@ import re
 import shlex
 import shutil
 import time
+from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
+from lab import history
 from tests.e2e import clients, kube, onezones, timeouts
+from tests.e2e.releases import former_image, image_of
+from tests.e2e.test_backup_to_s3 import ask
+from tools.artifacts import images
 from tools.envs import clusters
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
-NEWER = "0.3.999"
+NEWER = "0.4.999"
+LAST, LAST_TAG, LAST_LEVEL = history.RELEASES["0.3"], "0.3.0-dev", 4
+TAG = yaml.safe_load((clusters.CHART / "Chart.yaml").read_text())["appVersion"]
 MARK = "example.org/upgrade"
 """An annotation of the leader Service, that the spec asks for."""
 WHERE = ("-n", clusters.NAMESPACE)
@@ -69,6 +77,15 @@ def documented(begins: str) -> list[str]:
     return shlex.split(found)
 
 
+def upgrade_operator(chart: Path, *options: str) -> None:
+    """Run the page's commands, with the checkout's CRDs and this chart for those of a release."""
+    local = {"dist/crds.yaml": kube.ROOT / "crds", f"oci://$REGISTRY/{clusters.RELEASE}": chart}
+    crds, upgrade = documented("kubectl apply --server-side"), documented("helm upgrade")
+    for words in (crds, [*upgrade, *options]):
+        kept = [local.get(it, it) for it in words if it not in {"--version", "$VERSION"}]
+        kube.run(*kept, seconds=timeouts.OPERATOR_READY)
+
+
 def make_newer_chart(folder: Path) -> Path:
     """A copy of the chart with a later version of it and of what it installs."""
     chart = folder / "onezone-operator"
@@ -90,11 +107,14 @@ def image() -> str:
 
 def make_newer_image() -> str:
     """The operator's image under a later tag, on the nodes."""
-    repository, _, _ = image().rpartition(":")
-    name = f"{repository}:{NEWER}"
-    tag = ("ctr", "--namespace=k8s.io", "images", "tag", "--force", image(), name)
-    for node in kube.nodes():
-        kube.docker("exec", node, *tag)
+    return retag(image(), NEWER)
+
+
+def retag(source: str, tag: str) -> str:
+    """Give an image another tag on the workers, and return its new name."""
+    name = f"{source.rpartition(':')[0]}:{tag}"
+    for node in set(kube.nodes()) - {kube.entry_node()}:
+        kube.docker("exec", node, "ctr", "-n=k8s.io", "images", "tag", "--force", source, name)
     return name
 
 
@@ -149,12 +169,7 @@ def test_newer_and_back_without_a_restart(
     assert f"StatefulSet/{zone.name}" in state.versions
     with clients.RetryingClient(zone.url(), zone.session()) as client:
         kube.step(f"upgrading to the chart {NEWER} and {newer}")
-        crds = documented("kubectl apply --server-side")
-        kube.run(*crds[:-1], kube.ROOT / crds[-1])
-        upgrade = documented("helm upgrade")
-        assert kube.ROOT / upgrade[3] == clusters.CHART
-        upgrade[3] = str(chart)
-        kube.run(*upgrade, "--set-string", f"image.tag={NEWER}", seconds=timeouts.OPERATOR_READY)
+        upgrade_operator(chart, "--set-string", f"image.tag={NEWER}")
         try:
             kube.wait_until(
                 "the newer operator holds the Lease",
@@ -183,3 +198,77 @@ def test_newer_and_back_without_a_restart(
     assert not client.failed
     assert not client.errors, "a call had to be tried again"
     client.assert_nothing_lost(zone)
+
+
+@pytest.fixture
+def last_release(
+    cluster: clusters.Cluster, nodes: None, namespace: str, tmp_path: Path
+) -> Iterator[None]:
+    """The last release's CRDs, chart and operator, which manages only this test's namespace."""
+    present = images.build()
+    for name in present.values():
+        retag(name, TAG)
+        retag(former_image(cluster, name, LAST, tmp_path), LAST_TAG)
+    history.extract(LAST, tmp_path, "charts", "crds")
+    slowly = {"seconds": timeouts.OPERATOR_READY}
+    kube.run("helm", "uninstall", clusters.RELEASE, *WHERE, "--wait", **slowly)
+    try:
+        kube.kubectl("apply", "--server-side", "--force-conflicts", "-f", tmp_path / "crds")
+        install = ("helm", "install", clusters.RELEASE, tmp_path / "charts" / "onezone-operator")
+        kube.run(*install, *WHERE, "--set", f"watchNamespaces={{{namespace}}}", "--wait", **slowly)
+        yield
+    finally:
+        clusters.install_operator(present)
+
+
+def versions(zone: onezones.Zone) -> set[tuple[str, int]]:
+    """The minor version and the zone level that each server reports."""
+    reports = [zone.server_status(server) for server in zone.pods()]
+    return {(each["version"][:3], each["level"]["zone"]) for each in reports}
+
+
+@timeouts.limit(1200)
+@pytest.mark.usefixtures("last_release")
+def test_from_the_last_release(namespace: str) -> None:
+    """One zone follows the chart's image. The other names its own, and is left alone until then."""
+    manifest = onezones.example("three-servers")
+    following = onezones.declare(namespace, manifest | {"metadata": {"name": "following"}}, 3)
+    manifest["spec"]["image"] = f"{images.REPOSITORY}/oned:{LAST_TAG}"
+    pinned = onezones.declare(namespace, manifest, 3)
+    zones = (following, pinned)
+    for zone in zones:
+        zone.wait_until_ready(3, timeouts.ZONE_READY * 2)
+        assert versions(zone) == {("0.3", LAST_LEVEL)}
+    assert "Reconciled" not in str(pinned.get())
+    ask(namespace, "failed", zoneRef={"name": pinned.name})
+    wait = ("-n", namespace, "wait", "--timeout=50s", "onezonebackup/failed")
+    kube.kubectl(*wait, "--for=condition=Succeeded=false")
+    state = State.of(pinned)
+
+    with ExitStack() as stack:
+        writers = {
+            zone: stack.enter_context(clients.RetryingClient(zone.url(), zone.session()))
+            for zone in zones
+        }
+        kube.step("upgrading the operator")
+        upgrade_operator(clusters.CHART)
+        following.wait_until_reconciled(timeouts.ZONE_READY * 2)
+        assert image_of(following) == f"{images.REPOSITORY}/oned:{TAG}"
+        pinned.wait_until_reconciled()
+        assert State.of(pinned) == state
+        kube.kubectl(*wait, "--for=condition=Stalled")
+
+        kube.step("upgrading the pinned zone")
+        *patch, change = documented("kubectl patch")
+        change = change.replace("registry.example.org/onezone", images.REPOSITORY)
+        kube.run(*patch, change, "-n", namespace)
+        pinned.wait_until_reconciled(timeouts.ZONE_READY * 2)
+        risen = {(TAG[:3], LAST_LEVEL + 1)}
+        for zone, writer in writers.items():
+            kube.wait_until(
+                "the level has risen", lambda z=zone: versions(z) == risen, timeouts.STEP
+            )
+            writer.first_after(time.time(), timeouts.FAILOVER)
+    for zone, writer in writers.items():
+        assert not writer.failed
+        writer.assert_nothing_lost(zone)

@@ -11,7 +11,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from itertools import cycle, product
 from pathlib import Path
 
@@ -34,7 +34,14 @@ KILLS = 2
 
 @pytest.fixture
 def cloud(nodes: None, zone: onezones.Zone, tmp_path: Path) -> Iterator[Cloud]:
-    with temporary(tmp_path / "lab") as hosts:
+    with with_hosts(zone, tmp_path) as found:
+        yield found
+
+
+@contextmanager
+def with_hosts(zone: onezones.Zone, folder: Path) -> Iterator[Cloud]:
+    """Give a zone the hosts of a new lab."""
+    with temporary(folder / "lab") as hosts:
         gates.install(hosts)
         plugin, which = BIN / "kubectl-onezone", (zone.name, "-n", zone.namespace)
         kube.run(plugin, "known-hosts", *which, "--add", "-", stdin=hosts.known_hosts)

@@ -436,7 +436,7 @@ spec:
                             type: string
                       annotations:
                         description: Annotations of the Ingress. allowed.ingressAnnotations must list
-                          each.
+                          each. Traefik's service.* annotations are also set on the console's Service.
                         maxProperties: 32
                         type: object
                         additionalProperties:

@@ -26,7 +26,8 @@ class ConsoleIngress(Model):
     HTTP, unless the ingress controller has a certificate of its own."""
 
     annotations: Annotated[StringMap, Field(max_length=32)] = Field(default_factory=dict)
-    """Annotations of the Ingress. allowed.ingressAnnotations must list each."""
+    """Annotations of the Ingress. allowed.ingressAnnotations must list each. Traefik's service.*
+    annotations are also set on the console's Service."""
 
 
 class Console(Model):

@@ -16,6 +16,9 @@ INGRESS = "Ingress"
 _HTTPS_BACKEND = {"nginx.ingress.kubernetes.io/backend-protocol": "HTTPS"}
 """ingress-nginx reads neither the name of a Service's port nor its appProtocol."""
 
+_OF_SERVICE = "traefik.ingress.kubernetes.io/service."
+"""Traefik reads these annotations from the Service. One says how to verify the servers."""
+
 
 def build_console(zone: OneZone, *, ready_only: bool = False) -> tuple[Manifest, ...]:
     """The objects that spec.console asks for. ``ready_only`` leaves out pods that are not ready."""
@@ -24,6 +27,9 @@ def build_console(zone: OneZone, *, ready_only: bool = False) -> tuple[Manifest,
         return ()
     ingress = () if console.ingress is None else (_ingress(zone, console.ingress),)
     service = build_console_service(zone, ready_only=ready_only)
+    given = console.ingress.annotations if console.ingress is not None else {}
+    if copied := {key: value for key, value in given.items() if key.startswith(_OF_SERVICE)}:
+        service["metadata"].setdefault("annotations", {}).update(copied)
     return tuple(map(with_digest, (service, *ingress)))
 
 

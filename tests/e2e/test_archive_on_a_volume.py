@@ -1,0 +1,71 @@
+"""Three servers archive their log on one PVC, from which a new zone and a task restore."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from tests.e2e import kube, timeouts
+from tests.e2e.test_backup_to_s3 import zone_of
+from tests.e2e.test_point_in_time import names, wait_until_archived, windows, write
+from tests.e2e.test_tasks import Task
+
+pytestmark = timeouts.limit(900)
+
+STORAGE = {"volume": {"claimName": "onezone-archive", "path": "zones"}}
+ON_ONE_NODE = {"spread": "Off"}
+
+
+@pytest.fixture
+def volume(nodes: None, namespace: str) -> Iterator[None]:
+    """A volume that belongs to root, like a new file system. Its node gets all pods that mount it,
+    because kind's nodes share no storage.
+    """
+    node, path = kube.nodes("!node-role.kubernetes.io/control-plane")[0], f"/var/local/{namespace}"
+    kube.docker("exec", node, "mkdir", "-m", "755", path)
+    common = {"accessModes": ["ReadWriteMany"], "storageClassName": ""}
+    term = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
+    place = {
+        "local": {"path": path},
+        "capacity": {"storage": "1Gi"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [term]}]}},
+    }
+    request = {"volumeName": namespace, "resources": {"requests": {"storage": "1Gi"}}}
+    for kind, name, spec in (
+        ("PersistentVolume", namespace, place),
+        ("PersistentVolumeClaim", "onezone-archive", request),
+    ):
+        manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}}
+        kube.apply({**manifest, "spec": common | spec}, "-n", namespace)
+    yield
+    kube.kubectl("delete", "persistentvolume", namespace, "--wait=false")
+    kube.docker("exec", node, "rm", "-rf", path)
+
+
+@pytest.mark.usefixtures("volume")
+def test_a_new_zone_and_a_task_restore_only_the_first_of_two_writes(namespace: str) -> None:
+    """The leader is killed before it has archived them. The new zone archives on the same PVC."""
+    shared = {"archive": {"storage": STORAGE, "intervalSeconds": 3}, "scheduling": ON_ONE_NODE}
+    zone = zone_of(namespace, "first", 3, **shared)
+    zone.wait_until_reconciled()
+    (window,) = windows(zone)
+    between = write(zone, "kept").isoformat()
+    write(zone, "too late")
+    kube.kill_process_of_pod(namespace, zone.leader())
+    zone.wait_until_ready(3, timeouts.SERVER_BACK)
+    wait_until_archived(zone)
+
+    restore = {"archive": {"zoneName": "first", "time": between}, "storage": STORAGE}
+    second = zone_of(namespace, "second", 1, bootstrap={"restore": restore}, **shared)
+    assert names(second) == ["kept"]
+    kube.kubectl("-n", namespace, "delete", "onezone", "second")
+
+    task = Task(zone, "back", type="Restore", archive={"time": between}, confirm=True)
+    task.wait_until_over(2 * timeouts.SERVER_BACK)
+    zone.wait_until_reconciled()
+    assert names(zone) == ["kept"]
+    old, new = windows(zone)
+    assert old["history"] == window["history"] != new["history"]
+    verify = ("exec", zone.follower(), "-c", "oned", "--", "onedb", "archive-list", "--verify")
+    kube.kubectl("-n", namespace, *verify)
