@@ -25,7 +25,7 @@ from benchmarks.large_zone.workload import Leader
 from benchmarks.run import say
 from benchmarks.systems.oned import Oned
 from benchmarks.systems.system import SERVERS
-from lab import browser
+from lab import browser, marketsite
 from lab.processes import BenchmarkError, cpu_seconds
 from oned.cli.server import local_commands
 
@@ -37,21 +37,22 @@ ELECTION_TIMEOUT_MS = 5000
 SECONDS = 30
 """Duration of each CPU measurement."""
 
-PAGES = {
-    "zone": ".server.leader",
-    "vms": "tbody tr",
-    "vms?search=one-19": "tbody tr",
-    "vms/0": ".log li",
-    "hosts": "tbody tr",
-    "hosts/0": "tbody tr",
-    "networks/0": "[data-key=Leases] tbody tr",
-    "operations": ".empty",
-}
-"""Each page, with an element that it has once its data has arrived."""
+VARIANTS = (
+    "vms?search=one-19",
+    *(f"vms?sort={it}" for it in ("name", "-memory_mb", "host", "address", "state")),
+    "networks/0?sort=-holder",
+    "vms/new?template=0",
+)
+"""These are measured besides a page for each of the console's routes."""
 
-_STOPWATCH = """window.appeared = new Promise((resolve) => new MutationObserver(() =>
-  document.querySelector("%s") && resolve(performance.now())
-).observe(document, { childList: true, subtree: true }))"""
+_IDS = {"datastores": 100, "groups": 1}
+_TEMPLATE = "NAME=small CPU=0.1 MEMORY=128 DISK=[IMAGE_ID=0] NIC=[NETWORK_ID=0]"
+_ROUTES = "import('./routes.js').then((it) => Object.keys(it.PAGES))"
+_STOPWATCH = """window.appeared = new Promise((resolve) => new MutationObserver(() => {
+  const main = document.querySelector("main[aria-busy=false]");
+  if (main && !main.textContent.includes("Loading…")) resolve(performance.now());
+}).observe(document, { childList: true, subtree: true, attributeFilter: ["aria-busy"] }))"""
+"""A page has appeared once it has drawn all its views."""
 
 
 class Load(NamedTuple):
@@ -61,15 +62,18 @@ class Load(NamedTuple):
     request: str
 
 
-def _load(chromium: Browser, login: StorageState, url: str, element: str) -> Load:
+def _load(chromium: Browser, login: StorageState, url: str) -> Load:
     sent: list[str] = []
     with chromium.new_context(storage_state=login) as context:
         page = context.new_page()
-        page.add_init_script(_STOPWATCH % element)
+        page.add_init_script(_STOPWATCH)
         page.on("websocket", lambda it: it.on("framesent", lambda text: sent.append(str(text))))
         page.goto(url)
-        page.wait_for_selector(element)
-        return Load(page.evaluate("appeared"), sent[-1])
+        page.wait_for_selector("main[aria-busy=false] h1", timeout=120_000)
+        milliseconds = page.evaluate("appeared")
+        if page.inner_text("h1") == "Not available":
+            raise BenchmarkError(f"{url}: {page.inner_text('main')}")
+        return Load(milliseconds, sent[-1])
 
 
 async def _percent(zone: Oned, url: str, cookie: str, requests: list[str]) -> float:
@@ -112,6 +116,17 @@ def _fill(zone: Oned, vms: int) -> None:
     workload.release(leader, range(vms // 10))
 
 
+def _complete(zone: Oned) -> None:
+    """Give the other pages something to show: a template, a month's bills, and 200 apps."""
+    leader = Leader(zone)
+    leader.calls("template.allocate", [(_TEMPLATE,)])
+    leader.calls("vmpool.calculateshowback", [(-1, -1, -1, -1)])
+    with marketsite.running() as site:
+        site.appliances = [marketsite.appliance(f"app {it}") for it in range(200)]
+        leader.calls("market.allocate", [(f"NAME=apps MARKET_MAD=one ENDPOINT={site.url}",)])
+        leader.wait_for(200, "marketplaceapp_pool", "1")
+
+
 def run(zone: Oned) -> bool:
     """Print the figures; return whether they are within the targets."""
     url = zone.endpoint(zone.leader()).replace("/RPC2", "/console/")
@@ -121,14 +136,17 @@ def run(zone: Oned) -> bool:
         page = chromium.new_page()
         browser.log_in(page, url, zone.session)
         login = page.context.storage_state()
+        routes = page.evaluate(_ROUTES)
         page.close()
-        for path, element in PAGES.items():
+        paths = [it.replace(":", str(_IDS.get(it.partition("/")[0], 0))) for it in routes]
+        for path in (*paths, *VARIANTS):
             used = cpu_seconds(zone.pids().values())
-            loads = [_load(chromium, login, f"{url}#/{path}", element) for _ in range(LOADS)]
+            loads = [_load(chromium, login, f"{url}#/{path}") for _ in range(LOADS)]
             cost = 1000 * (cpu_seconds(zone.pids().values()) - used) / LOADS
             times.append(median(it.milliseconds for it in loads))
             requests.append(loads[-1].request)
-            print(f"{path}: {times[-1]:.0f} ms; {cost:.0f} ms of the servers' CPU", flush=True)
+            figures = f"{times[-1]:.0f} ms, the first time {loads[0].milliseconds:.0f} ms"
+            print(f"{path}: {figures}; {cost:.0f} ms of the servers' CPU", flush=True)
     cookie = "; ".join(f"{it['name']}={it['value']}" for it in login["cookies"])
     busy = asyncio.run(_percent(zone, url, cookie, list(islice(cycle(requests), OPEN_PAGES))))
     print(f"{OPEN_PAGES} open pages: {busy - without:.1f} % of a core, beside {without:.1f} %")
@@ -151,6 +169,8 @@ def main() -> None:
                 local_commands.start_all(local)
             if not Leader(zone).select("count(*) FROM vm_pool"):
                 _fill(zone, asked.vms)
+            if not Leader(zone).select("count(*) FROM template_pool"):
+                _complete(zone)
             if not run(zone):
                 raise BenchmarkError(f"the targets are {MILLISECONDS_MAX} ms and {PERCENT_MAX} %")
         finally:

@@ -110,7 +110,9 @@ async def test_a_network_is_created_edited_shared_and_deleted(admin, alice, one)
     await submit(admin, "vn-remove-range", oid, item=0)
     await submit(admin, "vn-share", oid, USERS="everybody")
     found = await shown(alice, "network", oid)
-    assert (found["gateway"], found["dns"], found["security_groups"]) == ("10.0.0.1", "", [100])
+    assert (found["gateway"], found["dns"]) == ("10.0.0.1", "")
+    assert found["security_groups"] == [{"id": 100, "name": None}]
+    assert (await shown(admin, "network", oid))["security_groups"][0]["name"] == "web"
     assert (found["shared_with"], found["may_manage"]) == ("everybody", False)
     assert [(it["first"], it["size"]) for it in found["ranges"]] == [("2001:db8::2", 5)]
     assert found["vlan"]

@@ -7,6 +7,7 @@ from oned.console.views import summaries
 from oned.console.views.base import Json, numbers, texts
 from oned.console.views.objects import ObjectView, sharing
 from oned.model.access.permissions import Right
+from oned.console.views.pools import POOLS
 from oned.model.calls.failures import wrong_parameter
 from oned.resources.hosts.model import Host
 from oned.resources.networks.drivers import DRIVERS, Driver
@@ -48,15 +49,15 @@ class NetworkView(ObjectView):
         return summaries.network_row(network) | {
             **sharing(network),
             "is_filtered": DRIVERS.get(network.findtext("VN_MAD", ""), Driver()).is_filtered,
-            "security_groups": types.ListOf(types.Integer()).read(
-                network.findtext("TEMPLATE/SECURITY_GROUPS") or "", ()
-            ),
+            "security_groups": self._groups(network.findtext("TEMPLATE/SECURITY_GROUPS") or ""),
             **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS"),
+            **texts(network, gateway6="TEMPLATE/GATEWAY6", mask="TEMPLATE/NETWORK_MASK"),
             "ranges": [
                 numbers(each, id="AR_ID", used="USED_LEASES")
                 | texts(each, type="TYPE")
                 | {
                     "size": float(each.findtext("SIZE") or 0),
+                    "addresses": summaries.addresses(each),
                     "first": summaries.address(each) or each.findtext("MAC"),
                 }
                 for each in network.iterfind("AR_POOL/AR")
@@ -65,7 +66,16 @@ class NetworkView(ObjectView):
             "rows": [
                 texts(lease, mac="MAC")
                 | numbers(lease, vm="VM", network="VNET", router="VROUTER")
-                | {"address": summaries.address(lease)}
+                | {"address": summaries.address(lease), "addresses": summaries.addresses(lease)}
                 for lease in leases
             ],
         }
+
+    def _groups(self, named: str) -> list[Json]:
+        """A security group that the user may not see has no name."""
+        ids = types.ListOf(types.Integer()).read(named, ())
+        visible, parameters = self.viewer.read(*POOLS["secgroups"].method).chosen.ids()
+        sql = f"SELECT oid, name FROM secgroup_pool WHERE oid IN ({visible})"  # noqa: S608
+        sql += f" AND oid IN ({', '.join(map(str, ids))})"
+        names = {row[0]: row[1] for row in self.viewer.call().reader.rows(sql, parameters)}
+        return [{"id": oid, "name": names.get(oid)} for oid in ids]

@@ -15,7 +15,7 @@ export const datastores = listPage("datastores", {
   columns: () => ({
     Name: nameColumn("datastores"),
     State: by("state", (it) => [stateOf(it), it.error && h("small.note", inline(it.error)), it.orphans && h("small.note", "Has files without a VM")]),
-    Type: by("group", (it) => [words(it.group), " ", muted(`· ${it.driver}`)]),
+    Type: by("group", (it) => [words(it.group), it.driver !== "-" && muted(` · ${it.driver}`)]),
     Images: by("images", (it) => it.group !== "system" && count(it.images)),
     "Free space": by("free_mb", spaceOf),
   }),

@@ -66,7 +66,7 @@ export const image = {
           h("div", h("button", { onclick: () => continueUpload(main) }, "Continue upload"))),
       work?.rows.length > 0 && card("In progress", work.rows.map(progress)),
       factsCard(facts({
-        ...ownerFacts(main), Type: typeOf(main), Of: savedVm(main), Size: bytes(main.size_mb * MB), Format: main.format,
+        ...ownerFacts(main), Type: !isBackup && typeOf(main), Of: savedVm(main), Size: bytes(main.size_mb * MB), Format: !isBackup && main.format,
         Datastore: link(`datastores/${main.datastore_id}`, main.datastore), Created: moment(main.created),
         From: main.app || (!isBackup && main.path && mono(main.path)),
       })),

@@ -6,7 +6,8 @@ import { by, card, facts, heading, link, listCard, meter, mono, muted, paging, w
 import { addButton, buttonFor, factsCard, listPage, nameColumn, ownerButtons, ownerColumn, ownerFacts } from "./common.js";
 
 const leases = by("used", (it) => meter(it.used, it.size, `${count(it.used)} of ${count(it.size)} leased`));
-const first = by("first", (it) => it.first && mono(it.first));
+const all = (addresses, instead) => (addresses?.length ? addresses : [instead]).map((it) => it && h("div.mono.text", it));
+const first = by("first", (it) => all(it.addresses, it.first));
 
 export const networks = listPage("networks", {
   title: "Networks",
@@ -35,13 +36,13 @@ export const network = {
     const button = buttonFor(main);
     const remove = (it) => button("Remove", "vn-remove-range", { item: it.id, style: "small.risky", label: `Remove the range from ${it.first}` });
     const ranges = { "First address": first, Type: by("type"), Leases: leases, ...(main.may_manage && { Actions: remove }) };
-    const columns = { Address: by("address", (it) => mono(it.address || it.mac)), MAC: by("mac", (it) => mono(it.mac)), Holder: by("holder", holder) };
-    const groups = main.security_groups.map((id, index) => [index > 0 && ", ", link(`secgroups/${id}`, `#${id}`)]);
+    const columns = { Address: by("address", (it) => all(it.addresses, it.mac)), MAC: by("mac", (it) => mono(it.mac)), Holder: by("holder", holder) };
+    const groups = main.security_groups.map(({ id, name }, index) => [index > 0 && ", ", name ? link(`secgroups/${id}`, name) : `#${id}`]);
     const others = main.used - main.total;
     return [
       heading(main.name, { parent: ["networks", "Networks"] }, main.may_manage && [button("Edit", "vn-edit"), ownerButtons("vn", main, "networks")]),
       factsCard(facts({
-        ...ownerFacts(main), Driver: main.driver, Bridge: main.bridge, VLAN: main.vlan, Gateway: main.gateway, DNS: main.dns,
+        ...ownerFacts(main), Driver: main.driver, Bridge: main.bridge, VLAN: main.vlan, Mask: main.mask, Gateway: main.gateway, "IPv6 gateway": main.gateway6, DNS: main.dns,
         "Security groups": groups.length > 0 && (main.is_filtered ? groups : "Not enforced by this driver"),
       })),
       card("Address ranges",

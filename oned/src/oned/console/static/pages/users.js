@@ -7,7 +7,7 @@ import { addButton, buttonFor, deleteButton, factsCard, listPage, nameColumn } f
 import { quotaTiles } from "./quotas.js";
 
 const ONEADMIN = 0;
-const usage = { VMs: by("vms", (it) => count(it.vms ?? 0)), Memory: by("memory_mb", (it) => it.memory_mb > 0 && bytes(it.memory_mb * MB)) };
+const usage = { VMs: by("vms", (it) => (it.id === ONEADMIN ? muted("Not counted") : count(it.vms ?? 0))), Memory: by("memory_mb", (it) => it.memory_mb > 0 && bytes(it.memory_mb * MB)) };
 
 export const users = listPage("users", {
   title: "Users",

@@ -14,7 +14,7 @@ export const vmColumns = (page) => ({
   Name: nameColumn("vms"),
   State: by("state", (vm) => [state(vm), vm.is_leaving && h("small.note", vm.reason || "Waits for another host")]),
   Owner: ownerColumn,
-  Address: by("address", (vm) => vm.addresses.length > 0 && [mono(vm.addresses[0]), vm.addresses.length > 1 && muted(` +${vm.addresses.length - 1} more`)]),
+  Address: by("address", (vm) => vm.addresses.length > 0 && [mono(vm.addresses[0]), vm.addresses.length > 1 && [" ", muted(`+${vm.addresses.length - 1}\u00a0more`)]]),
   Host: by("host", (vm) => hostOf(page, vm)),
   Size: by("memory_mb", capacity),
   Age: ageColumn(page),
