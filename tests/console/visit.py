@@ -85,13 +85,15 @@ class Visit:
     def inspect(self, name: str) -> None:
         """Check the page wide and narrow, light and dark. ONEZONE_SCREENSHOTS keeps pictures."""
         page, problems = self.page, []
-        for size, scheme in [(it, each) for it in _WIDTHS for each in ("light", "dark")]:
+        looks = [("wide", "light"), ("narrow", "dark")]
+        folder = os.environ.get("ONEZONE_SCREENSHOTS")
+        for size, scheme in looks + [("wide", "dark"), ("narrow", "light")] * bool(folder):
             page.set_viewport_size({"width": _WIDTHS[size], "height": 800})
             page.emulate_media(color_scheme=scheme)
             expect(page.locator("html")).to_have_attribute("data-theme", scheme)
-            if folder := os.environ.get("ONEZONE_SCREENSHOTS"):
+            if folder:
                 page.screenshot(path=Path(folder, f"{size}-{scheme}-{name}.png"), full_page=True)
-            if (size == "wide") == (scheme == "light"):  # Each run of axe-core takes a second.
+            if (size, scheme) in looks:  # Each run of axe-core takes a second.
                 problems += browser.accessibility_problems(page)
             if page.evaluate("document.documentElement.scrollWidth > innerWidth"):
                 problems.append(f"the {size} page scrolls sideways")

@@ -127,7 +127,9 @@ async def test_a_rule_is_edited_without_touching_the_others(alice, one):
     for field, text in (("RANGE", "22;23"), ("RANGE", "70000"), ("IP", "10.0.0.1/24")):
         assert (await submit(alice, "secgroup-rule", oid, **{field: text}))["field"] == field
     await submit(alice, "secgroup-rule", oid, RANGE="22", IP="192.0.2.0/24")
-    ping, ssh = (await shown(alice, "secgroup", oid))["rules"]
+    group = await shown(alice, "secgroup", oid)
+    assert (group["may_manage"], (await shown(alice, "secgroup", 0))["may_manage"]) == (True, False)
+    ping, ssh = group["rules"]
     assert (ping["addresses"], ssh["addresses"]) == ("10.0.0.3-10.0.0.6", "192.0.2.0/24")
     await submit(alice, "secgroup-rule", oid, item=ping["id"], ICMP_TYPE="8")
     await submit(alice, "secgroup-delete-rule", oid, item=ssh["id"])

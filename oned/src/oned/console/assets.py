@@ -49,7 +49,13 @@ class Assets:
         files = _load(_STATIC, sorted(_STATIC.rglob("*")))
         scripts = {name: it.body.decode() for name, it in files.items() if name.endswith(".js")}
         joined = bundle.join(scripts, apart=["connection.js"])  # It starts first.
-        return files | {"": files["index.html"], "console.js": _file(joined.encode(), ".js")}
+        # In alphabetical order, so base.css comes first.
+        styles = b"\n".join(it.body for name, it in files.items() if name.endswith(".css"))
+        return files | {
+            "": files["index.html"],
+            "console.js": _file(joined.encode(), ".js"),
+            "console.css": _file(styles, ".css"),
+        }
 
     def novnc_directory(self) -> Path | None:
         """Look for noVNC. It may be installed while the server runs."""

@@ -3,11 +3,14 @@
 const SVG_TAGS = new Set(["svg", "path", "line"]);
 const EVENTS = ["onclick", "oninput", "onchange", "onsubmit", "onpointermove", "onpointerleave"];
 
-const flatten = (children) =>
-  children
-    .flat(Infinity)
-    .filter((child) => child !== null && child !== undefined && child !== false && child !== "")
-    .map((child) => (child instanceof Node ? child : document.createTextNode(child)));
+function flatten(children, nodes = []) {
+  for (const child of children) {
+    if (Array.isArray(child)) flatten(child, nodes);
+    else if (child instanceof Node) nodes.push(child);
+    else if (child !== null && child !== undefined && child !== false && child !== "") nodes.push(document.createTextNode(child));
+  }
+  return nodes;
+}
 
 /** Create an element, as in h("a.button", { href }, "Text"). The attributes may be left out. */
 export function h(selector, ...children) {
@@ -15,7 +18,7 @@ export function h(selector, ...children) {
   const element = SVG_TAGS.has(tag)
     ? document.createElementNS("http://www.w3.org/2000/svg", tag)
     : document.createElement(tag);
-  element.classList.add(...classes.filter(Boolean));
+  if (classes.length) element.setAttribute("class", classes.join(" ").trim());
   const attributes = children[0]?.constructor === Object ? children.shift() : {};
   for (const [name, value] of Object.entries(attributes)) {
     if (EVENTS.includes(name)) element[name] = value;

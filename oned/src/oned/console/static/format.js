@@ -3,7 +3,7 @@
 export const KB = 1024;
 export const MB = 1024 * KB;
 
-// A browser needs tens of milliseconds to create its first Intl formatter, so numbers use none.
+// A browser needs tens of milliseconds to create its first Intl formatter, so none is used.
 const grouped = (text) => text.replace(/\d(?=(\d{3})+(\.|$))/g, "$&,");
 export const count = (number) => (number >= 1e9 ? number.toExponential(1) : grouped(String(Number(Number(number).toFixed(2)))));
 export const amount = (number) => grouped(number.toFixed(2));
@@ -23,13 +23,11 @@ export function duration(seconds) {
   return `${Math.max(Math.floor(seconds / length), 0)} ${unit}`;
 }
 
-const format = (options) => {
-  let formatter;
-  return (seconds) => (formatter ??= new Intl.DateTimeFormat(undefined, options)).format(seconds * 1000);
-};
-export const date = format({ dateStyle: "medium" });
-export const clock = format({ timeStyle: "short" });
-export const moment = format({ dateStyle: "medium", timeStyle: "medium" });
+/** The local time, as in 2027-01-31T14:05:09. */
+const local = (seconds) => new Date((seconds - new Date(seconds * 1000).getTimezoneOffset() * 60) * 1000).toJSON() ?? "";
+export const date = (seconds) => local(seconds).slice(0, 10);
+export const clock = (seconds) => local(seconds).slice(11, 16);
+export const moment = (seconds) => local(seconds).slice(0, 19).replace("T", " ");
 
 /** "BOOT_FAILURE" and "live-migrate" become "Boot failure" and "Live migrate". */
 export const words = (name) => name.charAt(0).toUpperCase() + name.slice(1).toLowerCase().replace(/[_-]/g, " ");

@@ -9,10 +9,13 @@ import { callout, heading, icon, link } from "./widgets.js";
 const wayOut = () => h("p", link("vms", "Go to the virtual machines"));
 const MISSING = { views: () => ({}), render: () => [heading("No such page"), wayOut()] };
 
+const FIRST_DRAW_MS = 200;
+
 const root = document.getElementById("app");
 let page = null;
 let isScheduled = false;
 let loginError = "";
+let isPatient = true;
 
 function redraw() {
   if (isScheduled) return;
@@ -21,6 +24,11 @@ function redraw() {
     isScheduled = false;
     draw();
   });
+}
+
+function losePatience() {
+  if (isPatient) redraw();
+  isPatient = false;
 }
 
 function leave() {
@@ -66,6 +74,9 @@ function draw() {
     return patch(root, entrance());
   }
   route(account);
+  // Drawing a page in parts as its views arrive would make the first one appear later.
+  if (isPatient && live.isWaiting()) return void setTimeout(losePatience, FIRST_DRAW_MS);
+  isPatient = false;
   const data = Object.fromEntries(Object.entries(live.answers).map(([name, answer]) => [name, answer?.data]));
   const error = live.answers.main?.error;
   const content = error ? [heading("Not available"), callout("bad", error), wayOut()] : page.kind.render(page, data);

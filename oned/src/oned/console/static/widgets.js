@@ -153,7 +153,7 @@ export const searchBox = (page, label) =>
   });
 
 /** The order and the page of a list, from the page's URL. */
-export const paging = ({ params, offset }) => ({ sort: (params.sort ?? "").slice(0, 40), offset });
+export const paging = ({ params, offset }) => ({ sort: params.sort?.slice(0, 40), offset });
 
 export const listQuery = (view, page) =>
   ({ view, search: (page.params.search ?? "").slice(0, 200), group: page.params.group ?? "", ...paging(page) });

@@ -6,8 +6,8 @@ from oned.console.viewer import parse
 from oned.console.views import summaries
 from oned.console.views.base import Json, numbers, texts
 from oned.console.views.objects import ObjectView, sharing
-from oned.model.access.permissions import Right
 from oned.console.views.pools import POOLS
+from oned.model.access.permissions import Right
 from oned.model.calls.failures import wrong_parameter
 from oned.resources.hosts.model import Host
 from oned.resources.networks.drivers import DRIVERS, Driver

@@ -12,9 +12,7 @@ from oned.console.views import summaries
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
 from oned.model.calls import access
-from oned.model.calls.failures import not_found
-from oned.model.pools import objects
-from oned.model.pools.objects import Kind
+from oned.model.pools.objects import MODELS, Kind
 from oned.model.tables import orders
 from oned.resources.datastores.model import Datastore
 from oned.resources.images import uploads
@@ -38,9 +36,8 @@ class ObjectView(View):
 
     async def read(self) -> Json:
         shown, call = await self.details(), self.viewer.call()
-        if (found := objects.read_body(call.reader, self.KIND, shown["id"])) is None:
-            raise not_found(self.KIND.word, shown["id"])
-        needed = access.needs(self.RIGHT, found[0], self.KIND, lock=False)
+        found = call.load(MODELS[self.KIND.type], shown["id"])
+        needed = access.needs(self.RIGHT, found, self.KIND, lock=False)
         return shown | {"may_manage": not access.refusal(call.caller, needed, call.rules)}
 
     async def details(self) -> Json:

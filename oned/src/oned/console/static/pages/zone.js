@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { count, date, duration, moment, words } from "../format.js";
 import { formButton } from "../forms.js";
-import { badge, callout, card, command, facts, heading, icon, link, mono, muted, table, toneOf } from "../widgets.js";
+import { badge, by, callout, card, command, facts, heading, icon, link, mono, muted, toneOf, wholeTable } from "../widgets.js";
 
 const ROLE_TONES = { leader: "accent", solo: "accent", follower: "good", candidate: "warn", down: "bad" };
 
@@ -26,7 +26,7 @@ export const zone = {
         h("div.card.tile", muted("Level"), h("b", level.zone ?? "–"),
           h("small", level.held ? "held" : level.zone === level.known ? "the latest" : `this release supports ${level.known}`))),
       card("Servers", picture(page, main.servers)),
-      main.zones && card("Federation", zones(main.zones, main.id)),
+      main.zones && card("Federation", zones(page, main.zones, main.id)),
       h("div.columns", card("Elections", elections(page, main.elections)), card("Certificates", certificates(page, main.servers))),
     ];
   },
@@ -81,12 +81,12 @@ function server(page, it, leader) {
 }
 
 /** Only the master knows the lag of other zones. */
-function zones(members, own) {
-  return table({
-    Zone: (it) => [it.name, " ", muted(`· ${it.id}`)],
-    Role: (it) => badge(it.role === "master" ? "accent" : "plain", words(it.role)),
-    Lag: (it) => (it.lag === null ? "–" : count(it.lag)),
-    "Last contact": (it) => (it.contact === null ? "–" : `${duration(it.contact)} ago`),
+function zones(page, members, own) {
+  return wholeTable(page, "zones", {
+    Zone: by("name", (it) => [it.name, " ", muted(`· ${it.id}`)]),
+    Role: by("role", (it) => badge(it.role === "master" ? "accent" : "plain", words(it.role))),
+    Lag: by("lag", (it) => (it.lag === null ? "–" : count(it.lag))),
+    "Last contact": by("contact", (it) => (it.contact === null ? "–" : `${duration(it.contact)} ago`)),
     Console: (it) => (it.id === own ? muted("This zone") : it.console && h("a", { href: it.console }, `Switch to ${it.name}`)),
   }, members);
 }
@@ -102,6 +102,6 @@ function elections(page, seen) {
 function certificates(page, servers) {
   const rows = servers.flatMap(({ name, certificates: own = [] }) => own.map((it) => ({ name, ...it })));
   const left = (it) => (it.until > page.live.now() ? `${duration(it.until - page.live.now())} left` : "expired");
-  const columns = { Server: (it) => it.name, Port: (it) => it.use, "Valid until": (it) => [date(it.until), " ", muted(`· ${left(it)}`)] };
-  return rows.length ? table(columns, rows, (it) => it.name + it.use) : h("p.muted", "A single server without API_TLS needs none.");
+  const columns = { Server: by("name"), Port: by("use"), "Valid until": by("until", (it) => [date(it.until), " ", muted(`· ${left(it)}`)]) };
+  return rows.length ? wholeTable(page, "certificates", columns, rows, (it) => it.name + it.use) : h("p.muted", "A single server without API_TLS needs none.");
 }
