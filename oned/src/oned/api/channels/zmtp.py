@@ -97,7 +97,7 @@ class Subscriber:
 
     async def _greet(self) -> bool:
         """Exchange greetings, and return whether the peer speaks ZMTP 3.1, which has PING."""
-        read, write = self._reader.readexactly, self._writer.write
+        read, write = self._reader.readexactly, self._write
         write(_SIGNATURE + b"\x03")
         signature = await read(len(_SIGNATURE))
         if signature[0] != _SIGNATURE[0] or not signature[-1] & 1:
@@ -117,6 +117,11 @@ class Subscriber:
         if not (flags & _COMMAND and ready.startswith(b"\x05READY")):
             raise ProtocolError
         return (major, rest[0]) >= (3, 1)
+
+    def _write(self, data: bytes) -> None:
+        if self._writer.is_closing():  # uvloop would raise RuntimeError
+            raise EOFError
+        self._writer.write(data)
 
     async def _read_frame(self) -> tuple[int, bytes]:
         (flags,) = await self._reader.readexactly(1)
@@ -146,9 +151,9 @@ class Subscriber:
             self._subscribed(self, prefix, is_added)
 
     async def _send_all(self, ping: bytes) -> None:
-        while not self._writer.is_closing():
+        while True:
             message = self._waiting.popleft() if self._waiting else b""
-            self._writer.write(message if self._waiting else message + ping)
+            self._write(message if self._waiting else message + ping)
             await self._writer.drain()
             if not self._waiting:
                 self._has_message.clear()
