@@ -165,6 +165,7 @@ class AttachGroup(VmForm):
             options_of(
                 self.viewer,
                 "one.secgrouppool.info",
+                is_stored=True,
                 keep=lambda it: it.findtext("ID") not in present,
             )
         )

@@ -199,7 +199,7 @@ export const formButton = (label, target, options = {}) =>
 /** A form within a page. It lives in `page.has` until the target changes. */
 export function pageForm(page, target, { subject, done }) {
   const key = JSON.stringify(target);
-  if (page.has.form?.dataset.key === key) return h("div", { "data-key": key, "data-foreign": true });
+  if (page.has.form?.isConnected && page.has.form.dataset.key === key) return h("div", { "data-key": key, "data-foreign": true });
   const holder = (page.has.form = h("div", { "data-key": key, "data-foreign": true }, h("p.muted", "Loading…")));
   describe(target).then((described) => holder.replaceChildren(mount(target, described, { subject, ended: done })));
   return holder;

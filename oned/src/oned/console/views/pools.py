@@ -32,6 +32,7 @@ _BY_SIZE_AND_AGE = {"size_mb": by_number("SIZE"), "created": by_number("REGTIME"
 QUOTA_TABLES = ("user_quotas", "group_quotas", "quota_usage", "system_attributes")
 
 _DATASTORE_ID, _TYPE = by_number("DATASTORE_ID"), by_number("TYPE")
+_VROUTER = columns.text_of("VROUTER")
 _IMAGE_GROUP = grouped("STATE", summaries.IMAGE_GROUPS, "busy")
 
 
@@ -142,6 +143,8 @@ POOLS = {
         ("one.templatepool.info", *_EVERYONES),
         summaries.template_row,
         "description memory_mb",
+        groups=("machines", "routers"),
+        group_of=lambda body: "routers" if _VROUTER(body).upper() == "YES" else "machines",
         sorts={"created": by_number("REGTIME")},
     ),
     "users": _pool(

@@ -150,6 +150,8 @@ def user_inputs(template: etree._Element) -> dict[str, UserInput]:
 
 
 class TemplateView(View):
+    """For the pages of release 0.3."""
+
     def stamp(self) -> Hashable:
         return self.shared.journal.of(VmTemplate.KIND.table, self.query.id)
 

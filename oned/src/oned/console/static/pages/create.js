@@ -8,7 +8,7 @@ import { card, empty, heading, link, listQuery, named, pager, searchBox } from "
 const chosenId = ({ params }) => (/^\d{1,9}$/.test(params.template) ? Number(params.template) : null);
 
 export const create = {
-  views: (page) => ({ main: listQuery("templates", page) }),
+  views: (page) => ({ main: { ...listQuery("templates", page), group: "machines" } }),
 
   render(page, { main }) {
     const title = heading("Create a VM", { parent: ["vms", "Virtual machines"] });

@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { MB, bytes, plural, words } from "../format.js";
-import { card, facts, link, mono, muted, named, table } from "../widgets.js";
+import { by, card, facts, link, mono, muted, named, table, wholeTable } from "../widgets.js";
 import { panel, vmButton, vmHeading, vmViews } from "./vm.js";
 
 const small = { style: "small" };
@@ -13,11 +13,11 @@ export const vmHardware = {
   render: (page, { main, open, firewall }) => main && [
     vmHeading(page, main, open),
     panel("Size", vmButton(main, "Resize", "resize", small), facts({ vCPUs: main.vcpus, "CPU share": plural(main.cpu, "core"), Memory: bytes(main.memory_mb * MB) })),
-    panel("Disks", [vmButton(main, "Attach disk", "disk-attach", small), vmButton(main, "Attach ISO", "iso-attach", small)], disks(main),
+    panel("Disks", [vmButton(main, "Attach disk", "disk-attach", small), vmButton(main, "Attach ISO", "iso-attach", small)], disks(page, main),
       main.context && h("p.muted", "The CD-ROM ", mono(main.context), " gives the guest its network settings and keys.")),
-    panel("Network", vmButton(main, "Attach NIC", "nic-attach", small), nics(main, firewall ?? {})),
+    panel("Network", vmButton(main, "Attach NIC", "nic-attach", small), nics(page, main, firewall ?? {})),
     main.pci.length > 0 && card("PCI devices", table({
-      Device: (it) => [it.vendor, it.device, it.kind].filter(Boolean).join(" · ") || "Any", "On the host": (it) => mono(it.address),
+      Device: by("target", (it) => [it.vendor, it.device, it.kind].filter(Boolean).join(" · ") || "Any", "On the host": (it) => mono(it.address)),
     }, main.pci)),
   ],
 };
@@ -26,20 +26,20 @@ export const vmHardware = {
 const rowButtons = (vm, item, name) => (label, form, style = "small") =>
   vmButton(vm, label, form, { item, style, subject: `${name} of ${vm.name}`, label: `${label} ${name}` });
 
-function disks(vm) {
+function disks(page, vm) {
   const kind = (it) => (it.is_cdrom ? "ISO" : it.is_persistent ? "Persistent" : it.image ? "Copy" : it.is_swap ? "Swap" : "Volatile");
   const columns = {
-    Content: (it) => named(it.image ? link(`images/${it.image_id}`, it.image) : "Empty disk", it.datastore),
+    Content: by("image", (it) => named(it.image ? link(`images/${it.image_id}`, it.image) : "Empty disk", it.datastore)),
     Device: (it) => mono(it.target),
     Kind: (it) => [kind(it), it.format && !it.is_cdrom && muted(` · ${it.format}`), it.is_read_only && !it.is_cdrom && muted(" · read-only")],
-    Size: (it) => bytes(it.size_mb * MB),
+    Size: by("size_mb", (it) => bytes(it.size_mb * MB)),
     Actions: (it, button = rowButtons(vm, it.id, it.target)) =>
       h("div.buttons", !it.is_read_only && button("Resize", "disk-resize"), button("Detach", "disk-detach", "small.risky")),
   };
-  return vm.disks.length ? table(columns, vm.disks) : h("p.muted", "No disks.");
+  return vm.disks.length ? wholeTable(page, "disks", columns, vm.disks) : h("p.muted", "No disks.");
 }
 
-function nics(vm, firewall) {
+function nics(page, vm, firewall) {
   const kind = (it) => (it.parent ? `Alias of ${it.parent}` : it.is_pci ? "PCI" : it.name);
   const filters = (it) => !it.parent && !it.is_pci && firewall[it.id];
   const groups = (it) => filters(it) && [
@@ -48,12 +48,12 @@ function nics(vm, firewall) {
     h("small.note", words(filters(it).status)),
   ];
   const columns = {
-    Network: (it) => named(it.network ? link(`networks/${it.network_id}`, it.network) : "Not chosen yet", kind(it)),
+    Network: by("network", (it) => named(it.network ? link(`networks/${it.network_id}`, it.network) : "Not chosen yet", kind(it))),
     Addresses: (it) => it.addresses.map((address) => h("div", mono(address))),
-    MAC: (it) => mono(it.mac),
+    MAC: by("mac", (it) => mono(it.mac)),
     "Security groups": groups,
     Actions: (it, button = rowButtons(vm, it.id, it.name || `NIC ${it.id}`)) => !it.is_pci && h("div.buttons",
       !it.parent && [button("Add group", "sg-attach"), button("Remove group", "sg-detach")], button("Detach", "nic-detach", "small.risky")),
   };
-  return vm.nics.length ? table(columns, vm.nics) : h("p.muted", "No network interfaces.");
+  return vm.nics.length ? wholeTable(page, "nics", columns, vm.nics) : h("p.muted", "No network interfaces.");
 }

@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { MB, bytes, moment, plural } from "../format.js";
-import { badge, callout, facts, link, mono, muted, named, pager, state, table } from "../widgets.js";
+import { badge, by, callout, facts, link, mono, muted, named, pager, state, table, wholeTable } from "../widgets.js";
 import { actionLabel, panel, vmButton, vmHeading, vmViews } from "./vm.js";
 
 const small = { style: "small" };
@@ -21,19 +21,20 @@ export const vmSnapshots = {
     const name = (it) => it.name || `Snapshot ${it.id}`;
     const buttons = (it, form, target) => h("div.buttons", ["Revert", "Delete"].map((label) =>
       vmButton(main, label, `${form}-${label.toLowerCase()}`, { ...target, subject: name(it), label: `${label} ${name(it)}`, style: label === "Delete" ? "small.risky" : "small" })));
+    const taken = by("time", (it) => moment(it.time));
     const ofDisk = {
-      Name: (it) => named(name(it), it.is_active && "The disk descends from it"),
-      Disk: (it) => mono(deviceOf(main, it.disk)),
-      Taken: (it) => moment(it.time),
+      Name: by("name", (it) => named(name(it), it.is_active && "The disk descends from it")),
+      Disk: by("disk", (it) => mono(deviceOf(main, it.disk))),
+      Taken: taken,
       Actions: (it) => buttons(it, "disk-snapshot", { item: it.disk, values: { SNAPSHOT_ID: it.id } }),
     };
-    const ofSystem = { Name: (it) => named(name(it)), Taken: (it) => moment(it.time), Actions: (it) => buttons(it, "snapshot", { item: it.id }) };
+    const ofSystem = { Name: by("name", (it) => named(name(it))), Taken: taken, Actions: (it) => buttons(it, "snapshot", { item: it.id }) };
     return [
       vmHeading(page, main, open),
       panel("Disk snapshots", vmButton(main, "Take disk snapshot", "disk-snapshot-create", small),
-        ofDisks.length ? table(ofDisk, ofDisks, (it) => `${it.disk} ${it.id}`) : h("p.muted", "None. A disk snapshot saves the content of one disk.")),
+        ofDisks.length ? wholeTable(page, "disks", ofDisk, ofDisks, (it) => `${it.disk} ${it.id}`) : h("p.muted", "None. A disk snapshot saves the content of one disk.")),
       panel("System snapshots", vmButton(main, "Take system snapshot", "snapshot-create", small),
-        system.length ? table(ofSystem, system) : h("p.muted", "None. A system snapshot saves the memory and all disks of a running VM."),
+        system.length ? wholeTable(page, "system", ofSystem, system) : h("p.muted", "None. A system snapshot saves the memory and all disks of a running VM."),
         system.length > 0 && main.has_local_disks &&
           callout("warn", "This VM cannot migrate live", h("p", "Its system snapshots are inside disks on its host. Flushing that host leaves the VM there."))),
     ];
@@ -84,14 +85,20 @@ function repeats({ period, days, end_type, end_value }) {
   return [text, end_type === END_COUNT && `, ${plural(end_value, "more time")}`, end_type === END_DATE && `, until ${moment(end_value)}`];
 }
 
+function target(vm, { action, args }) {
+  const first = args && Number(args.split(",")[0]);
+  if (action === "backup") return args && first >= 0 && `To datastore ${first}`;
+  return action === "disk-snapshot-create" ? `Of ${deviceOf(vm, first)}` : args;
+}
+
 export const vmSchedule = {
   views: vmViews,
 
   render(page, { main, open }) {
     if (!main) return null;
     const columns = {
-      Action: (it) => named(actionLabel(it.action), it.args && `Arguments: ${it.args}`),
-      Next: (it) => (it.is_pending ? moment(it.time) : muted("Never again")),
+      Action: by("action", (it) => named(actionLabel(it.action), target(main, it))),
+      Next: by("time", (it) => (it.is_pending ? moment(it.time) : muted("Never again"))),
       Repeat: repeats,
       "Last run": (it) => [it.done > 0 && moment(it.done), it.message && h("small.note.whole.risky", it.message)],
       Actions: (it) => h("div.buttons",
@@ -100,7 +107,7 @@ export const vmSchedule = {
     return [
       vmHeading(page, main, open),
       panel("Scheduled actions", vmButton(main, "Schedule action", "schedule", small),
-        main.schedule.length ? table(columns, main.schedule) : h("p.muted", "None. The zone can start, stop, snapshot or back up the VM at set times.")),
+        main.schedule.length ? wholeTable(page, "actions", columns, main.schedule) : h("p.muted", "None. The zone can start, stop, snapshot or back up the VM at set times.")),
     ];
   },
 };
