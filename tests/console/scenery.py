@@ -38,6 +38,7 @@ def add_marketplace(demo: Demo, site: marketsite.Site) -> None:
 def build(demo: Demo, site: marketsite.Site) -> dict[str, int]:
     """Return an object to look at for each first part of a path, and a ``backup``."""
     call = demo.call
+    call("zone.transferleader", 0, -1)
     stock(site)
     add_marketplace(demo, site)
     demo.add_tenant("jonas")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import time
+import xml.etree.ElementTree as ET
 from signal import SIGKILL
 
 import pytest
@@ -74,6 +76,49 @@ def test_a_host_is_added_and_deleted(demo, visit):
     admin.has_state("On")
     admin.confirm("Delete")
     expect(admin.page.locator("tbody tr")).to_have_count(3)
+
+
+def test_an_image_is_downloaded_and_a_backup_becomes_a_template(demo, visit):
+    admin = visit(demo.url, demo.session)
+    admin.go("images", "demo")
+    fields = {"URL": "http://127.0.0.1:1/os.qcow2", "Name": "fetched", "Datastore": "demo"}
+    admin.fill_in("Download", fields, opener="Download from a URL")
+    admin.has_state("Ready")
+    admin.fill_in("Rename", {"Name": "os"})
+    admin.fill_in("Set persistence", {"Persistent": "YES"})
+    admin.sees("OS disk · persistent")
+    vault = demo.call("datastore.allocate", "NAME=vault TYPE=BACKUP_DS DS_MAD=dummy", -1)
+    demo.call("vm.backup", 1, vault)
+    admin.go("backups", "Ready")
+    admin.page.locator("td[data-label=Name] a").click()
+    admin.fill_in("Restore as template", {"Name": "revived", "Datastore": "demo"})
+    expect(admin.page.locator("h1")).to_have_text("revived")
+    admin.go("images", "revived-disk-0")
+    expect(admin.page.locator("tbody tr")).to_have_count(3)
+
+
+def test_a_tenant_sees_their_own_cost_and_changes_their_password(demo, visit):
+    dana, admin = demo.add_tenant("dana"), visit(demo.url, demo.session)
+    vm = demo.run_vm("priced")
+    demo.call("vm.chown", demo.run_vm("billed", more="CPU_COST=36000"), 2, -1)
+    time.sleep(1)  # Bills count whole seconds.
+    tenant = visit(demo.url, dana)
+    tenant.go("cost", "No month has been calculated yet")
+    admin.go("cost", "No month has been calculated yet")
+    admin.fill_in("Calculate")
+    admin.sees(f"priced#{vm}")
+    tenant.sees("This is a part of the month")
+    (bill,) = ET.fromstring(demo.call("vmpool.showback", -2, -1, -1, -1, -1, session=dana))
+    total = f"{float(bill.findtext('TOTAL_COST')):.2f}"
+    expect(tenant.page.locator("td[data-label=Total]")).to_have_text([total])
+    tenant.sees(f"Total{total}1 bill")
+    assert total != "0.00"
+
+    tenant.go("account", "dana")
+    new = {"Current password": "secret", "New password": "better", "Repeat it": "better"}
+    tenant.fill_in("Change password", new)
+    tenant.sees("Log in")
+    visit(demo.url, "dana:better")
 
 
 def test_an_app_of_two_disks_is_imported_once_although_the_leader_dies(demo, visit):

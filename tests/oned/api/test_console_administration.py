@@ -144,6 +144,16 @@ async def test_a_rule_is_edited_without_touching_the_others(alice, one):
     }
 
 
+async def test_a_secret_is_not_shown_and_survives_an_edit(alice, one):
+    oid = await one("template.allocate", "NAME=t CPU=1 MEMORY=1 CONTEXT=[PASSWORD=hunter2]")
+    await one("template.chown", oid, 2, 1)
+    text = (await describe(alice, "template-edit", oid))["fields"][0]["value"]
+    assert "hunter2" not in text + (await shown(alice, "template-text", oid))["text"]
+    assert (await submit(alice, "template-edit", oid, TEXT=f"{text}\nVCPU=2"))["id"] == oid
+    stored = (await one("template.info", oid, False, True)).TEMPLATE
+    assert (stored["CONTEXT"]["PASSWORD"], stored["VCPU"]) == ("hunter2", "2")
+
+
 async def test_a_template_is_created_and_edited_as_text(alice, one):
     note = 'a "b" \\ <c>\nCPU=9'
     values = {"NAME": "small", "DESCRIPTION": note, "VCPU": "2", "MEMORY": "2 GB"}

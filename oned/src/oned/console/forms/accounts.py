@@ -14,7 +14,7 @@ from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of
 from oned.constants import GROUP_CREATES, GROUP_VIEWS
 from oned.model.access import acl
-from oned.model.access.callers import USERS_GROUP
+from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import quotas
 from oned.model.accounts.users import CORE_DRIVER
@@ -80,7 +80,13 @@ class Password(_WithPassword):
 
     def notes(self) -> list[str]:
         is_own = self.id == self.viewer.uid
-        return ["Log in again afterwards." if is_own else "This ends the user's console logins."]
+        notes = ["Log in again afterwards." if is_own else "This ends the user's console logins."]
+        if self.id == ONEADMIN:
+            notes.append(
+                "The servers' commands and the operator need this password too. Change it in"
+                " one_auth on each server, or in the zone's Secret on Kubernetes, at the same time."
+            )
+        return notes
 
 
 class NewUser(_WithPassword):

@@ -77,7 +77,7 @@ class NewNetwork(_WithRange):
 
 
 class EditNetwork(Form):
-    NAME, TITLE = "vn-edit", "Edit"
+    NAME, TITLE = "vn-edit", "Save network"
 
     def fields(self) -> Iterator[Field]:
         network = self.viewer.network(self.id)

@@ -97,6 +97,7 @@ _REWRITES: tuple[tuple[str, str | Callable[[re.Match[str]], str]], ...] = (
         r"Use at most \1 characters",
     ),
     (r"NAME is already taken by \w+ (\d+)", r"This name is taken, by number \1"),
+    (r"^Cannot delete [\w ]+\. Can not remove", "You cannot delete"),
     (r"^Cannot process request, ", "The zone cannot take changes now: "),
     (rf"from (\d+) to {INT_MAX}\b", r"from \1 up"),
     (rf" and up to {INT_MAX}\b", ""),
