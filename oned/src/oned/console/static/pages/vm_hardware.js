@@ -17,7 +17,7 @@ export const vmHardware = {
       main.context && h("p.muted", "The CD-ROM ", mono(main.context), " gives the guest its network settings and keys.")),
     panel("Network", vmButton(main, "Attach NIC", "nic-attach", small), nics(page, main, firewall ?? {})),
     main.pci.length > 0 && card("PCI devices", table({
-      Device: by("target", (it) => [it.vendor, it.device, it.kind].filter(Boolean).join(" · ") || "Any", "On the host": (it) => mono(it.address)),
+      Device: (it) => [it.vendor, it.device, it.kind].filter(Boolean).join(" · ") || "Any", "On the host": (it) => mono(it.address),
     }, main.pci)),
   ],
 };
@@ -30,7 +30,7 @@ function disks(page, vm) {
   const kind = (it) => (it.is_cdrom ? "ISO" : it.is_persistent ? "Persistent" : it.image ? "Copy" : it.is_swap ? "Swap" : "Volatile");
   const columns = {
     Content: by("image", (it) => named(it.image ? link(`images/${it.image_id}`, it.image) : "Empty disk", it.datastore)),
-    Device: (it) => mono(it.target),
+    Device: by("target", (it) => mono(it.target)),
     Kind: (it) => [kind(it), it.format && !it.is_cdrom && muted(` · ${it.format}`), it.is_read_only && !it.is_cdrom && muted(" · read-only")],
     Size: by("size_mb", (it) => bytes(it.size_mb * MB)),
     Actions: (it, button = rowButtons(vm, it.id, it.target)) =>
