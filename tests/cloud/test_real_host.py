@@ -59,10 +59,12 @@ async def test_a_report_names_the_fix_for_each_problem(host: RealHost) -> None:
     assert (await anext(reports))["problems"] == []
 
 
-async def test_a_report_names_the_machine_types_and_cpu_models(host: RealHost) -> None:
+async def test_a_report_has_machine_types_cpu_models_and_nodes(host: RealHost) -> None:
     leader = await host.connect()
-    reports = leader.reports(hypervisor="qemu", datastores="/srv/a", interval_seconds=60)
-    attributes = (await anext(reports))["attributes"]
+    report = await anext(leader.reports(hypervisor="qemu", datastores="/a", interval_seconds=60))
+    measured, known = report["usage"]["nodes"], report["inventory"]["nodes"]
+    assert [it["free_kb"] + it["used_kb"] for it in measured] == [it["memory_kb"] for it in known]
+    attributes = report["attributes"]
     assert {"pc", "q35"} <= set(attributes["KVM_MACHINES"].split(" "))
     assert "qemu64" in attributes["KVM_CPU_MODELS"].split(" ")
     assert "sse2" in attributes["KVM_CPU_FEATURES"].split(",")

@@ -32,6 +32,25 @@ class _Sample(Struct, array_like=True, frozen=True, gc=False):
     time: int
 
 
+class NodeSample(Struct, array_like=True, frozen=True, gc=False):
+    """The memory of a NUMA node, with the free huge pages of each size in KB."""
+
+    id: int
+    free_kb: int
+    used_kb: int
+    free_pages: tuple[tuple[int, int], ...]
+
+    def to_xml(self) -> str:
+        pages = [
+            f"<HUGEPAGE><FREE>{count}</FREE><SIZE>{size_kb}</SIZE></HUGEPAGE>"
+            for size_kb, count in self.free_pages
+        ]
+        return (
+            f"<NUMA_NODE>{''.join(pages)}<MEMORY><FREE>{self.free_kb}</FREE>"
+            f"<USED>{self.used_kb}</USED></MEMORY><NODE_ID>{self.id}</NODE_ID></NUMA_NODE>"
+        )
+
+
 class HostSample(_Sample, tag=HOST, frozen=True):
     """A host's load. CPU is in percent of a core, and traffic in bytes since its boot."""
 
@@ -43,6 +62,7 @@ class HostSample(_Sample, tag=HOST, frozen=True):
     used_memory_kb: int
     received: int
     sent: int
+    nodes: tuple[NodeSample, ...] = ()
 
     def to_xml(self) -> str:
         return (
@@ -50,7 +70,7 @@ class HostSample(_Sample, tag=HOST, frozen=True):
             f"<FREE_CPU>{self.free_cpu}</FREE_CPU><FREE_MEMORY>{self.free_memory_kb}</FREE_MEMORY>"
             f"<USED_CPU>{self.used_cpu}</USED_CPU><USED_MEMORY>{self.used_memory_kb}</USED_MEMORY>"
             f"</CAPACITY><SYSTEM><NETRX>{self.received}</NETRX><NETTX>{self.sent}</NETTX></SYSTEM>"
-            "</MONITORING>"
+            f"{''.join([node.to_xml() for node in self.nodes])}</MONITORING>"
         )
 
 

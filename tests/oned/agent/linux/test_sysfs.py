@@ -4,7 +4,7 @@ import json
 
 import msgspec
 
-from oned.agent.linux.sysfs import read_inventory
+from oned.agent.linux.sysfs import read_inventory, read_node_usage
 from oned.agent.protocol.inventory import Inventory
 
 NAMES = """\
@@ -35,6 +35,7 @@ def test_nodes_with_offline_cpus_and_without_cpus(tmp_path):
         "node/node2/meminfo": "Node 2 MemTotal:   4096 kB\nNode 2 MemFree: 1 kB",
         "node/node2/distance": "10 21",
         "node/node2/hugepages/hugepages-2048kB/nr_hugepages": "1",
+        "node/node2/hugepages/hugepages-2048kB/free_hugepages": "0",
         "node/node10/cpulist": "",
         "node/node10/meminfo": "Node 10 MemTotal: 64 kB",
     }
@@ -45,6 +46,10 @@ def test_nodes_with_offline_cpus_and_without_cpus(tmp_path):
         (10, [], 64, [], []),
     ]
     assert msgspec.json.decode(json.dumps(found), type=Inventory) == found
+    assert [tuple(node.values()) for node in read_node_usage(tmp_path)] == [
+        (2, 1, 4095, [(2048, 0)]),
+        (10, 0, 64, []),
+    ]
 
 
 def test_devices_without_bridges_and_those_that_vanish(tmp_path):

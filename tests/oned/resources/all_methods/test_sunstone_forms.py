@@ -3,16 +3,20 @@
 ``tests/fireedge`` uses the forms themselves.
 """
 
-from contextlib import closing
+from contextlib import aclosing, closing
 
 import pytest
+from lxml import etree
 
+from oned.controller.drivers.dummy import DummyConnection
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.resources.hosts import reports
+from oned.resources.hosts import inventory, reports
+from oned.resources.usage import sampling
 from tests.oned.resources.support.backup_zone import Backups
 from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT
+from tests.oned.resources.vms.operations.test_hotplug import NIC
 
 parse = TemplateArgument.parse
 
@@ -72,3 +76,31 @@ def test_a_kvm_host_always_has_a_list_of_machine_types(zone):
     assert report() == [""]
     assert report(KVM_MACHINES="pc q35") == ["pc q35"]
     assert report() == ["pc q35"]
+
+
+async def test_a_hosts_sample_has_each_of_its_nodes_and_sizes_of_huge_pages(zone):
+    """Sunstone joins them with the inventory, and cannot read a host that lacks one."""
+    stream = DummyConnection("node1").reports(hypervisor="dummy", datastores="", interval_seconds=1)
+    async with aclosing(stream):
+        report = await anext(stream)
+    zone.decide(inventory.record, 0, report["inventory"])
+    zone.observed.samples.publish(zone.decide(sampling.take, 0, report))
+    for path in ("NODE_ID", "HUGEPAGE/SIZE"):
+        known = zone.shown(f"HOST_SHARE/NUMA_NODES/NODE/{path}", "host")
+        assert zone.shown(f"MONITORING/NUMA_NODE/{path}", "host") == known != []
+    assert zone.shown("MONITORING/NUMA_NODE/MEMORY/*", "host") == ["8388608", "0"] * 2
+    assert zone.shown("MONITORING/NUMA_NODE/HUGEPAGE/FREE", "host") == ["1024", "0"] * 2
+
+
+def test_a_tenant_saves_the_configuration_form_unchanged(zone):
+    """It sends back encrypted values, and empty elements for the fields that are not set."""
+    zone.start(f"DISK=[IMAGE=linux] {NIC} GRAPHICS=[TYPE=VNC, RANDOM_PASSWD=YES]")
+    before = etree.tostring(zone.domain()), zone.shown("TEMPLATE/CONTEXT/PASSWORD")
+    vm = etree.fromstring(zone(ALICE, "one.vm.info", 0, False))
+    sent = {
+        name: {item.tag: item.text for item in vm.find(f"TEMPLATE/{name}") if item.text}
+        for name in ("OS", "GRAPHICS", "CONTEXT")
+    }
+    zone(ALICE, "one.vm.updateconf", 0, form(VIDEO={"TYPE": ""}, FEATURES="", **sent), 0)
+    zone.finish()
+    assert (etree.tostring(zone.domain()), zone.shown("TEMPLATE/CONTEXT/PASSWORD")) == before

@@ -180,6 +180,7 @@ async def _identify(report: Report) -> None:
 
 
 async def _add_inventory(report: Report) -> None:
+    report["usage"]["nodes"] = await asyncio.to_thread(sysfs.read_node_usage)
     report["inventory"] = found = await asyncio.to_thread(sysfs.read_inventory)
     if len(found["devices"]) > DEVICES_MAX:
         del found["devices"][DEVICES_MAX:]

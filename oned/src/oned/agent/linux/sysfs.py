@@ -8,6 +8,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from oned.agent.protocol.inventory import Device, Inventory, Node
+from oned.agent.protocol.usage import NodeUsage
 
 _DATABASES = ("usr/share/misc/pci.ids", "usr/share/hwdata/pci.ids")
 _BRIDGES = ("0600", "0601", "0604")
@@ -27,19 +28,43 @@ def read_inventory(root: Path = Path("/")) -> Inventory:
     return found
 
 
+def read_node_usage(root: Path = Path("/")) -> list[NodeUsage]:
+    found = []
+    for directory in root.glob("sys/devices/system/node/node[0-9]*"):
+        with suppress(OSError, ValueError):
+            total_kb, free_kb = _memory_kb(directory, "MemTotal"), _memory_kb(directory, "MemFree")
+            found.append(
+                NodeUsage(
+                    id=int(directory.name.removeprefix("node")),
+                    free_kb=free_kb,
+                    used_kb=total_kb - free_kb,
+                    free_pages=_pages(directory, "free_hugepages"),
+                )
+            )
+    return sorted(found, key=lambda node: node["id"])
+
+
+def _memory_kb(node: Path, name: str) -> int:
+    found = re.search(rf"{name}:\s*([0-9]+)", (node / "meminfo").read_text())
+    return int(found[1]) if found else 0
+
+
+def _pages(node: Path, counter: str) -> list[tuple[int, int]]:
+    return sorted(
+        (int(re.sub(r"\D", "", pool.name)), int((pool / counter).read_text()))
+        for pool in node.glob("hugepages/hugepages-*kB")
+    )
+
+
 def _node(directory: Path, cpus: Path) -> Node:
     online = _cpu_list(directory / "cpulist") & _cpu_list(cpus / "online")
     # core_id is not unique within a node that has several sockets or dies.
     cores = {_cpu_list(cpus / f"cpu{cpu}/topology/thread_siblings_list") & online for cpu in online}
-    total = re.search(r"MemTotal:\s*([0-9]+)", (directory / "meminfo").read_text())
     return Node(
         id=int(directory.name.removeprefix("node")),
         cores=sorted(sorted(core) for core in cores),
-        memory_kb=int(total[1]) if total else 0,
-        pages=sorted(
-            (int(re.sub(r"\D", "", pool.name)), int((pool / "nr_hugepages").read_text()))
-            for pool in directory.glob("hugepages/hugepages-*kB")
-        ),
+        memory_kb=_memory_kb(directory, "MemTotal"),
+        pages=_pages(directory, "nr_hugepages"),
         distances=[int(each) for each in _optional(directory / "distance").split()],
     )
 

@@ -25,7 +25,24 @@ class DomainUsage(TypedDict):
     disks: dict[str, int]
 
 
-class Usage(TypedDict):
+class NodeUsage(TypedDict):
+    """The memory of a NUMA node.
+
+    Attributes:
+        free_pages: the number of free huge pages by their size in KB, as pairs.
+    """
+
+    id: int
+    free_kb: int
+    used_kb: int
+    free_pages: list[tuple[int, int]]
+
+
+class _OptionalUsage(TypedDict, total=False):
+    nodes: list[NodeUsage]
+
+
+class Usage(_OptionalUsage):
     """The traffic of a host's interfaces in bytes, and its running domains by name.
 
     Attributes:

@@ -14,7 +14,7 @@ from oned.agent.protocol.backups import DUMMY_SOURCE
 from oned.agent.protocol.guests import Ending
 from oned.agent.protocol.inventory import Device, Inventory, Node
 from oned.agent.protocol.marketplaces import PRETENDED_MD5
-from oned.agent.protocol.usage import Usage
+from oned.agent.protocol.usage import NodeUsage, Usage
 
 IMAGE_MB = 1024
 _REMOVE_SECONDS = 0.3
@@ -52,6 +52,10 @@ INVENTORY = Inventory(
         )
     ],
 )
+_IDLE_NODES = [
+    NodeUsage(id=node["id"], free_kb=node["memory_kb"], used_kb=0, free_pages=node["pages"])
+    for node in INVENTORY["nodes"]
+]
 
 
 class DummyDriver:
@@ -113,7 +117,9 @@ class DummyConnection:
                 problems=[],
                 warnings=[],
                 inventory=INVENTORY,
-                usage=Usage(received=0, sent=0, clock_ms=0, age_seconds=0, domains={}),
+                usage=Usage(
+                    received=0, sent=0, clock_ms=0, age_seconds=0, domains={}, nodes=_IDLE_NODES
+                ),
             )
             await asyncio.sleep(interval_seconds)
 

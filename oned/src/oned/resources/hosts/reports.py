@@ -8,13 +8,17 @@ from oned.agent.protocol import Report
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.pools import xml
-from oned.model.samples import HostSample
+from oned.model.samples import HostSample, NodeSample
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import fences
+from oned.resources.hosts.inventory import NODES_MAX
 from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
 
 DISK_CHANGE = 0.05
 """Free space is written to the log when it has changed by this part."""
+
+_PAGE_SIZES_MAX = 8
+"""The sizes of huge pages in a NUMA node's sample."""
 
 ATTRIBUTES_MAX = 64
 _ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|FENCE_|PCI_|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
@@ -52,7 +56,13 @@ def sample(oid: int, time: int, report: Report) -> HostSample:
     cpu, memory, usage = report["used_cpu"], report["used_memory_kb"], report.get("usage")
     free = report["total_cpu"] - cpu, report["total_memory_kb"] - memory
     traffic = (usage["received"], usage["sent"]) if usage else (0, 0)
-    return HostSample(oid, time, *free, cpu, memory, *traffic)
+    nodes = tuple(
+        NodeSample(
+            it["id"], it["free_kb"], it["used_kb"], tuple(it["free_pages"][:_PAGE_SIZES_MAX])
+        )
+        for it in (usage.get("nodes", [])[:NODES_MAX] if usage else ())
+    )
+    return HostSample(oid, time, *free, cpu, memory, *traffic, nodes)
 
 
 def with_sample(call: Call, oid: int, body: str) -> str:
