@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from benchmarks import machine
-from benchmarks.scale import bench
+from benchmarks.scale import bench, fixtures
 from lab.goprograms import KUBERNETES
 from lab.processes import BenchmarkError
 from lab.results import BENCHMARKS, save
@@ -19,7 +19,10 @@ from lab.results import BENCHMARKS, save
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.scale", description=__doc__)
     parser.add_argument(
-        "--zones", type=int, default=bench.Plan().zones, help="default: %(default)s"
+        "--zones", type=int, default=bench.Plan().zones, help="0 skips them: %(default)s"
+    )
+    parser.add_argument(
+        "--fixtures", type=int, default=fixtures.COUNT, help="0 skips them: %(default)s"
     )
     parser.add_argument("--idle-seconds", type=float, default=bench.Plan().idle_seconds)
     parser.add_argument("--cpus", type=int, default=2, help="CPUs for all of it: %(default)s")
@@ -31,8 +34,10 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         found = machine.describe(Path(name), cpus)
     plan = bench.Plan(zones=asked.zones, idle_seconds=asked.idle_seconds)
-    table, missed = bench.tables(asyncio.run(bench.measure(plan)))
-    text = "\n\n".join(["\n".join(found.lines()), str(table)]) + "\n"
+    results = [bench.tables(asyncio.run(bench.measure(plan)))] if asked.zones else []
+    results += [fixtures.measure(asked.fixtures, asked.idle_seconds)] if asked.fixtures else []
+    missed = [what for _, each in results for what in each]
+    text = "\n\n".join(["\n".join(found.lines()), *(str(table) for table, _ in results)]) + "\n"
     print(text)
     if asked.write_table:
         save(BENCHMARKS / "operator.md", text)

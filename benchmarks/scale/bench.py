@@ -19,7 +19,7 @@ from lab.processes import BenchmarkError, cpu_seconds, wait_until
 from onezone_operator import naming
 from onezone_operator.kube import Informers, KubeReader, Store
 
-__all__ = ["Plan", "Results", "measure", "tables"]
+__all__ = ["Goals", "Plan", "Results", "measure", "tables"]
 
 NAMESPACES = 10
 """Namespaces over which the zones are spread."""
@@ -177,7 +177,7 @@ async def _idle(lab: Lab, operator: Operator, results: Results) -> None:
         results.idle_calls[kind] = counted[kind] / minutes
     metrics = operator.metrics()
     results.objects = int(metrics.get("onezone_operator_cached_objects", 0))
-    results.resident = _memory(operator, "VmRSS")
+    results.resident = memory(operator, "VmRSS")
 
 
 async def _change(client: KubeReader, watcher: Watcher, results: Results) -> None:
@@ -245,7 +245,7 @@ async def _restart(lab: Lab, operator: Operator, results: Results) -> Operator:
     return fresh
 
 
-def _memory(operator: Operator, name: str) -> int:
+def memory(operator: Operator, name: str) -> int:
     for line in Path(f"/proc/{operator.pid}/status").read_text().splitlines():
         if line.startswith(f"{name}:"):
             return int(line.split()[1]) * 1024
@@ -253,31 +253,35 @@ def _memory(operator: Operator, name: str) -> int:
 
 
 def _peak(operator: Operator) -> int:
-    return _memory(operator, "VmHWM")
+    return memory(operator, "VmHWM")
 
 
 def _say(text: str) -> None:
     print(f"bench-operator: {text}", flush=True)
 
 
-def tables(results: Results) -> tuple[Table, list[str]]:
-    """The table, and which goals are missed."""
-    plan = results.plan
-    table = Table(
-        f"{plan.zones} zones of {plan.replicas} servers, one operator",
-        ("what", "goal", "measured", ""),
-    )
-    missed: list[str] = []
+class Goals:
+    """A table of measurements, and those of them that miss their goal."""
 
-    def row(what: str, goal: float | None, shown: str, value: float, unit: float = 1.0) -> None:
+    def __init__(self, title: str) -> None:
+        self.table = Table(title, ("what", "goal", "measured", ""))
+        self.missed: list[str] = []
+
+    def add(self, what: str, goal: float | None, shown: str, value: float, unit: float = 1) -> None:
         verdict = ""
         if goal is not None:
             verdict = "met" if value / unit <= goal else "**missed**"
             if value / unit > goal:
-                missed.append(what)
+                self.missed.append(what)
         wanted = "" if goal is None else "≤ " + shown.format(goal)
-        table.add(what, wanted, shown.format(value / unit), verdict)
+        self.table.add(what, wanted, shown.format(value / unit), verdict)
 
+
+def tables(results: Results) -> tuple[Table, list[str]]:
+    """The table, and which goals are missed."""
+    plan = results.plan
+    goals = Goals(f"{plan.zones} zones of {plan.replicas} servers, one operator")
+    row = goals.add
     row("spec change picked up, p50 s", None, "{:.2f}", percentile(results.picked_up, 0.5))
     row("spec change picked up, p95 s", 5, "{:.2f}", percentile(results.picked_up, 0.95))
     row("all specs changed at once, p95 s", None, "{:.2f}", percentile(results.burst, 0.95))
@@ -296,4 +300,4 @@ def tables(results: Results) -> tuple[Table, list[str]]:
     )
     row("objects held in memory", None, "{:,.0f}", results.objects)
     row("from nothing to all zones ready, s", None, "{:.0f}", results.made)
-    return table, missed
+    return goals.table, goals.missed

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+import contextlib
+import io
 import os
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
 from lab.operatorlab.apiserver import ApiServer
 from lab.processes import Child, free_ports, wait_until
+from oned.cli.server.local_server import stop
+from oned.cli.server.local_zone import GRACE_SECONDS, LocalZone, leads
 from onezone_operator.config import Allowed
+from onezone_operator.kube.interface import KINDS
 
 __all__ = ["CONTROLLERS", "Lab", "Operator"]
 
@@ -24,6 +31,7 @@ CONTROLLERS = (
     "persistentvolumeclaim-protection-controller",
 )
 ZONES = "/apis/onezone.dev/v1alpha1"
+_BACKEND = "backend"
 
 
 class Operator(Child):
@@ -82,6 +90,7 @@ class Lab:
                     "lab.operatorlab.simulator",
                     str(kubeconfig),
                     self._network,
+                    str(self.api.directory / _BACKEND),
                 ],
                 self.api.directory / "simulator.log",
                 {"PYTHONPATH": os.pathsep.join(sys.path)},
@@ -166,6 +175,33 @@ class Lab:
             "spec": spec,
         }
         return self.api.apply(f"{ZONES}/namespaces/{namespace}/onezones/{name}", manifest)
+
+    @contextlib.contextmanager
+    def real_objects(self) -> Iterator[LocalZone]:
+        """Run one real server, which has the objects of all simulated zones."""
+        with tempfile.TemporaryDirectory() as folder:
+            zone = LocalZone(Path(folder))
+            zone.prepare(1, base_port=None, election_timeout_ms=None)
+            ((name, server),) = zone.servers.items()
+            with contextlib.redirect_stdout(io.StringIO()):
+                zone.start(name, bootstrap=True)
+            try:
+                zone.wait(name, "serving as leader", leads)
+                session = zone.client(server.endpoint).session
+                (self.api.directory / _BACKEND).write_text(f"{server.endpoint} {session}")
+                yield zone
+            finally:
+                stop([(server, zone.entries[name].pid)], grace_seconds=GRACE_SECONDS)
+
+    def declare_fixture(self, namespace: str, kind: str, resource: str, /, **spec: Any) -> Any:
+        """Create a fixture of the OneZone ``zone``, or change its spec."""
+        manifest = {
+            "apiVersion": "onezone.dev/v1alpha1",
+            "kind": kind,
+            "metadata": {"name": resource},
+            "spec": {"zoneRef": {"name": "zone"}, **spec},
+        }
+        return self.api.apply(KINDS[kind].path(namespace, resource), manifest)
 
     def zone(self, namespace: str, name: str) -> Any:
         return self.api.request("GET", f"{ZONES}/namespaces/{namespace}/onezones/{name}")

@@ -1,7 +1,7 @@
 """The servers of many zones, simulated in one process: ``/status`` and a few XML-RPC methods.
 
 Each server has its own address, since the ports are fixed. Raft is barely modelled, because only
-the operator is measured.
+the operator is measured. Calls on a zone's objects go to a real server, if the lab has one.
 """
 
 from __future__ import annotations
@@ -11,8 +11,10 @@ import re
 import time
 import xmlrpc.client
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
+import aiohttp
 from aiohttp import web
 
 __all__ = ["Servers"]
@@ -63,7 +65,9 @@ class _Zone:
 class Servers:
     """Serves the simulated servers, at addresses of one network that is routed locally."""
 
-    def __init__(self, network: ipaddress.IPv4Network) -> None:
+    def __init__(self, network: ipaddress.IPv4Network, backend: Path) -> None:
+        """``backend`` is a file that may come to hold the URL and session of a real zone."""
+        self._backend = backend
         self._network = network
         self._zones: dict[tuple[str, str], _Zone] = {}
         self._at: dict[str, tuple[_Zone, str]] = {}
@@ -153,6 +157,8 @@ class Servers:
             return _answer(False, "this server does not lead")
         if method in _READS:
             return _answer(True, _READS[method])
+        if not str(method).startswith("one.zone."):
+            return await self._forward(str(method), parameters[1:])
         if method == "one.zone.addserver":
             found = _NAME.search(str(parameters[2]))
             assert found is not None
@@ -162,6 +168,12 @@ class Servers:
         assert method == "one.zone.delserver"
         zone.members = [each for each in zone.members if each.id != parameters[2]]
         return _answer(True, parameters[2])
+
+    async def _forward(self, method: str, parameters: tuple[Any, ...]) -> web.Response:
+        url, session = self._backend.read_text().split()
+        call = xmlrpc.client.dumps((session, *parameters), method)
+        async with aiohttp.request("POST", url, data=call) as answer:
+            return web.Response(body=await answer.read(), content_type="text/xml")
 
     def _transfer(self, zone: _Zone, server_id: int) -> web.Response:
         others = [each for each in zone.members if each.is_voter and each.name != zone.leader]

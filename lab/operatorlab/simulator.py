@@ -1,6 +1,6 @@
 """What a node would do: pods get an address and become ready, and their servers answer.
 
-``python -m lab.operatorlab.simulator KUBECONFIG NETWORK``; the StatefulSet's controller is
+``python -m lab.operatorlab.simulator KUBECONFIG NETWORK BACKEND``; the StatefulSet's controller is
 Kubernetes' own.
 """
 
@@ -90,12 +90,12 @@ class Simulator:
             )
 
 
-async def main(kubeconfig: Path, network: ipaddress.IPv4Network) -> None:
+async def main(kubeconfig: Path, network: ipaddress.IPv4Network, backend: Path) -> None:
     """Run until a signal arrives."""
     stopped = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stopped.set)
-    servers = Servers(network)
+    servers = Servers(network, backend)
     await servers.start()
     async with KubeReader(request_seconds=30, kubeconfig=kubeconfig) as client:
         simulator = Simulator(client, servers)
@@ -108,4 +108,4 @@ async def main(kubeconfig: Path, network: ipaddress.IPv4Network) -> None:
 
 
 if __name__ == "__main__":
-    uvloop.run(main(Path(sys.argv[1]), ipaddress.IPv4Network(sys.argv[2])))
+    uvloop.run(main(Path(sys.argv[1]), ipaddress.IPv4Network(sys.argv[2]), Path(sys.argv[3])))

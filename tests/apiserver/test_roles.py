@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from lab.operatorlab import fixtures
 from lab.operatorlab.lab import Lab
 from lab.processes import wait_until
 from tests.apiserver.chart_roles import SYSTEM, granted, install, render, used_by
@@ -165,6 +166,15 @@ def add_companions(lab: Lab, namespace: str) -> None:
     wait_until(lambda: not any(map(lab.api.find, made)), "their objects are gone", 60)
 
 
+def declare_and_delete_fixtures(lab: Lab, namespace: str) -> None:
+    """Each kind gets a status and a finalizer."""
+    with lab.real_objects():
+        fixtures.declare(lab, namespace, "cloud", deletionPolicy="Delete")
+        wait_until(lambda: not fixtures.unready(lab, namespace), "ready: the fixtures", 90)
+        fixtures.delete_all(lab, namespace)
+        wait_until(lambda: not fixtures.list_all(lab, namespace), "gone: the fixtures", 90)
+
+
 def exercise(lab: Lab, namespace: str) -> None:
     """Every kind of work: make a zone, grow, roll, hand over, replace, shrink, back up, repair."""
     lab.make_storage_class("growing-by-default", expandable=True, is_default=True)
@@ -202,6 +212,7 @@ def exercise(lab: Lab, namespace: str) -> None:
             "there, or not, as declared: the NetworkPolicy",
             20,
         )
+    declare_and_delete_fixtures(lab, namespace)
     expose(lab, namespace)
     add_companions(lab, namespace)
     policy = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/zone"

@@ -16,6 +16,7 @@ from datetime import timedelta
 from typing import Any
 from xml.etree import ElementTree as ET
 
+from lab.operatorlab.fixtures import build_specs
 from oned.cli.client import Client
 from onezone_operator import naming
 from onezone_operator.config import Allowed, Settings
@@ -59,6 +60,8 @@ class CloudWorld(World):
     reported: dict[str, Any] = field(default_factory=dict)
     """Replaces fields of the servers' reports."""
     intercept: Callable[[str, Send], Awaitable[Any]] = undisturbed
+    killed_after: int | None = None
+    """The number of the write whose answer the operator does not live to see."""
     client: Any = None
     admin: Any = None
     operator: FixtureReconciler | None = None
@@ -68,14 +71,15 @@ class CloudWorld(World):
     async def call(self, address: ApiAddress, method: str, *parameters: Any) -> Any:
         is_write = not method.endswith(".info")
         self._begin(f"{'call' if is_write else 'read'} {method}", writes=is_write)
-        number = len(self.requests)
         self.methods.append(method)
         intercept = self.intercept if is_write else undisturbed
-        try:
-            return await intercept(method, lambda: self.client.call(address, method, *parameters))
-        finally:
-            if number == self.cut_after:
-                self._cut()
+        answer = await intercept(method, lambda: self.client.call(address, method, *parameters))
+        self._end()
+        return answer
+
+    def _end(self) -> None:
+        if self.calls == self.killed_after and not self.cuts:
+            self._cut()
 
     async def read_reports(self, addresses: dict[str, str]) -> dict[str, Any]:
         reports = await super().read_reports(addresses)
@@ -222,26 +226,8 @@ async def cloud_world(zone: LocalZone) -> AsyncIterator[CloudWorld]:
 
 
 def declare_cloud(world: CloudWorld, name: str, **common: Any) -> None:
-    """Declare one fixture of each kind, all of one name, and each before what it refers to."""
-    owned = {"owner": name, "group": name, "permissions": "640", **common}
-    devices = {"DISK": [{"IMAGE": name}], "NIC": {"NETWORK": name}}
-    world.set("OneTemplate", name, attributes={"CPU": 0.5, "MEMORY": 64, **devices}, **owned)
-    world.set("OneImage", name, datastore=name, sizeMB=8, **owned)
-    world.set(
-        "OneNetwork",
-        name,
-        clusters=[name, "default"],
-        attributes={"VN_MAD": "dummy", "BRIDGE": name[:15]},
-        addressRanges=[{"ip": "192.0.2.10", "size": 10}],
-        **owned,
-    )
-    drivers = {"DS_MAD": "dummy", "TM_MAD": "dummy"}
-    world.set("OneDatastore", name, clusters=[name, "default"], attributes=drivers, **owned)
-    world.set("OneHost", name, cluster=name, driver="dummy", attributes={"RACK": 1}, **common)
-    world.set("OneCluster", name, attributes={"RESERVED_CPU": "10%"}, **common)
-    world.set("OneUser", name, group=name, passwordSecretRef={"name": f"onezone-{name}"}, **common)
-    quotas = {"vms": 5, "cpu": 2.5, "networks": [{"name": name, "leases": 3}]}
-    world.set("OneGroup", name, quotas=quotas, mayCreate=["VM"], **common)
+    for kind, spec in build_specs(name).items():
+        world.set(kind, name, **spec, **common)
     world.set_secret(f"onezone-{name}", password=f"secret-of-{name}\n")
 
 

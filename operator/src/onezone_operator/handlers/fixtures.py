@@ -47,8 +47,10 @@ WORK_SECONDS = 5
 SECONDS_PER_ITEM = 0.01
 """At rest, the pause grows with the fixtures and the objects read, which bounds the use of CPU."""
 
-SECRETS_PER_PASS = 16
+SECRETS_PER_PASS = 32
 """Users' Secrets are not watched. Each reconciliation reads this many again, the oldest first."""
+
+_BUSY_SPEEDUP = 5
 
 log = structlog.get_logger()
 
@@ -133,7 +135,7 @@ class FixtureReconciler:
             read = sum(map(len, zone.cloud.pools.values())) if isinstance(zone, Connection) else 0
             longest = max(self.settings.steady_seconds, SECONDS_PER_ITEM * (len(fixtures) + read))
             # What follows from a change, such as a host's first report, tends to follow soon.
-            least = self.settings.progress_seconds
+            least = max(self.settings.progress_seconds, longest / _BUSY_SPEEDUP)
             memory.pause = least if busy else min(max(2 * memory.pause, least), longest)
             return Outcome(f"{len(busy)} of {len(fixtures)} fixtures needed work", memory.pause)
 

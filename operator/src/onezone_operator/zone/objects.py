@@ -41,6 +41,9 @@ class ZoneObjects:
     async def read_pool(self, noun: str) -> Pool:
         if noun == "acl":
             return Pool(await self._list(call("acl.info")))
+        kind, _, oid = noun.partition(" ")
+        if oid:
+            return Pool(filter(None, [await self._info(kind, int(oid))]))
         everything = (_EVERYBODY, _ANY_ID, _ANY_ID) if noun in _FILTERED else ()
         return Pool(await self._list(call(f"{noun}pool.info", *everything)))
 
@@ -51,6 +54,9 @@ class ZoneObjects:
             return next(
                 iter(await self._list(call(f"{noun}pool.info", _EVERYBODY, oid, oid))), None
             )
+        return await self._info(noun, oid)
+
+    async def _info(self, noun: str, oid: int) -> ZoneObject | None:
         try:
             return ZoneObject(_parse(await self.call(call(f"{noun}.info", oid))))
         except ZoneRefused as error:
