@@ -174,6 +174,8 @@ SLOW = (
             *_files("tests/oned/processes", "backup_verified usage_survives"),
             *_files("tests/oned/processes", "upgrade_of_a_full_zone federation_of_old_data"),
             "tests/oned/server/enrolment/test_machines_join.py",
+            "tests/operator/convergence/test_fixture_interruption.py",
+            "tests/operator/fixtures/test_other_zones.py",
             *_files("tests/oned/processes", "hooks_and_events while_leading"),
             "tests/oned/processes/test_onedb_on_a_running_zone.py",
         ),
@@ -307,7 +309,7 @@ SLOW = (
         "kind-data",
         _files(
             "tests/e2e",
-            """backup_to_a_volume backup_to_s3 former_release import operator_upgrade tasks
+            """backup_to_a_volume backup_to_s3 fixtures former_release import operator_upgrade tasks
             point_in_time restored_copy standby_promoted volumes_grow archive_on_a_volume""",
         ),
         "MariaDB",

@@ -35,7 +35,12 @@ def declare(lab: Lab, namespace: str, name: str, **common: Any) -> None:
     """Apply those fixtures, and the user's Secret."""
     for kind, spec in build_specs(name).items():
         lab.declare_fixture(namespace, kind, name, **spec, **common)
-    secret = {"apiVersion": "v1", "kind": "Secret", "stringData": {"password": f"secret-of-{name}"}}
+    secret = {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": f"onezone-{name}"},
+        "stringData": {"password": f"secret-of-{name}"},
+    }
     lab.api.apply(KINDS["Secret"].path(namespace, f"onezone-{name}"), secret)
 
 

@@ -164,7 +164,7 @@ def namespace(cluster: clusters.Cluster, request: pytest.FixtureRequest) -> Iter
     yield name
     if request.node.stash.get(FAILED, False):
         save_evidence(name, request.node.name)
-    kube.kubectl("delete", "namespace", name, "--wait=false")
+    kube.kubectl("delete", "namespace", name, "--wait=false", "--ignore-not-found")
 
 
 @pytest.fixture(scope="session")

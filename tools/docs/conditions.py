@@ -22,6 +22,7 @@ _HEAD = """\
 `kubectl onezone status ZONE` shows the health of a zone and, under `Next`, what the operator does
 or waits for. `kubectl describe onezone ZONE` shows all conditions and events. Look the reason up
 here; the message beside it names the servers and objects.
+[Fixtures](fixtures.md#reasons) have their own.
 
 ## Conditions
 

@@ -9,14 +9,25 @@ from __future__ import annotations
 import asyncio
 import itertools
 from collections import Counter
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from lab.operatorlab.fixtures import build_specs
 from oned.cli.client import Client
 from onezone_operator.errors import ZoneError, ZoneUnreachable
+from onezone_operator.fixtures.subject import SETTLE_SECONDS
 from tests.oned.processes.local_zone import LocalZone
-from tests.operator.support.cloud import NOUNS, CloudWorld, cloud_world, declare_cloud, undisturbed
+from tests.operator.support.cloud import (
+    NOUNS,
+    CloudWorld,
+    Send,
+    cloud_world,
+    declare_cloud,
+    undisturbed,
+)
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
@@ -88,32 +99,37 @@ async def test_the_operator_is_killed_after_every_write(zone, kind):
     assert number > 10
 
 
+@dataclass
+class Fault:
+    """One call gets no answer. A late one arrives as soon as the zone would accept it."""
+
+    world: CloudWorld
+    number: int
+    kind: str
+    late: Send | None = None
+    deadline: datetime = datetime.min.replace(tzinfo=UTC)
+
+    async def __call__(self, _: str, send: Send):
+        if len(self.world.zone_writes) == self.number:
+            if self.kind == "unanswered":
+                await send()
+            elif self.kind == "late":
+                self.late, self.deadline = send, self.world.now + timedelta(seconds=SETTLE_SECONDS)
+            raise ZoneUnreachable("no answer")
+        answer = await send()
+        if self.late is not None and self.world.now < self.deadline:
+            with suppress(ZoneError):
+                await self.late()
+                self.late = None
+        return answer
+
+
 @pytest.mark.parametrize("fault", ["dropped", "unanswered", "late"])
 @pytest.mark.parametrize("kind", NOUNS)
 async def test_every_call_to_the_zone_fails(zone, kind, fault):
-    """A late call arrives after each of the next calls, until the zone has accepted it once."""
     for number in itertools.count(1):
         async with cloud_world(zone) as world:
-            late = []
-
-            async def fail(_, send, world=world, late=late, number=number):
-                if len(world.zone_writes) == number:
-                    if fault == "unanswered":
-                        await send()
-                    late += [send] if fault == "late" else []
-                    raise ZoneUnreachable("no answer")
-                answer = await send()
-                for each in late:
-                    try:
-                        await each()
-                        late.clear()
-                    except ZoneError:
-                        if world.now.timestamp() > deadline:  # noqa: B023
-                            late.clear()
-                return answer
-
-            deadline = world.now.timestamp() + 55
-            world.intercept = fail
+            world.intercept = Fault(world, number, fault)
             await live(world, kind)
             if len(world.zone_writes) < number:
                 break

@@ -16,11 +16,6 @@ from onezone_operator.models.observed import Manifest
 
 F = TypeVar("F", bound=AnyFixture)
 
-_OWN_SECRETS = (
-    *(naming.auth_secret_name, naming.authority_secret_name, naming.peers_secret_name),
-    *(naming.config_secret_name, naming.ssh_secret_name, naming.tls_secret_name),
-)
-
 
 async def list_fixtures(kube: KubeApi, namespace: str, zone: str) -> list[tuple[str, Manifest]]:
     """List a zone's fixtures, each with its kind."""
@@ -50,9 +45,14 @@ async def read_digest_key(kube: KubeApi, namespace: str, zone: str) -> bytes | N
 
 async def list_zone_secrets(kube: KubeApi, namespace: str) -> frozenset[str]:
     """Name the Secrets that the zones of a namespace use."""
-    names: set[str] = set()
+    cached = await kube.list_objects("Secret", namespace, selector="")
+    names = {
+        each["metadata"]["name"]
+        for each in cached
+        if naming.ZONE_LABEL in (each["metadata"].get("labels") or {})
+    }
     for zone in await kube.list_objects(naming.KIND, namespace, selector=""):
-        names.update(each(zone["metadata"]["name"]) for each in _OWN_SECRETS)
+        names.add(naming.ssh_secret_name(zone["metadata"]["name"]))
         names.update(_named_secrets("", zone.get("spec")))
     return frozenset(names)
 

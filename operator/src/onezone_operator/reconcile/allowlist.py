@@ -48,13 +48,8 @@ def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Say what is not allowed, and how an administrator allows it."""
     named = _uses(zone.spec, observed.default_image, zone.namespace)
     uses = chain(named, _ssh_uses(zone, observed))
-    refused = find_forbidden(zone) or _find_refused(uses, observed.allowed)
+    refused = find_forbidden(zone) or find_refused(uses, observed.allowed)
     return None if refused is None else Wait(NOT_ALLOWED, refused, is_trouble=True)
-
-
-def find_refused(uses: Iterator[Use], allowed: Allowed) -> str | None:
-    """Why one of these is not allowed; None when all are."""
-    return _find_refused(uses, allowed)
 
 
 def find_refused_settings(settings: tuple[Setting, ...], allowed: Allowed) -> str | None:
@@ -62,24 +57,25 @@ def find_refused_settings(settings: tuple[Setting, ...], allowed: Allowed) -> st
     entries = (find_guard(each.path) for each in settings)
     guarded = (Use("spec.config", entry, "config") for entry in entries if entry)
     secrets = (Use("spec.config", name, "secrets") for name in secret_names(settings))
-    return _find_refused(chain(guarded, secrets), allowed)
+    return find_refused(chain(guarded, secrets), allowed)
 
 
 def find_refused_storage(
     storage: BackupStorage, allowed: Allowed, *, namespace: str = ""
 ) -> str | None:
     """Why a zone of this namespace may not store backups there; None when it may."""
-    return _find_refused(_storage_uses("spec.storage", storage, namespace), allowed)
+    return find_refused(_storage_uses("spec.storage", storage, namespace), allowed)
 
 
 def find_refused_location(
     location: str, storage: BackupStorage | None, allowed: Allowed
 ) -> str | None:
     """Why a backup may not be read from this URL; None when it may."""
-    return _find_refused(_location_uses("spec.location", location, storage), allowed)
+    return find_refused(_location_uses("spec.location", location, storage), allowed)
 
 
-def _find_refused(uses: Iterator[Use], allowed: Allowed) -> str | None:
+def find_refused(uses: Iterator[Use], allowed: Allowed) -> str | None:
+    """Why one of these is not allowed; None when all are."""
     for use in uses:
         patterns = getattr(allowed, use.kind)
         # The brackets of an IPv6 URL would be a character class in a pattern.
