@@ -10,6 +10,7 @@ import pytest
 from playwright.sync_api import expect
 
 from lab import marketsite
+from lab.cloudlab.cloud import settle
 from tests.console import scenery
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
@@ -89,8 +90,17 @@ def test_an_image_is_downloaded_and_a_backup_becomes_a_template(demo, visit):
     admin.sees("OS disk · persistent")
     vault = demo.call("datastore.allocate", "NAME=vault TYPE=BACKUP_DS DS_MAD=dummy", -1)
     demo.call("vm.backup", 1, vault)
-    admin.go("backups", "Ready")
-    admin.page.locator("td[data-label=Name] a").click()
+    settle(lambda: "<LCM_STATE>3<" not in demo.call("vm.info", 1))
+    time.sleep(1)  # The names of backups count whole seconds.
+    demo.call("vm.backup", 1, vault)
+    admin.go("vms/1/backups", "vault")
+    links = admin.page.locator("td[data-label=Backup] a")
+    expect(links).to_have_count(2)
+    oldest = links.last.get_attribute("href")
+    admin.button("Backup").click()
+    expect(links.first).to_have_attribute("href", oldest)
+    admin.go("backups", "Restore points")
+    admin.page.locator("td[data-label=Name] a").last.click()
     admin.fill_in("Restore as template", {"Name": "revived", "Datastore": "demo"})
     expect(admin.page.locator("h1")).to_have_text("revived")
     admin.go("images", "revived-disk-0")

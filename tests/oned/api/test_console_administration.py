@@ -171,3 +171,12 @@ async def test_a_template_is_created_and_edited_as_text(alice, one):
     assert found.vector("GRAPHICS") == Vector({"TYPE": "VNC"})
     vm = await one("vm.info", await one("template.instantiate", oid, "", True))
     assert vm.TEMPLATE["VCPU"] == "2"
+
+
+async def test_an_upload_needs_a_login_and_the_consoles_own_page(alice):
+    for status, headers in {
+        401: {"Cookie": None},
+        403: {"Origin": "http://a.test"},
+        404: {},
+    }.items():
+        assert (await alice.send("PUT", "upload/7?offset=0", "data", **headers)).status == status

@@ -104,7 +104,7 @@ class Console:
             case "GET", _ if name.startswith("tunnel/") and name.endswith("/vnc"):
                 return await self._open_screen(request)
             case "GET" | "PUT", _ if name.startswith("upload/"):
-                return await self._api.uploads.answer(await self._as_api_request(request))
+                return await self._upload(request)
             case "GET" | "HEAD", _:
                 return self._shared.assets.answer(request, name)
             case _:
@@ -150,6 +150,11 @@ class Console:
         """Delegate to the API's tunnel, which checks the rights for as long as it is open."""
         guards.check_origin(request)
         return await self._api.tunnels.answer(await self._as_api_request(request))
+
+    async def _upload(self, request: web.BaseRequest) -> web.StreamResponse:
+        response = await self._api.uploads.answer(await self._as_api_request(request))
+        response.headers.update({**guards.HEADERS, "Cache-Control": "no-store"})
+        return response
 
     async def _as_api_request(self, request: web.BaseRequest) -> web.BaseRequest:
         """Copy a request for the same path outside the console, with the ticket as password."""

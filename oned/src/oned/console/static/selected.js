@@ -5,7 +5,8 @@ import { count, plural } from "./format.js";
 import { describe, submit } from "./forms.js";
 import { badge, named } from "./widgets.js";
 
-const SELECTED_MAX = 200;
+/** Fewer than the receipts that the zone keeps for a user, so that each action can be repeated safely. */
+const SELECTED_MAX = 100;
 const AT_ONCE = 4;
 const ACTIONS = { resume: "Start", reboot: "Reboot", poweroff: "Power off", suspend: "Suspend", undeploy: "Undeploy", terminate: "Terminate" };
 

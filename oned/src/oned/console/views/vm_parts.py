@@ -7,11 +7,12 @@ from contextlib import suppress
 
 from lxml import etree
 
+from oned.console.selection import sort_key
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
-from oned.model.calls.failures import Failure
+from oned.model.calls.failures import Failure, wrong_parameter
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image
 from oned.resources.networks import filtering
@@ -112,6 +113,10 @@ class FirewallView(View):
         return nics
 
 
+_BACKUP_SORTS = {"": None, "time": None, "size_mb": None, "datastore": ""}
+"""Each order, with the value of a backup that the user may not see."""
+
+
 class BackupsView(View):
     """A page of a VM's backups, newest first, and how the next one is taken."""
 
@@ -123,12 +128,20 @@ class BackupsView(View):
         call, query = self.viewer.call(), self.query
         vm = call.load_authorized(Vm, query.id, Right.USE, lock=False)
         config, rows = vm.backups, []
-        for oid in sorted(config.images, reverse=True)[query.offset :][: query.limit]:
+        ids = sorted(config.images, reverse=True)
+        wanted = slice(query.offset, query.offset + query.limit)
+        if (field := query.sort.removeprefix("-")) not in _BACKUP_SORTS:
+            raise wrong_parameter(f'This list cannot be sorted by "{field}"')
+        for oid in ids if field else ids[wanted]:
             row: Json = {"id": oid}
             with suppress(Failure):
                 row |= _backup(call.load_authorized(Image, oid, Right.USE, lock=False))
             rows.append(row)
             await pause()
+        if field:
+            missing = _BACKUP_SORTS[field]
+            rows.sort(key=lambda it: sort_key(it.get(field, missing)), reverse=field != query.sort)
+            rows = rows[wanted]
         saved = settings.selected(vm)
         under_way = BACKUPS.get(call.reader, vm.oid)
         return {

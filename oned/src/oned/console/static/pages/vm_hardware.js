@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { MB, bytes, plural, words } from "../format.js";
-import { by, card, facts, link, mono, muted, named, table, wholeTable } from "../widgets.js";
+import { by, card, facts, link, mono, muted, named, wholeTable } from "../widgets.js";
 import { panel, vmButton, vmHeading, vmViews } from "./vm.js";
 
 const small = { style: "small" };
@@ -16,8 +16,8 @@ export const vmHardware = {
     panel("Disks", [vmButton(main, "Attach disk", "disk-attach", small), vmButton(main, "Attach ISO", "iso-attach", small)], disks(page, main),
       main.context && h("p.muted", "The CD-ROM ", mono(main.context), " gives the guest its network settings and keys.")),
     panel("Network", vmButton(main, "Attach NIC", "nic-attach", small), nics(page, main, firewall ?? {})),
-    main.pci.length > 0 && card("PCI devices", table({
-      Device: (it) => [it.vendor, it.device, it.kind].filter(Boolean).join(" · ") || "Any", "On the host": (it) => mono(it.address),
+    main.pci.length > 0 && card("PCI devices", wholeTable(page, "pci", {
+      Device: by("vendor", (it) => [it.vendor, it.device, it.kind].filter(Boolean).join(" · ") || "Any"), "On the host": by("address", (it) => mono(it.address)),
     }, main.pci)),
   ],
 };

@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { MB, bytes, moment, plural } from "../format.js";
-import { badge, by, callout, facts, link, mono, muted, named, pager, state, table, wholeTable } from "../widgets.js";
+import { badge, by, callout, facts, link, mono, muted, named, pager, paging, serverOrder, state, table, wholeTable } from "../widgets.js";
 import { actionLabel, panel, vmButton, vmHeading, vmViews } from "./vm.js";
 
 const small = { style: "small" };
@@ -42,27 +42,27 @@ export const vmSnapshots = {
 };
 
 export const vmBackups = {
-  views: (page) => ({ ...vmViews(page), backups: { view: "vm-backups", id: page.id, offset: page.offset } }),
+  views: (page) => ({ ...vmViews(page), backups: { view: "vm-backups", id: page.id, ...paging(page) } }),
 
   render(page, { main, open, backups }) {
     if (!main || !backups) return main && vmHeading(page, main, open);
     const columns = {
-      Backup: (it) => (it.name ? named(link(`images/${it.id}`, moment(it.time)), it.name) : muted(`Image ${it.id}, which you may not use`)),
+      Backup: by("time", (it) => (it.name ? named(link(`images/${it.id}`, moment(it.time)), it.name) : muted(`Image ${it.id}, which you may not use`))),
       State: (it) => it.name && state(it),
       Content: (it) => it.name && [it.disks.map((id) => deviceOf(main, id)).join(", "), it.points > 1 && muted(` · ${plural(it.points, "point")} in time`)],
-      Size: (it) => it.name && bytes(it.size_mb * MB),
-      Datastore: (it) => it.datastore,
+      Size: by("size_mb", (it) => it.name && bytes(it.size_mb * MB)),
+      Datastore: by("datastore"),
       Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, label: `Restore ${it.name}` })),
     };
     const scheduled = main.schedule.filter((it) => it.action === "backup");
     const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
-    const refused = scheduled.findLast((it) => it.message && (it.is_pending || it.done > (backups.rows[0]?.time ?? 0)));
+    const refused = scheduled.findLast((it) => it.message && (it.is_pending || it.done > Math.max(0, ...backups.rows.map((row) => row.time ?? 0))));
     return [
       vmHeading(page, main, open),
       (backups.under_way || isDue) && callout("info", backups.under_way === "running" ? "A backup is being taken" : "A backup waits for its turn"),
       refused && callout("bad", "A scheduled backup was refused", h("p.text", refused.message)),
       panel("Backups", vmButton(main, "Back up", "backup", { style: "small.primary" }),
-        backups.total ? table(columns, backups.rows) : h("p.muted", "None yet. A backup copies the disks to another datastore, and outlives the VM."),
+        backups.total ? table(columns, backups.rows, undefined, serverOrder(page)) : h("p.muted", "None yet. A backup copies the disks to another datastore, and outlives the VM."),
         pager(page, backups.total)),
       panel("Settings", vmButton(main, "Change settings", "backup-settings", small), facts({
         Mode: backups.is_incremental ? "Incremental" : "Full",
