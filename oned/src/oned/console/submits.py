@@ -74,7 +74,8 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         verdict = await dry_runs.decide(viewer, call) if form.REHEARSES else dry_runs.Verdict()
         shown["notes"] += map(plain.words, verdict.warnings)
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
-        failure = verdict.failure
+        if (failure := verdict.failure) is None:
+            shown["notes"] += await form.forecast(call)
     except Failure as error:
         failure = error
     except TemplateError as error:

@@ -79,6 +79,10 @@ class Form:
         """Return what the user should know before they submit it."""
         return []
 
+    async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
+        """Return further notes, on a call whose dry run has passed."""
+        return []
+
     @cached_property
     def asked(self) -> dict[str, Field]:
         return {field.name: field for field in self.fields()}

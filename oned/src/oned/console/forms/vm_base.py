@@ -12,6 +12,7 @@ from oned.console.forms.base import Form
 from oned.console.forms.fields import Field, Option, declared, options_of
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
+from oned.console.views.base import Json
 from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.model.calls.failures import action_error
@@ -29,6 +30,7 @@ _SIZES = {
     "MEMORY": ("Memory", ""),
 }
 SIZES = tuple(_SIZES)
+_REASONS_SHOWN = 5
 _USABLE = {str(it.value) for it in (images.State.READY, images.State.USED)}
 
 
@@ -69,6 +71,17 @@ def as_vector(name: str, items: Mapping[str, str]) -> str:
 
 def disk_name(disk: Mapping[str, str]) -> str:
     return f"{disk['TARGET']} ({disk.get('IMAGE') or 'volatile'})"
+
+
+def exclusions(placement: Json) -> str:
+    """Say why the hosts that the user may know of cannot take a VM."""
+    reasons = []
+    for each in placement["excluded"]:
+        first, others = each["hosts"][0]["name"], each["count"] - 1
+        reasons.append(f"{first}{f' and {others} more' if others else ''}: {each['reason']}.")
+    if more := reasons[_REASONS_SHOWN:]:
+        reasons[_REASONS_SHOWN:] = [f"Other hosts have {len(more)} other reasons."]
+    return " ".join(reasons or [f"{note.rstrip('.')}." for note in placement["notes"]])
 
 
 def network_options(viewer: Viewer) -> list[Option]:

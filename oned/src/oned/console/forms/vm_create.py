@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 
@@ -15,14 +16,15 @@ from oned.console.forms.fields import Field, Option, declared
 from oned.console.forms.vm_base import (
     OF_NETWORKS,
     SIZES,
+    exclusions,
     image_options,
     network_options,
     size_field,
 )
-from oned.console.views.vms import user_inputs
+from oned.console.views.vms import placement, user_inputs
 from oned.model.access.permissions import Right
 from oned.model.accounts.users import User
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Failure, action_error
 from oned.resources import images
 from oned.resources.templates import template_details
 from oned.resources.templates.vm_templates import VmTemplate, is_for_routers
@@ -145,6 +147,14 @@ class CreateVm(Form):
         if self.typed.get("NIC0", self.asked["NIC0"].preset) != _NONE:
             return []
         return ["The VM will not be in a virtual network. You can attach one later."]
+
+    async def forecast(self, call: ApiCall) -> list[str]:
+        oid, name, _, extra = call.parameters
+        with suppress(Failure):  # Only instantiate decides whether it is refused.
+            found = placement(await self.viewer.streamed("one.template.dryrun", oid, name, extra))
+            if found["best"] is None:
+                return [f"No host can take this VM now, so it would wait. {exclusions(found)}"]
+        return []
 
     def call(self) -> ApiCall:
         extra = Template()

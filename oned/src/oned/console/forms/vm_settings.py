@@ -7,14 +7,11 @@ from collections.abc import Iterator
 from oned.console.forms import dry_runs, plain
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused
-from oned.console.forms.vm_base import VmForm
-from oned.console.views.base import Json
+from oned.console.forms.vm_base import VmForm, exclusions
 from oned.console.views.vms import placement
 from oned.model.common import verbs
 from oned.model.vm_states import State
 from oned.template import Template, types
-
-_REASONS_SHOWN = 5
 
 
 class Rename(VmForm):
@@ -68,11 +65,6 @@ class Unlock(VmForm):
         return ApiCall("one.vm.unlock", self.id)
 
 
-def _some(excluded: Json) -> str:
-    first, others = excluded["hosts"][0]["name"], excluded["count"] - 1
-    return f"{first} and {others} more" if others else str(first)
-
-
 class Migrate(VmForm):
     NAME, TITLE = "vm-migrate", "Migrate"
 
@@ -81,14 +73,11 @@ class Migrate(VmForm):
     """Why a running VM can only be migrated with a pause."""
 
     async def load(self) -> None:
-        found = await placement(self.viewer, self.id)
+        found = placement(await self.viewer.streamed("one.vm.why", self.id))
         hosts = sorted(found["suitable"], key=lambda it: it["id"] != found["best"])
         self._hosts = [Option(str(it["id"]), it["name"]) for it in hosts]
         if not hosts:
-            reasons = [f"{_some(it)}: {it['reason']}." for it in found["excluded"]]
-            if more := reasons[_REASONS_SHOWN:]:
-                reasons[_REASONS_SHOWN:] = [f"Other hosts have {len(more)} other reasons."]
-            raise Refused("", " ".join(["No other host can take this VM.", *reasons]))
+            raise Refused("", f"No other host can take this VM. {exclusions(found)}")
         if self._runs:
             target = types.Integer().read(self.typed.get("HOST_ID", ""), hosts[0]["id"])
             live = await dry_runs.decide(self.viewer, self._move(target, is_live=True))

@@ -7,7 +7,6 @@ from collections.abc import Hashable, Iterator
 
 from lxml import etree
 
-from oned.console.viewer import Viewer
 from oned.console.views import summaries, vm_parts
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.calls import access
@@ -97,9 +96,8 @@ class VmView(_OfVm):
         }
 
 
-async def placement(viewer: Viewer, oid: int) -> Json:
+def placement(found: etree._Element) -> Json:
     """Return the hosts that fit a VM, and the others grouped by the reason that excludes them."""
-    found = await viewer.streamed("one.vm.why", oid)
     by_reason: dict[str, list[Json]] = defaultdict(list)
     for host in found.iterfind("HOST"):
         by_reason[host.findtext("REASON") or ""].append(
@@ -118,7 +116,7 @@ async def placement(viewer: Viewer, oid: int) -> Json:
 
 class PlacementView(_OfVm):
     async def read(self) -> Json:
-        return await placement(self.viewer, self.query.id)
+        return placement(await self.viewer.streamed("one.vm.why", self.query.id))
 
 
 class ScreenView(_OfVm):
