@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from oned.console.forms import plain
+from oned.console import plain
 from oned.errors import OutcomeUnknown
 from oned.model.tables import levels
 from oned.resources.accounts import receipts

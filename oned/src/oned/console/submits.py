@@ -13,10 +13,10 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 
 from oned.api.channels.http_access import Refusal
-from oned.console import forms
-from oned.console.forms import dry_runs, plain
+from oned.console import forms, plain
+from oned.console.forms import dry_runs
 from oned.console.forms.base import FORMS, ApiCall, Form
-from oned.console.forms.fields import Field, Refused
+from oned.console.forms.fields import Field, Refused, explain
 from oned.console.viewer import Viewer, catch_up
 from oned.console.views.base import Id, Json
 from oned.errors import TemplateError
@@ -80,7 +80,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         failure = error
     except TemplateError as error:
         failure = failures.action_error(str(error))
-    if failure is None or _is_premature(failure, refused := plain.explain(failure, fields), form):
+    if failure is None or _is_premature(failure, refused := explain(failure, fields), form):
         return shown
     return shown | {"refusal": {"field": refused.field, "text": refused.text}}
 
@@ -118,7 +118,7 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
         is_passing = is_unknown or (
             failure.text.startswith(_UNAVAILABLE) and failure.text != failures.ZONE_DISABLED
         )
-        refused = plain.explain(failure, vars(form).get("asked", {}).values())
+        refused = explain(failure, vars(form).get("asked", {}).values())
         if answer is not None and not is_passing:
             return {"id": answer, "notes": [f"It was done only in part. {refused.text}"]}
         is_unknown |= answer is not None or failure.text in {_NO_RECEIPT, receipts.TOO_OLD}

@@ -5,5 +5,4 @@ It has no rules of its own: the call's real handler decides, first in a dry run.
 
 base      the interface of a form; ``fields`` has its parts
 dry_runs  runs a call without committing it, for its refusal, warnings and use of quotas
-plain     puts the API's refusals in plain words, and finds the field that they are about
 """

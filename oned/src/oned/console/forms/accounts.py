@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from typing import ClassVar
 
 from oned.api.logins.authenticator import TooManyGuesses
-from oned.console import ssh_keys
-from oned.console.forms import plain
+from oned.console import plain, ssh_keys
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of

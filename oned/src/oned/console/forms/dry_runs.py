@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 
 from oned.agent.protocol import Query, Result
-from oned.console.forms import plain
+from oned.console import plain
 from oned.console.forms.base import ApiCall
 from oned.console.viewer import Viewer
 from oned.console.views.base import Json

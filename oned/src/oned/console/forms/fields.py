@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import re
+from collections.abc import Callable, Collection, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -10,6 +11,7 @@ from typing import Any, NamedTuple
 from lxml import etree
 
 from oned.api import listings
+from oned.console import plain
 from oned.console.viewer import Viewer, parse
 from oned.console.views.base import Json
 from oned.errors import TemplateError
@@ -170,3 +172,21 @@ def options_of(
     ]
     options.sort(key=lambda each: each.label.casefold())
     return PartialOptions(options) if has_more else options
+
+
+def explain(failure: Failure, fields: Collection[Field] = ()) -> Refused:
+    """Find the field that a failure is about, and rewrite its text."""
+    if isinstance(failure, Refused):
+        return Refused(failure.field, plain.words(failure.text))
+    text = failure.text
+    blamed = [it for it in fields if it.blames and re.search(it.blames, text)]
+    blamed += [it for it in fields if _name_of(it).search(text)]
+    if not blamed:
+        return Refused("", plain.words(text))
+    field = blamed[0]
+    return Refused(field.name, _name_of(field).sub(lambda _: field.label, plain.words(text)))
+
+
+def _name_of(field: Field) -> re.Pattern[str]:
+    """Match a field's name, and the vector before it as in "DISK 0: SIZE must be"."""
+    return re.compile(rf"(?:^[A-Z_]+(?: \d+)?: )?\b{re.escape(field.name)}\b")

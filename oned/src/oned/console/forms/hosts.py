@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from oned.console.forms import plain
+from oned.console import plain
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.fields import Field, options_of
 from oned.model.calls.failures import Code, Failure

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from lxml import etree
 
-from oned.console.forms import plain
+from oned.console import plain
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, options_of

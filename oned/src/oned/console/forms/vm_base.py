@@ -7,7 +7,7 @@ from functools import cached_property
 
 from lxml import etree
 
-from oned.console.forms import plain
+from oned.console import plain
 from oned.console.forms.base import Form
 from oned.console.forms.fields import Field, Option, declared, options_of
 from oned.console.viewer import Viewer

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from oned.console.forms import plain
+from oned.console import plain
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, declared, options_of
 from oned.console.forms.vm_base import (

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from lxml import etree
 
-from oned.console.forms import plain
+from oned.console import plain
 from oned.console.forms.fields import Field, Option
 from oned.console.viewer import Viewer
 from oned.model.access.callers import ONEADMIN

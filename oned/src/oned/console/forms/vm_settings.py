@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from oned.console.forms import dry_runs, plain
+from oned.console import plain
+from oned.console.forms import dry_runs
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused
 from oned.console.forms.vm_base import VmForm, exclusions

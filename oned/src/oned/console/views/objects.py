@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from lxml import etree
 
-from oned.console.forms import plain
+from oned.console import plain
 from oned.console.views import summaries
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right

@@ -1,12 +1,10 @@
-"""Puts refusals in plain words, beside their field. The API's own texts are OpenNebula's."""
+"""Puts refusals in plain words. The API's own texts are OpenNebula's."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 
-from oned.console.forms.fields import Field, Refused
-from oned.model.calls.failures import Failure
 from oned.template.types import INT_MAX
 
 METRICS = {
@@ -113,21 +111,3 @@ def words(text: str) -> str:
     if not text[1:2].isupper():  # vCPU
         text = text[:1].upper() + text[1:]
     return text + ("" if text.endswith((".", "?")) else ".")
-
-
-def explain(failure: Failure, fields: Collection[Field] = ()) -> Refused:
-    """Find the field that a failure is about, and rewrite its text."""
-    if isinstance(failure, Refused):
-        return Refused(failure.field, words(failure.text))
-    text = failure.text
-    blamed = [it for it in fields if it.blames and re.search(it.blames, text)]
-    blamed += [it for it in fields if _name_of(it).search(text)]
-    if not blamed:
-        return Refused("", words(text))
-    field = blamed[0]
-    return Refused(field.name, _name_of(field).sub(lambda _: field.label, words(text)))
-
-
-def _name_of(field: Field) -> re.Pattern[str]:
-    """Match a field's name, and the vector before it as in "DISK 0: SIZE must be"."""
-    return re.compile(rf"(?:^[A-Z_]+(?: \d+)?: )?\b{re.escape(field.name)}\b")
