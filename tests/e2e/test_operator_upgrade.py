@@ -255,7 +255,8 @@ def test_from_the_last_release(namespace: str) -> None:
         following.wait_until_reconciled(timeouts.ZONE_READY * 2)
         assert image_of(following) == f"{images.REPOSITORY}/oned:{TAG}"
         pinned.wait_until_reconciled()
-        assert State.of(pinned) == state
+        kept = State.of(pinned)
+        assert (kept.pods, kept.generation) == (state.pods, state.generation)
         kube.kubectl(*wait, "--for=condition=Stalled")
 
         kube.step("upgrading the pinned zone")

@@ -260,3 +260,15 @@ async def test_a_pod_that_never_starts_stalls_the_spec(monkeypatch):
         assert "ImagePullBackOff" in status.condition(kind).message
         assert status.condition("Ready").status == "True"
         world.now += timedelta(minutes=11)
+
+
+async def test_a_fence_does_not_hide_a_companion_that_is_not_ready():
+    world = World()
+    world.declare(replicas=3, **COMPANIONS)
+    await settle(world)
+    world.declare(fencedServers=["zone-2"])
+    await settle(world)
+    assert world.says_in_force()
+    world.objects[ONEFLOW]["status"]["readyReplicas"] = 0
+    await world.run_pass()
+    assert world.zone().status.condition("Reconciling").reason == "CompanionNotReady"

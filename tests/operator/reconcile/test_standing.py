@@ -44,8 +44,8 @@ def judged(zone, observed, now=NOW):
     return standing(build_status(zone, observed, plan(zone, observed, now), now))
 
 
-def leader_says(**changes):
-    reports = build_reports()
+def leader_says(silent=(), **changes):
+    reports = build_reports(silent=silent)
     return {"reports": reports | {"zone-0": replace(reports["zone-0"], **changes)}}
 
 
@@ -155,6 +155,11 @@ def test_a_refused_upgrade():
             {"standby": STANDBY},
             leader_says(standby=ReportedStandby("h", 0, False, "no such bucket")),
             ("Stalled", "StandbyFailing"),
+        ),
+        (
+            {"standby": STANDBY | {"promote": "Planned"}, "fencedServers": ["zone-2"]},
+            FENCED | leader_says(silent=(2,), standby=ReportedStandby("h", 0, False)),
+            ("Reconciling", "HandoverAwaited"),
         ),
         ({}, leader_says(activation="activating"), ("Reconciling", "Activating")),
         (

@@ -110,13 +110,14 @@ class Reconciler:
                 await self._report_unreadable(raw, text)
                 raise OperatorError(text) from error
             try:
-                observation = await observe_kubernetes(self.kube, zone)
+                observation = await self._observe(zone)
             except (Forbidden, Invalid) as error:
                 await self._report_unreadable(raw, str(error))
                 raise
             return await self._run(zone, observation)
 
-    async def _run(self, zone: OneZone, observation: Observation) -> Outcome:
+    async def _observe(self, zone: OneZone) -> Observation:
+        observation = await observe_kubernetes(self.kube, zone)
         addresses = {
             pod.name: pod.address for pod in observation.zone.pods if pod.address is not None
         }
@@ -133,6 +134,10 @@ class Reconciler:
         observed = await observe_companions(
             self.kube, self.zone_api, zone, observed, observation.credentials
         )
+        return replace(observation, zone=observed)
+
+    async def _run(self, zone: OneZone, observation: Observation) -> Outcome:
+        observed, memory = observation.zone, self.memories[zone.namespace, zone.name]
         step = self._plan(zone, observed)
         bind_contextvars(step=type(step).__name__, leader=zone.status.leader, term=zone.status.term)
         if not zone.is_deleted:

@@ -136,7 +136,8 @@ def _with_companions(zone: OneZone, observed: ObservedZone, rest: Rest, now: dat
     steps = plan_companions(zone, observed, diagnosis, partial(_plan_drift, zone, observed), now)
     # A refusal is shown before the wait for a pod.
     ordered = sorted(steps, key=lambda step: step.awaited == "CompanionNotReady")
-    return _prefer_change(None if isinstance(rest, Nothing) else rest, *ordered) or rest
+    is_idle = isinstance(rest, Nothing) or rest.awaited == "ServerFenced"
+    return _prefer_change(None if is_idle else rest, *ordered) or rest
 
 
 def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
@@ -358,7 +359,8 @@ def _plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) ->
             "StatefulSetNotObserved",
             "Waiting for the StatefulSet's controller to observe the last change",
         )
-    if wait := explain_fences(zone, observed, diagnosis) or explain_standby(zone, diagnosis):
+    # A fence may stay for days, so it must not hide another wait.
+    if wait := explain_standby(zone, diagnosis) or explain_fences(zone, observed, diagnosis):
         return wait
     servers = len(diagnosis.members)
     note = f". {advice(diagnosis)}" if is_inactive(diagnosis) else ""
