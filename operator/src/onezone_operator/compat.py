@@ -22,7 +22,6 @@ _MOVED = {
     "models.onezone:StringMap": "models.base:StringMap",
     "models.onezone:Toleration": "models.scheduling:Toleration",
     "plugin.acts": "plugin.operations",
-    "reconcile.activation": "reconcile.reporting.activation",
     "reconcile.allowance": "reconcile.allowlist",
     "reconcile.backup_status": "reconcile.backup.backup_status",
     "reconcile.backup_status:BackupVerdict": "reconcile.verdict:Verdict",

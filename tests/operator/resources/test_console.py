@@ -112,3 +112,12 @@ def test_policies_let_the_ingress_controller_in():
     assert is_let_through(made, controller, SERVER, 2633)
     assert not is_let_through(made, controller, SERVER, 2636)
     assert not is_let_through(made, STRANGER, SERVER, 2633)
+
+
+def test_traefik_finds_its_service_annotations_on_the_service():
+    transport = {"traefik.ingress.kubernetes.io/service.serverstransport": "zone@file"}
+    router = {"traefik.ingress.kubernetes.io/router.entrypoints": "websecure"}
+    ingress = {"host": "cloud.example", "annotations": transport | router}
+    service, _ = build_console(build_zone(console={"ingress": ingress}))
+    found = service["metadata"]["annotations"]
+    assert {key: value for key, value in found.items() if key.startswith("traefik")} == transport

@@ -13,6 +13,7 @@ from functools import partial
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.activation import advice, is_inactive
 from onezone_operator.reconcile.allowlist import plan_not_allowed
 from onezone_operator.reconcile.backup.backups import plan_backups, plan_waiting_backup
 from onezone_operator.reconcile.bootstrap.forced_bootstrap import (
@@ -52,7 +53,6 @@ from onezone_operator.reconcile.objects.console import (
 )
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
-from onezone_operator.reconcile.reporting.activation import advice, is_inactive
 from onezone_operator.reconcile.results import plan_results
 from onezone_operator.reconcile.servers.federation import plan_join
 from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers, plan_fence

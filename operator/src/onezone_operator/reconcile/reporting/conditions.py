@@ -7,6 +7,7 @@ from typing import Literal
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.activation import advice
 from onezone_operator.reconcile.backup.backup_status import judge_backups
 from onezone_operator.reconcile.bootstrap.restore import is_restored
 from onezone_operator.reconcile.diagnosis import explain
@@ -14,7 +15,6 @@ from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
-from onezone_operator.reconcile.reporting.activation import advice
 from onezone_operator.reconcile.reporting.standing import judge_standing
 from onezone_operator.reconcile.servers.fencing import fenced_servers
 from onezone_operator.reconcile.servers.hibernation import is_asleep
