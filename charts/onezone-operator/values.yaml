@@ -32,7 +32,7 @@ watchNamespaces: []
 # allowed: what OneZones and the other resources may name. The operator acts with its own rights for everybody who
 # may create them, so that everything else needs an entry here; * in an entry matches anything. ["*"] allows all.
 allowed:
-  # allowed.images: images of servers, beside onedImage in every version.
+  # allowed.images: images of FireEdge, OneFlow and servers. Servers may always run onedImage, in every version.
   images: []
   # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, spec.pods, LDAP, imports, S3 and SSH keys and pulling images.
   secrets: ["onezone-*"]
