@@ -31,6 +31,6 @@ def build() -> dict[str, str]:
                 f"FROM {base}\nCOPY files /stand-in\nENV PYTHONPATH=/stand-in\n"
                 f'ENTRYPOINT ["python3", "/stand-in/stand_in.py", "{program}"]\n'
             )
-            names[program] = f"onezone/stand-in-{program}:test"
+            names[program] = f"localhost/onezone/stand-in-{program}:test"
             kube.run("docker", "build", "-qt", names[program], folder, seconds=timeouts.STEP)
     return clusters.load(cluster, names)
