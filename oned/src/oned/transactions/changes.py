@@ -288,7 +288,7 @@ class Changes:
             check_zone(services, method)
             result = method.handler(call, *arguments)
             call.warn(*templates.notes(arguments))
-            _check_orders(call, services.phase)
+            check_orders(call, services.phase)
             answer = services.encode(result)
             size = _checked_size(call, facts)
             if own.epoch:
@@ -361,7 +361,7 @@ def check_zone(services: TransactionServices, method: Method) -> None:
         raise activation.refusal(services.database.reader)
 
 
-def _check_orders(call: Call, phase: activation.Phase) -> None:
+def check_orders(call: Call, phase: activation.Phase) -> None:
     """Refuse a change that contains orders for a host, unless the zone is active."""
     is_early = phase is not activation.Phase.ACTIVE and call.caller is not SERVER
     if is_early and any(Key(orders.TABLE) in rows.written(each) for each in call.changes):

@@ -20,7 +20,7 @@ from oned.model.calls.failures import Failure, internal_error
 from oned.model.common import usage_rows
 from oned.model.tables.orders import Target
 from oned.transactions import slicing, templates
-from oned.transactions.changes import check_zone
+from oned.transactions.changes import check_orders, check_zone
 from oned.transactions.readers import Current
 
 _ALWAYS_SHOWN = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
@@ -58,6 +58,7 @@ async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
             services.check_level(method)
             check_zone(services, method)
             method.handler(call, *arguments)
+            check_orders(call, services.phase)
         except (_NeedsHost, ProposalError):
             pass
         except Failure as error:
