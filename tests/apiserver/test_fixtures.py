@@ -15,6 +15,7 @@ from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import BenchmarkError, wait_until
 from onezone_operator import naming
 from onezone_operator.kube.interface import KINDS
+from tests.apiserver.chart_roles import SYSTEM, install, render
 
 ROOT = Path(__file__).resolve().parents[2]
 SECONDS = 90
@@ -115,5 +116,22 @@ def test_the_operator_runs_without_a_crd_and_notices_it(lab: Lab, namespace: str
         lab.declare_fixture(namespace, "OneCluster", "it")
         path = KINDS["OneCluster"].path(namespace, "it")
         wait_until(lambda: "message" in lab.api.request("GET", path)["status"], "observed", SECONDS)
+    finally:
+        lab.end(operator)
+
+
+def test_zones_are_managed_under_a_role_without_fixtures(lab: Lab, namespace: str):
+    """With ``rbac.create: false``, an upgrade leaves the roles as they were."""
+    objects = render("former-role", [namespace])
+    for role in (each for each in objects if "rules" in each):
+        role["rules"] = [it for it in role["rules"] if "onehosts" not in it["resources"]]
+    account = install(lab, objects)
+    user = f"system:serviceaccount:{SYSTEM}:{account}"
+    login = lab.api.kubeconfig(user, token=lab.api.token(SYSTEM, account))
+    operator = lab.operator("former-role", kubeconfig=login, namespaces=namespace)
+    try:
+        lab.declare(namespace, "zone", replicas=1)
+        lab.wait_until_steady(namespace, "zone", SECONDS)
+        assert "the operator's role lacks a kind" in operator.log.read_text()
     finally:
         lab.end(operator)
