@@ -74,7 +74,8 @@ class Logins:
             path=guards.PATH,
             httponly=True,
             samesite="Strict",
-            secure=request.secure or request.headers["Origin"].startswith("https:"),
+            # The browser's scheme counts: behind a proxy, this connection may have another.
+            secure=request.headers["Origin"].lower().startswith("https:"),
         )
         return response
 
