@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import tempfile
 from pathlib import Path
 
@@ -9,18 +10,21 @@ import pytest
 
 from lab import history
 from tests.e2e import kube, onezones, timeouts
+from tools.artifacts import wheels
 from tools.envs import clusters
 
 DOCKERFILE = """
 FROM {image}
 USER 0
 COPY {source} /former
+COPY wheels /wheels
 RUN place=$(python3 -c 'import {package}; print({package}.__path__[0])') \
     && rm -r $place && mv /former $place && python3 -m compileall -q $place \
+    && find /wheels -name '*.whl' -exec python3 -m zipfile -e {{}} $place/.. ';' \
     && find /opt/onezone/bin -name onedb -exec sed -i s/oned.cli.server.onedb/oned.cli.onedb/ {{}} +
 USER 10001:10001
 """
-"""Every release has the module oned.cli.onedb."""
+"""Every release has the module oned.cli.onedb. The wheels are dependencies that only it has."""
 
 SOURCES = {"oned": "oned/src/oned", "operator": "operator/src/onezone_operator"}
 
@@ -32,21 +36,40 @@ def image_of(zone: onezones.Zone) -> str:
 
 
 def former_image(cluster: clusters.Cluster, present: str, commit: str, folder: Path) -> str:
-    """The former release's daemon or operator, on the nodes: this one's image with that source."""
-    source = SOURCES[present.rpartition(":")[0].rpartition("/")[2]]
-    folder = Path(tempfile.mkdtemp(dir=folder))
+    """The former release's daemon or operator, on the nodes."""
+    name = _build(present, commit, Path(tempfile.mkdtemp(dir=folder)))
+    workers = ",".join(set(kube.nodes()) - {kube.entry_node()})
+    load = ("kind", "load", "docker-image", "--name", cluster.kind_name, "--nodes", workers)
+    kube.run(*load, name, seconds=timeouts.ZONE_READY)
+    return name
+
+
+def _build(present: str, commit: str, folder: Path) -> str:
+    """Build this release's image with the source of another."""
+    target = present.rpartition(":")[0].rpartition("/")[2]
+    source = SOURCES[target]
     try:
         history.extract(commit, folder, source)
     except history.UnknownCommit as error:
         pytest.skip(str(error))
+    (folder / "wheels").mkdir()
+    if target == "oned":
+        shutil.copy(_pyzmq(present, folder), folder / "wheels")
     text = DOCKERFILE.format(image=present, source=source, package=Path(source).name)
     (folder / "Dockerfile").write_text(text)
     name = f"{present.rpartition(':')[0]}:{commit}"
     kube.run("docker", "build", "--quiet", "-t", name, folder, seconds=timeouts.STEP)
-    workers = ",".join(set(kube.nodes()) - {kube.entry_node()})
-    load = ("kind", "load", "docker-image", "--name", cluster.kind_name, "--nodes", workers)
-    kube.run(*load, name, seconds=timeouts.STEP)
     return name
+
+
+def _pyzmq(image: str, folder: Path) -> Path:
+    """The wheel that the servers of 0.3 need, as that release locked it, for the image's Python."""
+    history.extract(history.RELEASES["0.3"], folder, "requirements/oned.txt")
+    ask = "import sys; print('%d.%d' % sys.version_info[:2])"
+    version = kube.docker("run", "--rm", "--entrypoint", "python3", image, "-c", ask)
+    cache = kube.ROOT / "build" / "former-wheels"
+    wheels.collect(version, [folder / "requirements" / "oned.txt"], cache)
+    return next(cache.glob("pyzmq-*.whl"))
 
 
 def allow_owner_references(namespace: str) -> None:

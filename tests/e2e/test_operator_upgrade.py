@@ -30,6 +30,7 @@ pytestmark = [timeouts.limit(600), pytest.mark.alone]
 NEWER = "0.4.999"
 LAST, LAST_TAG, LAST_LEVEL = history.RELEASES["0.3"], "0.3.0-dev", 4
 TAG = yaml.safe_load((clusters.CHART / "Chart.yaml").read_text())["appVersion"]
+FINALIZERS = "onezones.onezone.dev/finalizers"
 MARK = "example.org/upgrade"
 """An annotation of the leader Service, that the spec asks for."""
 WHERE = ("-n", clusters.NAMESPACE)
@@ -216,6 +217,10 @@ def last_release(
         kube.kubectl("apply", "--server-side", "--force-conflicts", "-f", tmp_path / "crds")
         install = ("helm", "install", clusters.RELEASE, tmp_path / "charts" / "onezone-operator")
         kube.run(*install, *WHERE, "--set", f"watchNamespaces={{{namespace}}}", "--wait", **slowly)
+        # The cluster has OwnerReferencesPermissionEnforcement, which that chart does not cover.
+        create, account = ("-n", namespace, "create"), f"{clusters.NAMESPACE}:{clusters.RELEASE}"
+        kube.kubectl(*create, "role", "owner", "--verb=update", f"--resource={FINALIZERS}")
+        kube.kubectl(*create, "rolebinding", "owner", "--role=owner", f"--serviceaccount={account}")
         yield
     finally:
         clusters.install_operator(present)
