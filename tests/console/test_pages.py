@@ -63,8 +63,11 @@ def test_a_vm_is_operated_and_its_host_is_flushed(demo, visit):
     admin.go(f"vms/{vm}/snapshots", "operated")
     admin.confirm("Take system snapshot")
     admin.has_state("Running")
-    admin.confirm("Revert")
-    admin.confirm("Delete")
+    for name in ("Revert", "Delete"):
+        admin.page.get_by_role("row").get_by_role("button", name=name).click()
+        admin.page.get_by_role("dialog").get_by_role("button", name=name).click()
+        admin.sees(name, "#notices")
+        admin.has_state("Running")
     admin.sees("None. A system snapshot")
     admin.go(f"vms/{vm}", "Addresses")
     host = admin.page.locator(".facts a[href^='#/hosts']")
