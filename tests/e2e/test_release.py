@@ -159,7 +159,7 @@ def calls(zone: onezones.Zone) -> Counter[str]:
 
 
 def versions(namespace: str) -> dict[str, tuple[int, str]]:
-    found = kube.kubectl_json("-n", namespace, "get", "onefixtures")["items"]
+    found = json.loads(kube.kubectl("-n", namespace, "get", "onefixtures", "-o", "json"))["items"]
     return {
         f"{each['kind']}/{meta['name']}": (meta["generation"], meta["resourceVersion"])
         for each in found
