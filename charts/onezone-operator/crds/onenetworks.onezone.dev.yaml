@@ -116,8 +116,7 @@ spec:
                   type: object
                   properties:
                     type:
-                      default: IP4
-                      description: Which addresses a lease has.
+                      description: Which addresses a lease has; IP4 when absent.
                       enum:
                       - IP4
                       - IP6

@@ -67,8 +67,12 @@ class OneDatastore(Fixture[DatastoreSpec]):
 class AddressRange(Model):
     """Consecutive addresses. Type and first addresses identify a range."""
 
-    type: Literal["IP4", "IP6", "IP6_STATIC", "IP4_6", "IP4_6_STATIC", "ETHER"] = "IP4"
-    """Which addresses a lease has."""
+    # A factory keeps the default out of the CRD. If the API server filled it in, the stored list
+    # would differ from the applied one for ever.
+    type: Literal["IP4", "IP6", "IP6_STATIC", "IP4_6", "IP4_6_STATIC", "ETHER"] = Field(
+        default_factory=lambda: "IP4"
+    )
+    """Which addresses a lease has; IP4 when absent."""
 
     ip: _Address | None = None
     """The first IPv4 address."""
