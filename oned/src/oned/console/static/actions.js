@@ -16,6 +16,8 @@ export function notice(tone, title, ...lines) {
     );
   };
   show(tone, title, ...lines);
+  if (tone === "good") document.querySelector("#notices .good[data-passing]")?.remove(); // A pile would hide the page.
+  element.toggleAttribute("data-passing", tone === "good");
   document.getElementById("notices").append(element);
   if (tone === "good") setTimeout(() => element.remove(), NOTICE_MS);
   return { show, isShown: () => element.isConnected, remove: () => element.remove() };

@@ -23,7 +23,7 @@ export const vmSnapshots = {
       vmButton(main, label, `${form}-${label.toLowerCase()}`, { ...target, subject: name(it), label: `${label} ${name(it)}`, style: label === "Delete" ? "small.risky" : "small" })));
     const taken = by("time", (it) => moment(it.time));
     const ofDisk = {
-      Name: by("name", (it) => named(name(it), it.is_active && "The disk descends from it")),
+      Name: by("name", (it) => named(name(it), it.is_active && "Current base")),
       Disk: by("disk", (it) => mono(deviceOf(main, it.disk))),
       Taken: taken,
       Actions: (it) => buttons(it, "disk-snapshot", { item: it.disk, values: { SNAPSHOT_ID: it.id } }),
@@ -52,7 +52,7 @@ export const vmBackups = {
       Content: (it) => it.name && [it.disks.map((id) => deviceOf(main, id)).join(", "), it.points > 1 && muted(` · ${plural(it.points, "point")} in time`)],
       Size: by("size_mb", (it) => it.name && bytes(it.size_mb * MB)),
       Datastore: by("datastore"),
-      Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, label: `Restore ${it.name}` })),
+      Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, subject: `${main.name} to ${moment(it.time)}`, label: `Restore ${it.name}` })),
     };
     const scheduled = main.schedule.filter((it) => it.action === "backup");
     const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
