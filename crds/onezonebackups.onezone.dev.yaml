@@ -125,8 +125,7 @@ spec:
                             minLength: 1
                             type: string
                       webIdentity:
-                        description: Use the ServiceAccount's identity instead of keys. Needs an image
-                          of 0.4 or later.
+                        description: Use the ServiceAccount's identity instead of keys.
                         type: object
                         properties:
                           roleArn:
@@ -329,8 +328,7 @@ spec:
                             minLength: 1
                             type: string
                       webIdentity:
-                        description: Use the ServiceAccount's identity instead of keys. Needs an image
-                          of 0.4 or later.
+                        description: Use the ServiceAccount's identity instead of keys.
                         type: object
                         properties:
                           roleArn:

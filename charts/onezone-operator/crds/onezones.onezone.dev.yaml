@@ -2736,8 +2736,7 @@ spec:
                                 minLength: 1
                                 type: string
                           webIdentity:
-                            description: Use the ServiceAccount's identity instead of keys. Needs an image
-                              of 0.4 or later.
+                            description: Use the ServiceAccount's identity instead of keys.
                             type: object
                             properties:
                               roleArn:
@@ -2889,8 +2888,7 @@ spec:
                                 minLength: 1
                                 type: string
                           webIdentity:
-                            description: Use the ServiceAccount's identity instead of keys. Needs an image
-                              of 0.4 or later.
+                            description: Use the ServiceAccount's identity instead of keys.
                             type: object
                             properties:
                               roleArn:
@@ -3042,8 +3040,7 @@ spec:
                                 minLength: 1
                                 type: string
                           webIdentity:
-                            description: Use the ServiceAccount's identity instead of keys. Needs an image
-                              of 0.4 or later.
+                            description: Use the ServiceAccount's identity instead of keys.
                             type: object
                             properties:
                               roleArn:
@@ -3245,8 +3242,7 @@ spec:
                                     minLength: 1
                                     type: string
                               webIdentity:
-                                description: Use the ServiceAccount's identity instead of keys. Needs
-                                  an image of 0.4 or later.
+                                description: Use the ServiceAccount's identity instead of keys.
                                 type: object
                                 properties:
                                   roleArn:
@@ -3373,8 +3369,7 @@ spec:
                                     minLength: 1
                                     type: string
                               webIdentity:
-                                description: Use the ServiceAccount's identity instead of keys. Needs
-                                  an image of 0.4 or later.
+                                description: Use the ServiceAccount's identity instead of keys.
                                 type: object
                                 properties:
                                   roleArn:

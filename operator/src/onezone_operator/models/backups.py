@@ -84,7 +84,7 @@ class S3Storage(Model):
     """Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."""
 
     web_identity: WebIdentity | None = None
-    """Use the ServiceAccount's identity instead of keys. Needs an image of 0.4 or later."""
+    """Use the ServiceAccount's identity instead of keys."""
 
     ca_secret_ref: KeyReference | None = None
     """CA certificate of the store and its token service; the CAs of the image when absent."""
