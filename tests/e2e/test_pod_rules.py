@@ -102,6 +102,7 @@ def foreign_operator(cluster: clusters.Cluster) -> Iterator[None]:
         yield
     finally:
         kube.run(*helm, "rollback", clusters.RELEASE, "--wait", **slowly)
+        kube.scale_operator(1)
 
 
 @pytest.mark.alone
