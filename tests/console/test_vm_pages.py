@@ -136,5 +136,10 @@ def test_devices_locks_and_schedules_are_changed(demo, visit):
     admin.button("Close").click()
     admin.button("Unlock").click()
     expect(admin.button("Unlock")).to_have_count(0)
-    admin.fill_in("Delete", opener="Delete scheduled Reboot")
+    demo.call("vm.lock", vm, 2)
+    admin.button("Delete scheduled Reboot").click()
+    admin.sees("It is locked", "dialog")
+    demo.call("vm.unlock", vm)
+    admin.button("Delete").click()
+    admin.sees("None.")
     assert found(demo, vm, "TEMPLATE/SCHED_ACTION/ID") == []

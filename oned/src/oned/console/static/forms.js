@@ -8,6 +8,7 @@ import { MB, bytes, count } from "./format.js";
 import { meter } from "./widgets.js";
 
 const TYPING_MS = 250;
+const RECHECK_MS = 2000;
 const RESEND_PAUSE_MS = 400;
 const ANSWER_MS = 15000;
 /** After this long nothing is sent again: nobody expects a VM to stop minutes after the click. */
@@ -112,7 +113,7 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     const answer = await describe({ ...target, values: { ...target.values, ...given } });
     if (mine !== asked || answer.isMissing) return;
     [refusal, isOutdated] = [answer.refusal, false];
-    if (answer.fields.length) shown = answer; // A passing refusal must not take away what was typed.
+    if (answer.fields.length || !shown.fields.length) shown = answer; // A passing refusal must not take away what was typed.
     draw();
   }
 
@@ -153,6 +154,12 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     if (answer.ok) ended(answer, files);
     else element.querySelector("[aria-invalid]")?.focus();
   });
+
+  // What stands in the way may pass, as when the VM's last operation ends.
+  const watch = setInterval(() => {
+    if (!element.isConnected) clearInterval(watch);
+    else if (refusal && refusal === shown.refusal && !refusal.field && !isSending && live.state === "open") refresh();
+  }, RECHECK_MS);
 
   draw();
   return element;
