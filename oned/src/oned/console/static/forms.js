@@ -8,6 +8,7 @@ import { MB, bytes, count } from "./format.js";
 import { meter } from "./widgets.js";
 
 const TYPING_MS = 250;
+const DOUBLE_CLICK_MS = 500;
 const RECHECK_MS = 2000;
 const RESEND_PAUSE_MS = 400;
 const ANSWER_MS = 15000;
@@ -165,24 +166,26 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
   return element;
 }
 
-let isOpening = false;
+/** The targets whose buttons were just pressed. A double click counts once. */
+const opening = new Set();
 
 /**
  * Show a form in a dialog; one with nothing to ask or to tell is carried out at once. The target is
  * { form, id, item, values }. Resolves to the answer, or to null if the dialog is closed first.
  */
 export async function openForm(target, { subject, done, prepare } = {}) {
-  if (isOpening) return null; // a double click
-  isOpening = true;
+  const key = JSON.stringify(target);
+  if (opening.has(key)) return null;
+  opening.add(key);
   const described = await describe(target);
   const title = [described.title, subject].filter(Boolean).join(": ");
   if (!described.fields.length && !described.warning && !described.refusal && !described.notes.length) {
-    setTimeout(() => (isOpening = false), 500);
+    setTimeout(() => opening.delete(key), DOUBLE_CLICK_MS);
     const answer = await run(title, target);
     if (answer.ok) done?.(answer, {});
     return answer;
   }
-  isOpening = false;
+  opening.delete(key);
   return new Promise((resolve) => {
     const ended = (answer, files) => {
       resolve(answer);
