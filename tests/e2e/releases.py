@@ -70,12 +70,3 @@ def _pyzmq(image: str, folder: Path) -> Path:
     cache = kube.ROOT / "build" / "former-wheels"
     wheels.collect(version, [folder / "requirements" / "oned.txt"], cache)
     return next(cache.glob("pyzmq-*.whl"))
-
-
-def allow_owner_references(namespace: str) -> None:
-    """Give an operator before 0.4 the right that the cluster's admission asks for."""
-    where, name = ("-n", namespace), "owner-references"
-    owners = "onezones.onezone.dev/finalizers,onezonebackups.onezone.dev/finalizers"
-    kube.kubectl(*where, "create", "role", name, "--verb=update", f"--resource={owners}")
-    accounts = f"--group=system:serviceaccounts:{clusters.NAMESPACE}"
-    kube.kubectl(*where, "create", "rolebinding", name, f"--role={name}", accounts)
