@@ -288,6 +288,7 @@ SLOW = (
         workers_per_cpu=1,
     ),
     Part("console", ("tests/console/",), needs=("browser", "host lab"), workers_per_cpu=0),
+    Part("fireedge", ("tests/fireedge/",), needs=("browser",), workers_per_cpu=0),
     Part("clients", ("tests/clients/",), needs=("network tools", "Ansible"), workers_per_cpu=1),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
     Part("publishing", ("tests/publishing/",), needs=("Helm", "registry", "cosign")),

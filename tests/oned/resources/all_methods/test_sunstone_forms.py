@@ -104,3 +104,11 @@ def test_a_tenant_saves_the_configuration_form_unchanged(zone):
     zone(ALICE, "one.vm.updateconf", 0, form(VIDEO={"TYPE": ""}, FEATURES="", **sent), 0)
     zone.finish()
     assert (etree.tostring(zone.domain()), zone.shown("TEMPLATE/CONTEXT/PASSWORD")) == before
+
+
+def test_a_tenant_attaches_a_nic_with_the_switches_of_its_form(zone):
+    zone.start("DISK=[IMAGE=linux]")
+    network = {"NETWORK": "lan", "NETWORK_ID": 0, "NETWORK_UID": 0, "NETWORK_UNAME": "oneadmin"}
+    zone(ALICE, "one.vm.attachnic", 0, form(NIC=network | {"RDP": "NO", "SSH": "YES", "IP": ""}))
+    zone.finish()
+    assert zone.shown("TEMPLATE/NIC/IP | TEMPLATE/NIC/SSH") == ["10.0.0.10", "YES"]
