@@ -119,7 +119,10 @@ def used_paths(path):
 @pytest.mark.skipif(not history.is_available(), reason="needs a clone")
 def test_the_project_uses_no_former_path():
     former = (ALIASES | lab_aliases.ALIASES | operator_aliases.ALIASES).keys()
-    about_them = ("compat", "test_aliases.py", "moved_modules.py", "test_upgrade_", "versions.md")
+    about_them = (
+        *("compat", "test_aliases.py", "moved_modules.py", "test_upgrade_", "versions.md"),
+        "e2e/releases.py",
+    )
     files = subprocess.check_output(
         ["git", "ls-files", "*.py", "*.md", "*.toml", "Makefile"], cwd=history.ROOT, text=True
     )

@@ -506,6 +506,7 @@ NOT_RUN = {
         "They always refuse."
     ),
     "user.logout host.fenced": "They write one small row.",
+    "serveradmin": "It reads two small rows.",
     "vm.backupcancel vm.retryexec vm.restore image.restore": (
         "They need a host's answer that dummy hosts do not give, and edit or create one VM."
     ),

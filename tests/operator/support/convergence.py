@@ -166,8 +166,11 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
     # The PVC of a pod that is gone takes a moment more.
     for _ in range(world.pod_stays + 2):
         world.step()
-    if not world.says_in_force():
-        await world.run_pass()  # The servers have loaded a new API certificate by now.
+    # Servers load a new API certificate last, and a cache that is behind shows that later still.
+    for _ in range(IDLE_PASSES):
+        if not world.says_in_force():
+            await world.run_pass()
+            world.step()
     before = world.writes, world.calls
     for _ in range(IDLE_PASSES):
         await world.run_pass()
