@@ -12,6 +12,14 @@ pytestmark = timeouts.limit(900)
 CLIENT = {"role": "client"}
 FIREEDGE = "http://zone-fireedge:2616"
 GET = "import sys, urllib.request as it; print(it.urlopen(sys.argv[1], timeout=15).read().decode())"
+CHANGE_PASSWORD = """
+import hashlib, os, ssl, xmlrpc.client
+context = ssl.create_default_context(cafile="/etc/one/tls/ca.crt")
+url = f"https://{{os.environ['ONED_POD_NAME']}}.zone-servers.{namespace}.svc:2633/RPC2"
+session = open(os.environ["ONE_AUTH"]).read().strip()
+one = xmlrpc.client.ServerProxy(url, context=context).one
+assert one.user.passwd(session, 1, hashlib.sha256(b"new").hexdigest())[0]
+"""
 
 
 class Companions:
@@ -98,8 +106,7 @@ def test_both_log_in_and_receive_events_after_a_failover(
     both.wait_until("Reconciled", "AsDesired")
 
     kube.step("changing serveradmin's password, with a Service that leaves the cluster")
-    leader = zone.route().leader
-    both.kubectl("exec", leader, "-c", "oned", "--", "oneuser", "passwd", "1", "--sha256", "new")
+    zone.python(zone.route().leader, CHANGE_PASSWORD.format(namespace=namespace))
     zone.patch(endpoint={"type": "NodePort"})
     both.wait_until("Stalled", "ServerAdminPasswordUnknown")
     secret = ("secret", "generic", "onezone-serveradmin")
