@@ -87,6 +87,8 @@ def test_certificates_are_rotated_with_no_failed_call(https_zone) -> None:
     stranger = ssl.create_default_context()
     with pytest.raises(ssl.SSLCertVerificationError):
         xmlrpc.client.ServerProxy(url, context=stranger).one.system.version("nobody:nothing")
+    inside = ("-n", zone.namespace, "exec", f"{zone.name}-0", "--", "oneuser", "list")
+    assert "oneadmin" in kube.kubectl(*inside)
     before = state(zone)
     with Client(zone, url) as client:
         for stage in (renew, rotate_authority):

@@ -10,7 +10,11 @@ _PLACES = f"in `~/.one` or `{SYSTEM_DIRECTORY}`"
 
 SECTIONS = {
     "CLI tools": [
-        ("ONE_XMLRPC", f"the file `one_endpoint` {_PLACES}, else `{DEFAULT_ENDPOINT}`", "API URL."),
+        (
+            "ONE_XMLRPC",
+            f"the file `one_endpoint` {_PLACES}, else `{DEFAULT_ENDPOINT}`",
+            "API URL. In the pod of a server with HTTPS, the default is that server, with its CA.",
+        ),
         ("ONE_AUTH", f"`one_auth` {_PLACES}", "File with `user:password` or `user:token`."),
         ("ONE_XMLRPC_TIMEOUT", f"{DEFAULT_TIMEOUT_SECONDS:g}", "Timeout of a call, in seconds."),
         ("ONE_CERT_DIR", "the system's CAs", "Directory of trusted CA certificates."),

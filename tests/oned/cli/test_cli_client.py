@@ -190,6 +190,9 @@ def test_endpoint_comes_from_option_then_variable_then_file(tmp_path, monkeypatc
     monkeypatch.setattr("oned.cli.credentials.SYSTEM_DIRECTORY", Path("/nonexistent"))
     environ = {"HOME": str(tmp_path)}
     assert find_endpoint(environ) == DEFAULT_ENDPOINT == "http://localhost:2633/RPC2"
+    pod = {**environ, "KUBERNETES_SERVICE_HOST": "api"}
+    assert find_endpoint({**pod, "ONED_SERVER_ENDPOINT": "http://a/RPC2"}) == DEFAULT_ENDPOINT
+    assert find_endpoint({**pod, "ONED_SERVER_ENDPOINT": "https://a/RPC2"}) == "https://a/RPC2"
     (tmp_path / ".one").mkdir()
     (tmp_path / ".one" / "one_endpoint").write_text("http://file/RPC2\n")
     assert find_endpoint(environ) == "http://file/RPC2"

@@ -25,6 +25,7 @@ from urllib.parse import urlsplit
 from xml.parsers.expat import ExpatError
 
 from oned import textfiles
+from oned.cli.credentials import POD_AUTHORITIES, pod_endpoint
 from oned.errors import OnedError
 from oned.printable import printable
 
@@ -300,6 +301,8 @@ def client_from_environment(environ: Mapping[str, str], endpoint: str, session: 
         timeout = 0.0
     if not 0 < timeout < 1e6:  # noqa: PLR2004
         raise ClientError(f'ONE_XMLRPC_TIMEOUT="{text}": must be a number of seconds')
+    if endpoint == pod_endpoint(environ):
+        environ = {"ONE_CERT_DIR": str(POD_AUTHORITIES), **environ}
     return Client(endpoint, session, timeout, _tls(environ))
 
 

@@ -12,6 +12,8 @@ from oned.errors import OnedError
 
 SYSTEM_DIRECTORY = Path("/var/lib/one/.one")
 DEFAULT_ENDPOINT = f"http://localhost:{RPC_PORT}/RPC2"
+POD_AUTHORITIES = Path("/etc/one/tls")
+"""In the pod of a server with HTTPS, this directory has the CA of the API."""
 
 
 class CredentialsError(OnedError):
@@ -76,7 +78,13 @@ def find_endpoint(environ: Mapping[str, str], *, endpoint: str | None = None) ->
             continue
         if text:
             return text
-    return DEFAULT_ENDPOINT
+    return pod_endpoint(environ) or DEFAULT_ENDPOINT
+
+
+def pod_endpoint(environ: Mapping[str, str]) -> str | None:
+    """In the pod of a server with HTTPS, its URL. Its certificate does not name localhost."""
+    own = environ.get("ONED_SERVER_ENDPOINT", "")
+    return own if own.startswith("https://") and "KUBERNETES_SERVICE_HOST" in environ else None
 
 
 def _places(environ: Mapping[str, str], name: str) -> list[Path]:
