@@ -154,7 +154,8 @@ def devices(zone):
 
 @covers(
     "vm vmpool template",
-    "vms vm placement screen vm-graphs vm-backups vm-firewall operations templates template",
+    "vms vm placement screen vm-graphs vm-backups vm-firewall operations cost"
+    " templates template template-text",
 )
 def virtual_machines(zone):
     actions = each("SCHED_ACTION=[ACTION=reboot, TIME=+9000{}]", ACTIONS_MAX - 1)
@@ -445,7 +446,7 @@ def accounts_and_rights(zone):
         common(zone, noun, oid, ADMIN)
 
 
-@covers("hook hooklog")
+@covers("hook hooklog serveradmin")
 def hooks(zone):
     text = f"TYPE=api CALL=one.document.update COMMAND=absent {filler(15_000, 500)}"
     text += " ARGUMENTS=$API"
@@ -506,7 +507,6 @@ NOT_RUN = {
         "They always refuse."
     ),
     "user.logout host.fenced": "They write one small row.",
-    "serveradmin": "It reads two small rows.",
     "vm.backupcancel vm.retryexec vm.restore image.restore": (
         "They need a host's answer that dummy hosts do not give, and edit or create one VM."
     ),
