@@ -37,6 +37,8 @@ S3 = {
 def operator(lab: Lab) -> Iterator[Operator]:
     """That of a zone behind policies that use all there is."""
     lab.api.make_namespace(NAMESPACE)
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "store"}}
+    lab.api.apply(f"/api/v1/namespaces/{NAMESPACE}/secrets/store", secret)
     made = lab.operator(NAMESPACE, namespaces=NAMESPACE)
     declare(lab, POLICY)
     lab.wait_until_steady(NAMESPACE, "zone")

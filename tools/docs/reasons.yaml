@@ -268,7 +268,7 @@ reasons:
     means: A task shows what it would do.
     do: Read `status.preview`, then set `spec.confirm`.
   ReferenceMissing:
-    means: A Secret or ConfigMap that the spec names does not exist, or lacks a key.
+    means: A Secret or ConfigMap that the spec names does not exist, or lacks a key. That is checked until the spec is in force.
     do: Create what the message names; the operator continues automatically.
   RolloutWaiting:
     means: An update waits until another server is healthy.

@@ -1,6 +1,7 @@
 """Finds a Secret or ConfigMap that the spec names and that does not exist.
 
-Servers start without most of these, so nothing else would report them.
+Servers start without most of these, so nothing else would report them. They are not watched,
+so they are read only until the spec is in force: a zone at rest asks the API server nothing.
 """
 
 from __future__ import annotations
@@ -15,6 +16,9 @@ from onezone_operator.models.onezone import OneZone, OneZoneSpec
 
 async def find_missing_reference(kube: KubeApi, zone: OneZone) -> str:
     """Name the first object or key that is missing; empty if none is."""
+    known = zone.status.condition("Reconciled")
+    if known and (known.status, known.observed_generation) == ("True", zone.metadata.generation):
+        return ""
     for path, kind, name, key in _references(zone.spec):
         try:
             live = await kube.get(kind, zone.namespace, name)
