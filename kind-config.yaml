@@ -9,7 +9,7 @@ kubeadmConfigPatches:
 nodes:
   - role: control-plane
     kubeadmConfigPatches:
-      # As on OpenShift: whoever sets an owner reference needs rights on the owner.
+      # As on OpenShift: setting an owner reference needs rights on the owner.
       - |
         kind: ClusterConfiguration
         apiServer:

@@ -111,7 +111,7 @@ def build_companion_rules(
     called: Mapping[str, int],
     outside_ports: tuple[int, ...],
 ) -> dict[str, Any]:
-    """The spec of a companion's policy. Whoever may call the API may call it too.
+    """The spec of a companion's policy. The clients of the API may call it too.
 
     Args:
         zone: the zone.

@@ -32,7 +32,7 @@ def leading_term(status: Mapping[str, Any]) -> int | None:
 
 
 def run_while_leading(admin: AdminSettings, command: Sequence[str]) -> int:
-    """Start ``command`` anew in each term that this server leads, until it ends by itself.
+    """Restart ``command`` in each term that this server leads, until it ends by itself.
 
     Returns:
         Its exit code.
