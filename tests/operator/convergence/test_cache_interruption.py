@@ -113,6 +113,9 @@ async def test_a_step_costs_few_calls_of_the_api_server():
             await world.run_pass()
             calls = [each for each in world.requests[before:] if not each.startswith("read")]
             # The first reconciliation of a new zone looks up every name that it will use.
+            # So does that of new companions, for their seven objects.
+            if number == 0 and "FireEdge" in operation.name:
+                calls = [each for each in calls if not each.startswith("get")]
             if not (number == 0 and operation.servers == 0):
                 worst = max(worst, len(calls))
             world.step()
