@@ -6,16 +6,18 @@ import asyncio
 import json
 import shutil
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from lab.hostlab import guests
 from lab.hostlab.lab import Lab
 from oned.agent.agent import Agent
-from oned.agent.errors import Stale
+from oned.agent.errors import AgentError, Stale
 from oned.agent.protocol import Location, Order, Result
+from oned.agent.protocol.group_locks import Inquiry, Request
 from oned.agent.system import Lock
-from oned.controller.drivers.interface import Connection, TokenRejected
+from oned.controller.drivers.interface import Connection, TokenRejected, Unreachable
 from oned.controller.drivers.ssh.driver import SshDriver
 from proof.orders import Vm
 from proof.sim.cloud.files import DiskImage
@@ -23,6 +25,8 @@ from proof.sim.cloud.hypervisor import Health, Hypervisor
 from proof.sim.cloud.system import SimSystem
 
 JOURNAL = "/var/lib/one/journal"
+
+_TURNS: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
 
 # Records its callers, and waits while the test holds it.
 WRAPPER = """#!/bin/sh
@@ -41,7 +45,30 @@ async def until(condition: Callable[[], object]) -> None:
 
 
 def send(leader: Connection, order: Order, lines: list[str] | None = None) -> asyncio.Task[Result]:
-    return asyncio.create_task(leader.run(order, ([] if lines is None else lines).append))
+    """Send an order, and grant it the locks of volume groups as a leader would."""
+    requests: asyncio.Queue[Request] = asyncio.Queue()
+
+    def note(line: str) -> None:
+        if lines is not None:
+            lines.append(line)
+        if (request := Request.parse(line)) and request.ticket:
+            requests.put_nowait(request)
+
+    granting = asyncio.create_task(_grant(leader, requests))
+    running = asyncio.create_task(leader.run(order, note))
+    running.add_done_callback(lambda _: granting.cancel())
+    return running
+
+
+async def _grant(leader: Connection, requests: asyncio.Queue[Request]) -> None:
+    turn = _TURNS.setdefault(asyncio.get_running_loop(), asyncio.Lock())
+    with suppress(AgentError, Unreachable):  # The order gets the same error.
+        while True:
+            group, ticket = await requests.get()
+            inquiry = Inquiry(query="group-lock", group=group, ticket=ticket, is_granted=True)
+            async with turn:
+                while (await leader.ask(inquiry))["details"]["is_in_use"]:
+                    await asyncio.sleep(0.02)
 
 
 async def do(leader: Connection, *orders: Order) -> None:

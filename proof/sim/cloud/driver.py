@@ -117,9 +117,11 @@ class SimConnection:
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
         judge, order = self._driver.judge, copy.deepcopy(order)
+        last_arrival = 0.0
 
         def show(line: str) -> None:
-            self._send(self._server_loop, lambda: progress(line))
+            nonlocal last_arrival
+            last_arrival = self._send(self._server_loop, lambda: progress(line), last_arrival)
 
         async def work() -> Result:
             JOB.set(Job(order, self._token))

@@ -9,7 +9,7 @@ from typing import TypeVar, cast
 from oned.agent.actions import declared, guest_commands
 from oned.agent.backups import transfer
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
-from oned.agent.execution import journal
+from oned.agent.execution import group_locks, journal
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.execution.journal import Journal
 from oned.agent.execution.leader_token import LeaderToken
@@ -99,6 +99,8 @@ class Agent:
                 return await guest_commands.status(self._mounts, query)
             if query["query"] == "enforce":
                 return await firewall.enforce(self._system, self._leader, query)
+            if query["query"] == "group-lock":
+                return await group_locks.answer(self._system, self._leader.token["history"], query)
             if query["query"] == "footprints":
                 xml = self._system.facet(DEVICES).domain_xml
                 found = {it: footprints.parse(await xml(it)) for it in query["uuids"]}

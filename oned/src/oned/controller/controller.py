@@ -11,6 +11,7 @@ from oned.controller import activator, firewalls, markets, network_updater, plan
 from oned.controller.backups import BackupQueue
 from oned.controller.data_migrations import DataMigrator
 from oned.controller.drivers.interface import Driver
+from oned.controller.group_locks import GroupLocks
 from oned.controller.guest_commands import GuestCommands
 from oned.controller.hook_runner import Execute, HookRunner, no_commands
 from oned.controller.host_fencing import HostFencer, Summary
@@ -99,7 +100,15 @@ class _Leadership:
         self._markets = markets.Markets(changes, links, tasks)
         self.links = links
         self._firewalls = firewalls.Firewalls(changes, links, tasks)
-        self.sender = Sender(changes, links, tasks, self._firewalls, self._monitor.order_closed)
+        self._locks = GroupLocks(changes, links, tasks)
+        self.sender = Sender(
+            changes,
+            links,
+            tasks,
+            self._firewalls,
+            locks=self._locks,
+            closed=self._monitor.order_closed,
+        )
         for fence in FENCES.find(self._database.reader):  # before any order is sent
             self._follow_fence(fence.body, exists=True)
 
@@ -125,6 +134,7 @@ class _Leadership:
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
         self._commands.load()
+        self._locks.load()
         self._hooks.load()
         self._markets.load()
         self._planner.load()

@@ -11,6 +11,7 @@ from oned.agent.actions.adoption import may_copy
 from oned.agent.protocol import Result
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.firewalls import Firewalls
+from oned.controller.group_locks import GroupLocks
 from oned.controller.links import Links
 from oned.controller.recorder import Recorder
 from oned.controller.slots import Slots
@@ -49,6 +50,8 @@ class Sender:
         links: Links,
         tasks: Tasks,
         firewalls: Firewalls,
+        *,
+        locks: GroupLocks,
         closed: Callable[[OpenOrder], None],
     ) -> None:
         self.open: dict[str, OpenOrder] = {}
@@ -56,6 +59,7 @@ class Sender:
         self._links = links
         self._tasks = tasks
         self._firewalls = firewalls
+        self._locks = locks
         self._closed = closed
         self._fenced: dict[str, Phase] = {}
         self._recorder = Recorder(changes, tasks)
@@ -122,6 +126,7 @@ class Sender:
 
         def note(line: str) -> None:
             progress.output = line
+            self._locks.follow(order["id"], row.target.host, progress)
 
         while True:
             progress.attempts += 1
@@ -133,6 +138,8 @@ class Sender:
                     progress.is_unreachable = False
                     again = progress.attempts > 1
                     await self._firewalls.precede_order(row.host_id, connection, again=again)
-                    return await connection.run(order, note)
+                    return self._locks.explain(await connection.run(order, note))
             except Unreachable as error:
                 progress.output, progress.is_unreachable = str(error), True
+            finally:
+                self._locks.forget(order["id"])

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
 from oned.agent.protocol.footprints import Footprints
+from oned.agent.protocol.group_locks import Inquiry
 from oned.agent.protocol.inventory import Inventory
 from oned.agent.protocol.links import Link, Tags
 from oned.agent.protocol.repositories import Describe
@@ -359,8 +360,8 @@ class CommandStatus(TypedDict):
     pid: int
 
 
-Query = Union[Stat, Measure, CommandStatus, Describe, Enforce, Footprints]
-"""Safe to repeat, and in no journal. Only ``Enforce`` changes anything."""
+Query = Union[Stat, Measure, CommandStatus, Describe, Enforce, Inquiry, Footprints]
+"""Safe to repeat, and in no journal. Only ``Enforce`` and ``Inquiry`` change anything."""
 
 
 class Space(TypedDict):

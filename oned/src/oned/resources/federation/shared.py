@@ -113,7 +113,8 @@ LOCAL = frozenset(
     network_versions open_orders operations placements plan_actions quota_usage resched_marks
     reservations scheduled_actions secgroup_vms shared_leases showback_imported showback_months
     user_logouts user_quotas user_receipts vlan_claims vm_accounting vm_backups vm_history vm_log
-    vm_short_forms vm_spellings vm_uuids vmgroup_members vrouter_ports zone_server
+    vm_short_forms vm_spellings vm_uuids vmgroup_members volume_group_locks vrouter_ports
+    zone_server
     """.split()  # noqa: SIM905  # a list would take a line for each
 )
 """The tables, relations and counters of each zone. A test demands a choice for every new one."""

@@ -1,0 +1,81 @@
+"""The host's half of the lock that lets one host at a time change a volume group's metadata.
+
+An order takes a local lock, writes a ticket beside it, and waits until the leader grants that
+ticket. The ticket is in use for as long as the order, or a program that it started, keeps the local
+lock. No ticket is used twice, so a late grant has no effect, and no file has to survive a reboot.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+from oned.agent.errors import Unavailable
+from oned.agent.execution import journal
+from oned.agent.execution.attempt import Attempt, clock
+from oned.agent.protocol import Result
+from oned.agent.protocol.group_locks import Inquiry, Request
+from oned.agent.system import Lock, System
+
+POLL_SECONDS = 0.05
+LEAST_WAIT_SECONDS = 60
+"""An order waits this long even after its timeout, so that it can still clean up."""
+
+
+@asynccontextmanager
+async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
+    """Hold a group's lock, which every program that changes the group must inherit.
+
+    All other hosts wait meanwhile, so copy no data in the block. It is not reentrant. While it
+    waits, nothing else may call ``attempt.say``.
+
+    Raises:
+        Unavailable: the order's time is over.
+    """
+    system, began = attempt.system, clock()
+    path, request = _path(system, group), Request(group)
+
+    async def pause() -> None:
+        if attempt.is_overdue and clock() > began + LEAST_WAIT_SECONDS:
+            raise Unavailable(str(Request(group)))
+        await attempt.pause(POLL_SECONDS)
+
+    await attempt.say(str(request))
+    while (lock := await system.try_lock(path)) is None:
+        await pause()
+    try:
+        # The time keeps it unique on a host that has lost its journal.
+        request = Request(group, f"{attempt.unique_name()}-{system.now():.3f}")
+        ticket = _content(attempt.leader.token["history"], request.ticket)
+        await system.write(f"{path}.ticket", ticket)
+        await attempt.say(str(request))
+        while await system.read(f"{path}.granted") != ticket:
+            await pause()
+        await attempt.say(f"Changing volume group {group}")
+        await attempt.check()
+        yield lock
+    finally:
+        lock.release()
+    await attempt.say("")
+
+
+async def answer(system: System, history: str, inquiry: Inquiry) -> Result:
+    """Tell the leader of ``history`` whether a ticket is in use, and pass its grant on."""
+    path, ticket = _path(system, inquiry["group"]), _content(history, inquiry["ticket"])
+    # Only the holder of the local lock writes a ticket, so a new one proves that the last is over.
+    current = await system.read(f"{path}.ticket") or b""
+    is_in_use = current == ticket if inquiry["ticket"] else not current.startswith(ticket)
+    if is_in_use and (lock := await system.try_lock(path)):
+        lock.release()
+        is_in_use = False
+    if is_in_use and inquiry["is_granted"] and await system.read(f"{path}.granted") != ticket:
+        await system.write(f"{path}.granted", ticket)
+    return {"outcome": "done", "details": {"is_in_use": is_in_use}}
+
+
+def _path(system: System, group: str) -> str:
+    return journal.lock_path(system, f"group.{group}")
+
+
+def _content(history: str, ticket: str) -> bytes:
+    return f"{history} {ticket}".encode()
