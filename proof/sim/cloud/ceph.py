@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from xml.etree import ElementTree as ET
 
+from proof.sim.cloud import lvm
 from proof.sim.cloud.files import Content, Directory, File, FileSystem
 
 ROOT = "/ceph"
@@ -50,6 +51,8 @@ def images(files: FileSystem) -> Iterator[tuple[str, RbdImage]]:
 
 def open_source(files: FileSystem, source: ET.Element) -> File:
     """Open the ``<source>`` of a disk, as QEMU does."""
+    if path := source.get("dev"):
+        return lvm.open_device(files, path)
     for secret in source.iter("secret"):
         files.open(f"{SECRETS}/{secret.attrib['uuid']}")
     return files.open(path_of(source.get("file") or source.attrib["name"]))

@@ -7,7 +7,7 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
-from proof.sim.cloud import ceph
+from proof.sim.cloud import ceph, lvm
 from proof.sim.cloud.files import DiskImage, File, FileSystem
 
 
@@ -101,6 +101,12 @@ class Domain:
         chain = [ceph.open_source(self._files, source) for source in device.iter("source")]
         is_writable = chain and device.get("device", "disk") == "disk"
         return {target_of(device): chain[0]} if is_writable else {}
+
+    def opened(self) -> list[File]:
+        """Its disks, and the block devices of its CD-ROMs."""
+        sources = self.devices.iterfind("disk[@device='cdrom']/source[@dev]")
+        cds = (lvm.follow(self._files, it.attrib["dev"]) for it in sources)
+        return [*self.disks.values(), *cds]
 
     def write(self, number: int) -> None:
         """The guest writes to all its disks, and flushes them."""

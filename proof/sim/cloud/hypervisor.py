@@ -15,6 +15,7 @@ from oned.agent.system import Signal
 from proof.sim.cloud.ceph import RbdImage
 from proof.sim.cloud.domain import Domain, attribute, target_of
 from proof.sim.cloud.files import File, FileSystem
+from proof.sim.cloud.lvm import StandIn, Volume
 
 HOME = "/var/lib/one"
 DATASTORES = f"{HOME}/datastores"
@@ -32,6 +33,7 @@ class Health:
 
     copy_seconds: float = 0.25
     start_seconds: float = 0.15
+    lvm_seconds: float = 0.02
     shutdown_seconds: float = 0.3
     unplug_seconds: float = 0.0
     unplugs_are_ignored: bool = False
@@ -216,10 +218,11 @@ class Hypervisor:
             self.observer.runs(self, domain)
 
     def is_locked(self, file: object) -> bool:
-        """Whether QEMU on any host holds the file's image lock."""
+        """Whether QEMU on any host holds the file's image lock. A block device's is local."""
+        peers = [self] if isinstance(file, Volume | StandIn) else self.peers.values()
         return not isinstance(file, RbdImage) and any(
             file in (*domain.disks.values(), *(it.file for it in domain.mirrors.values()))
-            for peer in self.peers.values()
+            for peer in peers
             for domain in peer.domains.values()
             if domain.has_locks
         )

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 from oned.agent.facets.snapshots import Snapshots
 from oned.agent.system import Lock
+from proof.sim.cloud import lvm
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.facets.disk_files import without
 from proof.sim.cloud.files import DiskImage, Internal
@@ -20,6 +21,12 @@ class _Snapshots:
     host: Hypervisor
 
     async def resize_drive(self, uuid: str, device: str, size_mb: int, lock: Lock) -> None:
+        domain = self.host.domains.get(uuid)
+        if isinstance(file := domain and domain.disks.get(device), lvm.Volume | lvm.StandIn):
+            # QEMU cannot grow a block device. It only tells the guest.
+            await self._edit("blockresize", uuid, lambda it: it, lock, device)
+            lvm.show_to_guest(self.host.files, file, size_mb)
+            return
         await self._edit("blockresize", uuid, lambda it: replace(it, size_mb=size_mb), lock, device)
 
     async def freeze(self, uuid: str, lock: Lock) -> None:  # noqa: ARG002
