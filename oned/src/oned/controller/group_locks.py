@@ -13,8 +13,8 @@ from oned.controller.tasks import Tasks
 from oned.model.access.callers import ONEADMIN
 from oned.model.observed import Progress
 from oned.model.tables.orders import SSH, Target
-from oned.resources.datastores import group_locks
-from oned.resources.datastores.group_locks import LOCKS, Holder
+from oned.resources.reactions import group_locks
+from oned.resources.reactions.group_locks import LOCKS, Holder
 from oned.transactions.changes import Changes
 
 POLL_SECONDS = (0.05, 1.0)

@@ -18,7 +18,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH
 from oned.model.tables.table import Table
 from oned.resources.clusters import Cluster
-from oned.resources.datastores.model import Datastore
+from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import Host
 
