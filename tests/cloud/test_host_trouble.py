@@ -12,7 +12,8 @@ import pytest
 from lab.cloudlab import servers
 from lab.cloudlab.cloud import DATASTORES, NAME, RECOVER, Cloud, settle, state_of, vm_template
 from lab.hostlab import guests
-from lab.hostlab.lab import Host, Lab
+from lab.hostlab.lab import VIRSH, Host, Lab
+from lab.hostlab.processes import succeeds
 from oned.cli.client import Client, ClientError
 from oned.model.vm_states import State
 
@@ -38,11 +39,17 @@ open(0).read()
 
 # A FUSE mount that nobody serves blocks like a hard NFS mount without its server.
 HANGING_MOUNT = """
-mkdir -p "$0" && mknod /dev/fuse c 10 229 && exec 3<>/dev/fuse || exit
-mount -icn -t fuse -o fd=3,rootmode=40000,user_id=0,group_id=0,allow_other none "$0" || exit
+[ -e /dev/fuse ] || mknod /dev/fuse c 10 229
+mkdir -p "$0" && exec 3<>/dev/fuse || exit
+mount -icn -t "${1:-fuse}" -o fd=3,rootmode=40000,user_id=0,group_id=0,allow_other none "$0" || exit
 echo; read _
 exec 3>&-; umount -icl "$0"
 """
+
+# libvirt looks for its disk with the domain locked.
+STUCK_DOMAIN = """<domain type="qemu"><name>stuck</name><memory>16384</memory>
+<os><type>hvm</type></os>
+<devices><disk><source file="{}/disk"/><target dev="vda"/></disk></devices></domain>"""
 
 
 @pytest.fixture(scope="module")
@@ -134,6 +141,26 @@ def test_a_hanging_mount_affects_only_its_datastore(cloud: Cloud, host: Host) ->
         settle(lambda: agent in host.run("ps", "-eo", "pid=").split())
         settle(lambda: count(host, "serve") != 1)
     settle(is_warned)
+
+
+@pytest.mark.parametrize("kind", ["fuse.glusterfs", "fuse"], ids=["network", "other"])
+def test_a_domain_that_blocks_libvirt_affects_no_other(cloud: Cloud, host: Host, kind: str) -> None:
+    template, mount = vm_template(cloud.import_image("tiny", guests.tiny())), f"{DATASTORES}/778"
+    cloud.wait_for_boot(earlier := deploy(cloud, template))
+    host.run("tee", "stuck.xml", stdin=STUCK_DOMAIN.format(mount))
+    with running_on(host, "sh", "-c", HANGING_MOUNT, mount, kind):
+        host.run("sh", "-c", f"{shlex.join(VIRSH)} create stuck.xml >/dev/null 2>&1 &")
+        settle(lambda: succeeds(*host.ssh(), "timeout", "3", *VIRSH, "list"))
+        cloud.wait_for_boot(later := deploy(cloud, template))
+        cloud.call("vm.action", "reboot-hard", earlier)
+        cloud.wait_for_boot(earlier, 2)
+        host.virsh("suspend", f"one-{later}")
+        settle(lambda: "paused (user)" not in error_of(cloud, later))
+        cloud.call("vm.action", "poweroff", earlier)
+        cloud.wait_for_vm(earlier, State.POWEROFF)
+        assert cloud.info("host", 0).findtext("TEMPLATE/ERROR") is None
+    assert "UNKNOWN" not in cloud.call("vm.log", earlier) + cloud.call("vm.log", later)
+    settle(lambda: host.domains() != [f"one-{later}"])
 
 
 def test_a_retry_avoids_a_vnc_port_that_is_in_use(cloud: Cloud, host: Host) -> None:

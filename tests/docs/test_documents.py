@@ -39,7 +39,7 @@ ELSEWHERE |= {"arping", "cat", "curl", "echo", "install", "grep", "ip", "mkdir",
 ELSEWHERE |= {"dpkg", "journalctl", "openssl", "pytest", "python3", "ruff", "scp", "systemctl"}
 ELSEWHERE |= {"apt", "printf", "useradd", "ssh", "ssh-copy-id", "ssh-keyscan", "pip", "su"}
 ELSEWHERE |= {"ceph", "rbd", "ssh-keygen", "test", "tar", "cosign", "sha256sum", "ln"}
-ELSEWHERE |= {"ansible-inventory", "ansible-playbook", "cd", "terraform"}
+ELSEWHERE |= {"ansible-inventory", "ansible-playbook", "cd", "terraform", "exportfs", "mount"}
 """Programs of others: the end-to-end tests use them, this test does not know their options."""
 
 

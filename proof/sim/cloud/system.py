@@ -186,9 +186,9 @@ class SimSystem:
         await self.step("list domains", COMMAND_SECONDS)
         return found
 
-    async def halted_domains(self) -> dict[str, str]:
+    async def halted_domains(self, uuid: str = "") -> dict[str, str]:  # noqa: ARG002
         self.host.require_libvirt()
-        return {self.host.domains[uuid].name: state for uuid, state in self.host.halted.items()}
+        return {self.host.domains[it].name: state for it, state in self.host.halted.items()}
 
     async def resume_domain(self, uuid: str, state: str) -> None:  # noqa: ARG002
         await self.step("run virsh resume", COMMAND_SECONDS)

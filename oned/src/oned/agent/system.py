@@ -141,8 +141,11 @@ class System(Protocol):
     async def domains(self) -> dict[str, str]:
         """The UUIDs of the active domains, by name."""
 
-    async def halted_domains(self) -> dict[str, str]:
-        """The states of the active domains whose guests do not run, by name."""
+    async def halted_domains(self, uuid: str = "") -> dict[str, str]:
+        """The states of the active domains whose guests do not run, by name.
+
+        While a mount hangs, only that of the domain with this UUID is sure to be current.
+        """
 
     async def resume_domain(self, uuid: str, state: str) -> None:
         """Continue a domain that is halted in this state."""

@@ -38,6 +38,9 @@ class _Volumes:
             for source in domain.devices.iterfind("disk/backingStore/source")
         )
 
+    async def has_writer(self, path: str) -> bool:
+        return self.system.host.is_locked(self.system.host.files.find(path))
+
     async def is_mounted(self, directory: str) -> bool:
         host = self.system.host
         node = host.files.find(directory)

@@ -135,6 +135,47 @@ def test_a_hanging_mount_delays_only_its_datastore(bench):
     assert (waiting.result()["outcome"], bench.reports[-1]["warnings"]) == ("done", [])
 
 
+@pytest.mark.parametrize("action", ["shutdown", "reboot", "reset"])
+def test_a_guest_is_left_alone_while_its_datastore_hangs(bench, action):
+    bench.host.health.hanging_mount, events = f"{DATASTORES}/0", list(bench.host.events)
+    result = bench.order(bench.vm.order(action, 60), 70).result()
+    assert (result["outcome"], result["running"]) == ("unknown", True)
+    assert f"{DATASTORES}/0 does not answer" in result["message"]
+    assert bench.host.events == events
+    assert bench.order(bench.vm.order("destroy")).result()["running"] is False
+
+
+def test_a_boot_waits_for_the_datastore_of_a_backing_file(bench):
+    bench.order(bench.vm.order("destroy"))
+    mount = bench.host.health.hanging_mount = f"{DATASTORES}/100"
+    bench.host.files.put(f"{mount}/image", DiskImage())
+    order, base = bench.vm.boot(), f"<backingStore><source file='{mount}/image'/></backingStore>"
+    order["work"]["xml"] = order["work"]["xml"].replace("</disk>", f"{base}</disk>", 1)
+    booting = bench.order(order, 30)
+    assert bench.host.domains == {}
+    bench.host.health.hanging_mount = ""
+    bench.wait(10)
+    assert booting.result()["running"]
+
+
+@pytest.mark.parametrize("expires", [True, False])
+def test_a_takeover_waits_for_the_locks_of_the_fenced_host(bench, expires):
+    bench.host.files.put(f"{DATASTORES}/0/.shared", b"")
+    other = Hypervisor("other", bench.loop)
+    other.peers = bench.host.peers = {"node": bench.host, "other": other}
+    other.files.find(DATASTORES).change({"0": bench.host.files.find(f"{DATASTORES}/0")})
+    agent, lines = Agent(SimSystem(other), TOKEN), []
+    bench.start(agent.accept())
+    order = bench.vm.order("take-over", 3600, disks=None, port=0, former_epoch=1)
+    order["work"]["machine"].update(storage="shared", epoch=2)
+    taking = bench.start(agent.run(order, lines.append), 300)
+    assert (taking.done(), "lock on" in lines[-1]) == (False, True)
+    if expires:
+        bench.host.stop(bench.host.domains[bench.vm.name])
+    bench.wait(5 if expires else 40)
+    assert taking.result() == {"outcome": "done", "running": False}
+
+
 def test_domains_are_reported_even_if_all_datastores_hang(bench):
     bench.host.health.hanging_mount = DATASTORES
     bench.wait(70)

@@ -6,7 +6,7 @@ import pytest
 
 from oned.agent import network
 from oned.agent.agent import Agent
-from oned.agent.linux.volumes import has_mount, lock_warnings
+from oned.agent.linux.volumes import has_mount
 from oned.agent.network.backend import Backend
 from proof.orders import DATASTORES, Vm
 from proof.sim.cloud.hypervisor import Health, Hypervisor
@@ -40,23 +40,6 @@ async def outcome(system, order, history="zone", **machine):
 )
 def test_a_local_disk_is_not_taken_for_a_mount(mount, directory, expected):
     assert has_mount(f"/dev/a / ext4 rw 0 0\nb {mount} rw 0 0\n", directory, "/ds") == expected
-
-
-@pytest.mark.parametrize(
-    ("mount", "cause"),
-    [
-        ("/ds/1 nfs rw,vers=3,local_lock=none", "/ds/1 has unsafe locks: NFSv3"),
-        ("/ds nfs rw,vers=3", "/ds has unsafe locks: NFSv3"),
-        ("/ds/1 nfs rw,vers=3,nolock,local_lock=all", "with nolock"),
-        ("/ds/1 nfs4 rw,vers=4.2,local_lock=posix", "with local_lock=posix"),
-        ("/ds/1 nfs4 rw,vers=4.2,local_lock=none", ""),
-        ("/ds/1 cifs rw,vers=3", ""),
-        ("/ds/10 nfs rw,vers=3", ""),
-    ],
-)
-def test_mounts_with_unsafe_locks_are_named_once(mount, cause):
-    found = lock_warnings(f"/dev/a / ext4 rw 0 0\nb {mount} 0 0\n", ["/ds", "/ds/0", "/ds/1"])
-    assert [cause in it for it in found] == ([True] if cause else [])
 
 
 async def test_a_takeover_just_before_a_deletion_keeps_the_disks(host):

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from lxml import etree
 
-from oned.agent.linux.volumes import lock_warnings
+from oned.agent.formats import mount_table
 from oned.config.settings import HaSettings
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
@@ -148,12 +148,12 @@ def test_a_restart_waits_longer_for_the_locks_of_the_dead_host(zone, message, se
     assert (waited, zone.where()) == (seconds, ("BOOT_FAILURE", "b"))
 
 
-def test_the_cluster_names_hosts_with_unsafe_locks(zone):
-    (warning,) = lock_warnings("nas:/ds /ds nfs rw,vers=3 0 0", ["/ds"])
+def test_the_cluster_names_hosts_with_unsafe_mounts(zone):
+    (warning,) = mount_table.warnings("nas:/ds /ds nfs rw,vers=3 0 0", ["/ds"])
     with zone.known.draft() as draft:
         draft.edit(Host, B).template.set("WARNING", warning)
     shown = etree.fromstring(zone.call("cluster.ha", 0))
-    assert shown.xpath("HOST[UNSAFE_LOCKS='YES']/NAME/text()") == ["kvm-b"]
+    assert shown.xpath("HOST[UNSAFE_MOUNTS='YES']/NAME/text()") == ["kvm-b"]
 
 
 def test_the_secrets_of_the_device_are_decrypted_only_for_sending(zone):

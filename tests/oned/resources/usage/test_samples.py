@@ -70,9 +70,8 @@ def test_a_busy_domain_has_no_sample():
 
 async def test_a_slow_libvirt_delays_samples_but_no_report(monkeypatch):
     answers = asyncio.Queue()
-    monkeypatch.setattr(meter.libvirt, "query", lambda *_: answers.get())
     monkeypatch.setattr(meter, "_WAIT_SECONDS", 0)
-    host = meter.Meter()
+    host = meter.Meter(lambda *_: answers.get())
     assert not (await host.read())["domains"]
     for seconds in (1, 2):
         answers.put_nowait(DOMSTATS.format(seconds))

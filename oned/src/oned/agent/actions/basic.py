@@ -24,13 +24,18 @@ async def _remove(attempt: Attempt, work: Work) -> Result:
     return await storage.backend(work.get("volume")).remove_image(attempt, work)
 
 
+def _own_mounts(work: Work) -> list[str]:
+    """A guest whose datastore hangs cannot stop or restart, and libvirt would wait for it."""
+    return storage.mounts(work["machine"])
+
+
 ACTIONS = {
     "prepare": Action(machines.prepare, lambda it: storage.mounts(it["machine"], it["disks"])),
-    "boot": Action(machines.boot, lambda it: storage.mounts(it["machine"])),
-    "shutdown": Action(machines.shutdown),
+    "boot": Action(machines.boot, lambda it: storage.mounts_of_xml(it["machine"], it["xml"])),
+    "shutdown": Action(machines.shutdown, _own_mounts),
     "destroy": Action(machines.destroy),
-    "reboot": Action(machines.restart),
-    "reset": Action(machines.restart),
+    "reboot": Action(machines.restart, _own_mounts),
+    "reset": Action(machines.restart, _own_mounts),
     "inspect": Action(machines.inspect),
     "cleanup": Action(machines.cleanup),
     "save": Action(

@@ -178,9 +178,13 @@ def _text(device: ET.Element) -> str:
     return ET.tostring(device, encoding="unicode")
 
 
+def _mounts(work: Hotplug) -> list[str]:
+    return [] if work["nics"] else storage.mounts_of_xml(work["machine"], work["device"])
+
+
 ACTIONS = {
-    "plug": Action(plug, lambda work: [] if work["nics"] else storage.mounts(work["machine"])),
-    "unplug": Action(unplug),
+    "plug": Action(plug, _mounts),
+    "unplug": Action(unplug, _mounts),
     "find": Action(find),
     "context": Action(change_context, lambda work: storage.mounts(work["machine"])),
 }

@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+import re
+
 from oned.agent import storage
 from oned.agent.errors import Failed
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.volumes import VOLUMES
 from oned.agent.guests import machines
 from oned.agent.migration import target
-from oned.agent.protocol import Result
+from oned.agent.protocol import Machine, Result
 from oned.agent.protocol.migration import Adopt
 from oned.agent.protocol.placements import Handover, TakeOver
 from oned.agent.storage import directories
 from oned.agent.storage.files import internal_snapshots
+
+LOCKS_SECONDS = 330
+"""The longest wait for a dead host's locks. By default NFS keeps them for 90, CephFS for 300."""
+_POLL_SECONDS = 2
 
 
 async def take_over(attempt: Attempt, work: TakeOver) -> Result:
@@ -22,15 +29,32 @@ async def take_over(attempt: Attempt, work: TakeOver) -> Result:
         await attempt.system.remove(directories.scratch_path(attempt, machine["directory"], suffix))
     if (disks := work["disks"]) is not None:
         await machines.prepare(attempt, {"action": "prepare", "machine": machine, "disks": disks})
-    if (volumes := storage.volumes(attempt, machine)) and not await machines.is_running(
-        attempt.system, machine
-    ):
-        for volume in volumes:
-            await volume.evict()
+    is_running = await machines.is_running(attempt.system, machine)
+    for volume in () if is_running else storage.volumes(attempt, machine):
+        await volume.evict()
     adoption = Adopt(
         action="adopt", machine=machine, former_directory=machine["directory"], port=work["port"]
     )
-    return await target.adopt(attempt, adoption)
+    result = await target.adopt(attempt, adoption)
+    if not is_running:
+        await _wait_for_locks(attempt, machine)
+    return result
+
+
+async def _wait_for_locks(attempt: Attempt, machine: Machine) -> None:
+    """Whatever step comes next would fail on a disk that the fenced host still has locked."""
+    system, directory = attempt.system, machine["directory"]
+    for name in await system.names(directory):
+        if not re.fullmatch(r"disk\.\d+", name):
+            continue
+        path = await system.real_path(f"{directory}/{name}")
+        while await system.facet(VOLUMES).has_writer(path):
+            if attempt.noted("deadline") is None:
+                await attempt.note("deadline", system.now() + LOCKS_SECONDS)
+            if system.now() >= attempt.noted("deadline"):
+                return
+            await attempt.say(f"Waiting for the fenced host's lock on {path} to expire")
+            await attempt.pause(_POLL_SECONDS)
 
 
 async def activate(attempt: Attempt, work: Handover) -> Result:

@@ -180,6 +180,6 @@ class _Capture:
             with suppress(Failed):
                 await self._system.facet(SNAPSHOTS).thaw(self._uuid, self._attempt.lock)
         elif self._work["freeze"] == "SUSPEND":
-            states = await self._system.halted_domains()
+            states = await self._system.halted_domains(self._uuid)
             if states.get(self._work["machine"]["domain"]) == _PAUSED:
                 await self._system.resume_domain(self._uuid, _PAUSED)

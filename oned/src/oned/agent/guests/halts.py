@@ -28,7 +28,7 @@ def describe(state: str) -> str:
 
 
 async def state_of(attempt: Attempt, machine: Machine) -> str | None:
-    return (await attempt.system.halted_domains()).get(machine["domain"])
+    return (await attempt.system.halted_domains(machine["uuid"])).get(machine["domain"])
 
 
 async def wake(attempt: Attempt, machine: Machine) -> None:

@@ -10,7 +10,10 @@ import time
 from importlib import import_module
 from typing import TypeVar, cast
 
+from oned.agent.execution.mounts import Mounts
 from oned.agent.linux import disks, files, libvirt, probes
+from oned.agent.linux.domains import Domains
+from oned.agent.linux.meter import Meter
 from oned.agent.system import Facet
 
 T = TypeVar("T")
@@ -19,7 +22,9 @@ T = TypeVar("T")
 class Linux:
     def __init__(self, home: str | None = None) -> None:
         self.home = home or os.path.expanduser("~")
-        self.describe = probes.Probes().describe
+        domains = Domains(Mounts(self))
+        self.domains, self.halted_domains = domains.active, domains.halted
+        self.describe = probes.Probes(Meter(domains.statistics)).describe
         self.write = files.Reserve(f"{self.home}/.journal-reserve").write
 
     def facet(self, facet: Facet[T]) -> T:
@@ -45,8 +50,6 @@ class Linux:
     examine = staticmethod(disks.examine)
     fetch = staticmethod(disks.fetch)
 
-    domains = staticmethod(libvirt.domains)
-    halted_domains = staticmethod(libvirt.halted_domains)
     resume_domain = staticmethod(libvirt.resume_domain)
     domains_version = staticmethod(libvirt.domains_version)
     start_domain = staticmethod(libvirt.start_domain)

@@ -59,6 +59,7 @@ def facet() -> DiskFiles:
 
 
 async def image_info(path: str, disk_format: str) -> Any:
+    await files.refresh(path)
     options = ("--output=json", "--force-share", "-f", disk_format)
     return json.loads(await programs.run("qemu-img", "info", *options, path))
 

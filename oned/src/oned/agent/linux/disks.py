@@ -34,6 +34,7 @@ _DOWNLOAD = (
 
 async def copy(source: Location, target: Location, lock: Lock) -> None:
     if not (await remote.is_remote(source["host"]) or await remote.is_remote(target["host"])):
+        await files.refresh(source["path"])
         options = ("--reflink=auto", "--sparse=always", "--no-preserve=mode", "-T", "--")
         await programs.run("cp", *options, source["path"], target["path"], lock=lock)
         return

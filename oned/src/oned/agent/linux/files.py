@@ -1,4 +1,9 @@
-"""Files here and on storage hosts. Threads do the work: a slow disk must not silence the agent."""
+"""Files here and on storage hosts. Threads do the work: a slow disk must not silence the agent.
+
+NFS remembers for up to a minute which names a directory has or lacks, and asks its server again
+only when the directory is opened. Each call here does that first, so it sees the work of other
+hosts, and so do the programs that follow it.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +12,8 @@ import errno
 import fcntl
 import os
 import shutil
+import stat
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -21,16 +28,26 @@ from oned.agent.protocol.disks import MB
 _MISSING = (FileNotFoundError, NotADirectoryError)
 _THREADS = ThreadPoolExecutor(512)
 """Started on demand. A mount that hangs keeps those that were using it."""
+_CLOSE_POLLS_MAX, _CLOSE_POLL_SECONDS = 50, 0.2
+"""How long a deletion waits for a program on this host to close its files."""
 
 T = TypeVar("T")
 
 
 async def in_thread(function: Callable[..., T], path: str, *arguments: Any) -> T:
+    def call() -> T:
+        _refresh(os.path.dirname(path))
+        return function(path, *arguments)
+
     try:
-        loop = asyncio.get_running_loop()
-        return await loop.run_in_executor(_THREADS, function, path, *arguments)
+        return await asyncio.get_running_loop().run_in_executor(_THREADS, call)
     except OSError as error:
         raise _failure(path, error) from error
+
+
+async def refresh(path: str) -> None:
+    """Call this before a program opens a file that another host may have created or replaced."""
+    await in_thread(str, path)
 
 
 class Reserve:
@@ -124,12 +141,25 @@ async def real_user_path(path: str) -> str:
 
 
 async def space(directory: str) -> Space:
+    """Also refreshes the directory, for the order that begins with this call."""
+    await in_thread(_refresh, directory)
     return await in_thread(_space, directory)
 
 
 def nearest_existing(path: str) -> str:
-    path = os.path.abspath(path)
-    return path if os.path.exists(path) else nearest_existing(os.path.dirname(path))
+    """A stale or failing mount raises: the disk that it is mounted on must not count instead."""
+    with suppress(*_MISSING, PermissionError):
+        os.stat(path := os.path.abspath(path))
+        return path
+    return nearest_existing(os.path.dirname(path))
+
+
+def _refresh(directory: str) -> None:
+    """Open each directory on the way to this one, from the top."""
+    if (parent := os.path.dirname(directory)) != directory:
+        _refresh(parent)
+        with suppress(OSError):
+            os.close(os.open(directory, os.O_RDONLY | os.O_DIRECTORY))
 
 
 def _failure(path: str, error: OSError) -> Failed:
@@ -137,6 +167,8 @@ def _failure(path: str, error: OSError) -> Failed:
     advice = {
         errno.ENOSPC: f". To see what uses it, run on the host: du -xh -d2 {directory}",
         errno.EACCES: f". It must belong to oneadmin; to check, run on the host: namei -l {path}",
+        errno.EBUSY: ". A program has files open there. To find it, run on the host: lslocks",
+        errno.ESTALE: ". If this lasts, the export has changed: unmount it, and mount it again",
     }
     return Failed(f"{path}: {error.strerror}{advice.get(error.errno or 0, '')}")
 
@@ -174,8 +206,10 @@ def _make_directory(path: str) -> None:
     path = os.path.abspath(path)
     if not os.path.isdir(path):
         _make_directory(os.path.dirname(path))
-        # Others may pass through, for a QEMU that runs under its own user. Files are private.
+        # Others may pass through: libvirt is one of them with root_squash. Files are private.
         os.makedirs(path, 0o711, exist_ok=True)
+        if not (mode := os.stat(path).st_mode) & stat.S_IXOTH:  # The umask has removed it.
+            os.chmod(path, mode | stat.S_IXGRP | stat.S_IXOTH)  # noqa: S103
         _sync(os.path.dirname(path))
 
 
@@ -192,7 +226,21 @@ def _remove(path: str) -> None:
         with suppress(*_MISSING):
             os.unlink(path)
     except IsADirectoryError:
-        shutil.rmtree(path)
+        _remove_tree(path)
+
+
+def _remove_tree(path: str) -> None:
+    """NFS keeps a deleted file under a name like .nfs0001 until this host has closed it."""
+    for _ in range(_CLOSE_POLLS_MAX):
+        try:
+            shutil.rmtree(path)
+        except OSError as error:
+            if error.errno not in (errno.EBUSY, errno.ENOTEMPTY, errno.ENOENT):
+                raise
+        if not _exists(path):
+            return
+        time.sleep(_CLOSE_POLL_SECONDS)
+    shutil.rmtree(path)
 
 
 def _space(directory: str) -> Space:

@@ -12,11 +12,14 @@ from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import programs
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR, Lock, Signal
 
-_STATUS_FILES = "/run/libvirt/qemu"
+STATUS_FILES = "/run/libvirt/qemu"
 _ANSWER_SECONDS = 10
 _DISCONNECTED = re.compile(
     "failed to connect to the hypervisor|Disconnected from|End of file while reading data"
     "|Cannot (recv|write) data|client socket is closed"
+)
+_UNREACHABLE = re.compile(
+    r"(?:Cannot access \w+ file|Unable to access) '?(/[^':]+).*: Permission denied"
 )
 _RESUME_SECONDS = 4
 """A report waits for this, and must not be late."""
@@ -36,14 +39,11 @@ _PAUSED_BY = {
 _STATE = re.compile(r"Domain: '(.*)'\s+state\.state=(\d+)\s+state\.reason=(\d+)")
 
 
-async def domains() -> dict[str, str]:
-    lines = (await query("list", "--uuid", "--name")).splitlines()
+async def domains(*, is_patient: bool = False) -> dict[str, str]:
+    """This blocks while libvirt has any domain locked: see ``linux.domains``."""
+    lines = (await query("list", "--uuid", "--name", is_patient=is_patient)).splitlines()
     pairs = (line.strip().partition(" ") for line in lines)
     return {name.strip(): uuid for uuid, _, name in pairs if uuid}
-
-
-async def halted_domains() -> dict[str, str]:
-    return parse_halted(await query("domstats", "--state", "--nowait", "--list-active"))
 
 
 def parse_halted(domstats: str) -> dict[str, str]:
@@ -75,7 +75,7 @@ def daemon_unit(root: str = "") -> str:
 async def domains_version() -> int | None:
     """Each active domain has files in one directory, whose time anybody may read."""
     try:
-        return os.stat(_STATUS_FILES).st_mtime_ns
+        return os.stat(STATUS_FILES).st_mtime_ns
     except OSError:
         return None
 
@@ -103,9 +103,9 @@ async def signal_domain(uuid: str, signal: Signal, lock: Lock) -> None:
         await change(signal, "--domain", uuid, lock=lock, seconds=seconds)
 
 
-async def query(*arguments: str) -> str:
+async def query(*arguments: str, is_patient: bool = False) -> str:
     try:
-        return await virsh(*arguments, seconds=_ANSWER_SECONDS)
+        return await virsh(*arguments, seconds=None if is_patient else _ANSWER_SECONDS)
     except (programs.ProgramFailed, Unavailable) as error:
         raise _unavailable(error) from error
     except Failed as error:  # virsh is missing, which says nothing about domains.
@@ -120,6 +120,11 @@ async def change(*arguments: str, **options: Any) -> str:
             raise _unavailable(error) from error
         # After a syntax error, libvirt quotes the line of the XML, with any password in it.
         reason = re.sub(r"(\(domain_definition\):\d+).*", r"invalid XML in \1", _reason(error))
+        if closed := _UNREACHABLE.search(reason):
+            reason += (
+                ". On NFS with root_squash, each directory above that file needs the permission x"
+                f" for others. To check, run on the host: namei -l {closed[1]}"
+            )
         raise Failed(f"virsh {arguments[0]}: {reason}") from error
 
 

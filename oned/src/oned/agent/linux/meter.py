@@ -6,9 +6,9 @@ import asyncio
 import os
 import re
 import time
+from collections.abc import Awaitable, Callable
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.linux import libvirt
 from oned.agent.protocol.usage import DomainUsage, Usage
 
 _WAIT_SECONDS = 1
@@ -25,13 +25,14 @@ _Reading = tuple[float, dict[str, DomainUsage]]
 class Meter:
     """Asks libvirt in the background, so that a hanging guest cannot make a report late."""
 
-    def __init__(self) -> None:
+    def __init__(self, domstats: Callable[..., Awaitable[str]]) -> None:
+        self._domstats = domstats
         self._reading: asyncio.Task[_Reading] | None = None
 
     async def read(self) -> Usage:
         """Return the counters. If libvirt is slow, the next call returns those of the domains."""
         late = self._collect()
-        self._reading = self._reading or asyncio.create_task(_read_domains())
+        self._reading = self._reading or asyncio.create_task(self._read_domains())
         await asyncio.wait([self._reading], timeout=_WAIT_SECONDS)
         measured, domains = self._collect() or late or (time.monotonic(), {})
         received, sent = _traffic()
@@ -49,13 +50,12 @@ class Meter:
         finished, self._reading = self._reading, None
         return finished.result()
 
-
-async def _read_domains() -> _Reading:
-    try:
-        text = await libvirt.query("domstats", "--nowait", "--list-running", *_GROUPS)
-    except (Failed, Unavailable):  # The report's problems say why.
-        text = ""
-    return time.monotonic(), parse(text)
+    async def _read_domains(self) -> _Reading:
+        try:
+            text = await self._domstats("--list-running", *_GROUPS)
+        except (Failed, Unavailable):  # The report's problems say why.
+            text = ""
+        return time.monotonic(), parse(text)
 
 
 def parse(domstats: str) -> dict[str, DomainUsage]:

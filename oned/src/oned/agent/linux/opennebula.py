@@ -47,6 +47,8 @@ class _Leftovers:
         pack = ("tar", "-cSf", "-", "-b", "256", "-C", source["path"], "--", *names)
         unpack = ("tar", "-xf", "-", "-b", "256", "--no-same-owner", "-C", target)
         await disks.pipe(source["host"], pack, "", unpack, lock)
+        # With root_squash, libvirt reaches the files only as one of the others.
+        await programs.run("find", target, "-type", "d", "-exec", "chmod", "go+x", "{}", "+")
         await programs.run("sync", "--file-system", "--", target)
 
     async def remove_rules(self, tap: str, lock: Lock) -> None:

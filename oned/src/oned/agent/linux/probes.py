@@ -9,6 +9,7 @@ from contextlib import suppress
 from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.formats import mount_table
 from oned.agent.linux import (
     bridges,
     files,
@@ -31,12 +32,12 @@ _LOW_MB = 1024
 class Probes:
     """Remembers the costly checks once they pass, and the CPU times of the last report."""
 
-    def __init__(self) -> None:
+    def __init__(self, meter: Meter) -> None:
         self._domain_types: set[str] = set()
         self._machine_types: dict[str, str] = {}
         self._can_create_bridges = False
         self._ticks = (0, 0)
-        self._meter = Meter()
+        self._meter = meter
 
     async def describe(self, hypervisor: str) -> Report:
         memory, cpu, machine = _fields("/proc/meminfo"), _fields("/proc/cpuinfo"), os.uname()
@@ -145,7 +146,7 @@ def _check_datastores(directory: str, storage: Storage) -> None:
                 f" To see what uses the space, run on the host: du -xh -d2 {directory}"
             )
             break
-    storage.warnings.extend(volumes.lock_warnings(volumes.mount_table(), _places(directory)))
+    storage.warnings.extend(mount_table.warnings(volumes.read_mount_table(), _places(directory)))
 
 
 def _places(datastores: str) -> list[str]:

@@ -38,8 +38,8 @@ CONTEXT_FILE = "file."
 SNAPSHOTS_SUFFIX = ".snap"
 """Added to the name of a disk or image file, it names the directory of its snapshots."""
 
-UNSAFE_LOCKS = "has unsafe locks"
-"""In a host's warning about a mount on which VMs cannot safely restart."""
+UNSAFE_MOUNT = "is mounted unsafely"
+"""In a host's warning about a mount whose options put the disks of VMs at risk."""
 
 STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""

@@ -8,10 +8,12 @@ See docs/development/storage-backends.md.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from functools import cache
 from importlib import import_module
 from pkgutil import iter_modules
 from posixpath import dirname
+from xml.etree import ElementTree as ET
 
 from oned.agent.errors import AgentError
 from oned.agent.execution.attempt import Attempt
@@ -67,6 +69,15 @@ def is_file(disk: Disk) -> bool:
 def mounts(machine: Machine, volumes: Iterable[Disk] = ()) -> list[str]:
     """The directories on this host of a VM's system datastore, and of these volumes' images."""
     return [dirname(machine["directory"]), *disks.mounts(it["source"] for it in volumes)]
+
+
+def mounts_of_xml(machine: Machine, xml: str) -> list[str]:
+    """The same for the XML of a domain or device. libvirt would block on one that hangs."""
+    found = set()
+    with suppress(ET.ParseError):  # libvirt explains that.
+        sources = ET.fromstring(xml).iterfind(".//source[@file]")  # noqa: S314
+        found = {dirname(it.attrib["file"]) for it in sources}
+    return [*mounts(machine), *sorted(found - {machine["directory"]})]
 
 
 async def prepare_arrival(attempt: Attempt, machine: Machine) -> None:

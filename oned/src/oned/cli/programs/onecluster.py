@@ -69,8 +69,8 @@ def _without_agent(summary: _Element) -> str | None:
     return ", ".join(it.findtext("NAME", "") for it in hosts) or None
 
 
-def _with_unsafe_locks(summary: _Element) -> str | None:
-    hosts = (it for it in summary.itersiblings() if it.findtext("UNSAFE_LOCKS") == "YES")
+def _with_unsafe_mounts(summary: _Element) -> str | None:
+    hosts = (it for it in summary.itersiblings() if it.findtext("UNSAFE_MOUNTS") == "YES")
     return ", ".join(it.findtext("NAME", "") for it in hosts) or None
 
 
@@ -113,7 +113,7 @@ PROGRAM = Program(
                 ("CAN LOSE ANY HOST", text("CAN_LOSE_A_HOST")),
                 ("VMS WITHOUT ROOM", _without_room),
                 ("NO FENCE AGENT", _without_agent),
-                ("UNSAFE NFS LOCKS", _with_unsafe_locks),
+                ("UNSAFE NFS MOUNTS", _with_unsafe_mounts),
             ),
             18,
             method="one.cluster.ha",

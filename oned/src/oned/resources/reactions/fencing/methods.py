@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.agent.protocol import UNSAFE_LOCKS
+from oned.agent.protocol import UNSAFE_MOUNT
 from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.model.calls.call import Call
@@ -78,7 +78,7 @@ def _availability(call: Call, oid: int) -> str:
                 "VMS": len(host.vms),
                 "WITHOUT_ROOM": left[host.oid],
                 **{name: host.template.get(name) for name in ("FENCE_AGENT", "FENCE_STATE")},
-                "UNSAFE_LOCKS": BOOLEAN.format(UNSAFE_LOCKS in host.template.get("WARNING")),
+                "UNSAFE_MOUNTS": BOOLEAN.format(UNSAFE_MOUNT in host.template.get("WARNING")),
             },
         )
         for host in hosts
