@@ -25,6 +25,7 @@ class Mirror:
     path: str
     file: File
     is_in_sync: bool = False
+    is_granted: bool = True
 
 
 @dataclass(slots=True)

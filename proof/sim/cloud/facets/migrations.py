@@ -10,6 +10,7 @@ from posixpath import dirname
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
+from oned.agent.linux.apparmor import reopens_mirror
 from oned.agent.protocol import Location
 from oned.agent.protocol.disks import MB
 from oned.agent.system import Lock
@@ -94,7 +95,7 @@ class _Migrations:
             drive = Drive(attribute(disk, "source", "file"))
             if mirror := domain.mirrors.get(target_of(disk)):
                 drive = Drive(drive.path, Progress(MB, MB, 2 * MB), mirror.is_in_sync)
-            found[target_of(disk)] = drive
+            found[target_of(disk)] = drive._replace(ends_first=reopens_mirror(disk))
         return found
 
     async def start_mirror(
@@ -134,7 +135,11 @@ class _Migrations:
             mirror = domain.mirrors.get(device)
             if mirror is None or (pivot and not mirror.is_in_sync):
                 raise Failed(f"disk '{device}' has no block job that is ready")
+            # As under AppArmor.
+            assert mirror.is_granted or not reopens_mirror(domain.device(device))
             del domain.mirrors[device]
+            for other in domain.mirrors.values():
+                other.is_granted = False
             if pivot:
                 disk = domain.device(device)
                 next(disk.iter("source")).set("file", mirror.path)
@@ -142,6 +147,9 @@ class _Migrations:
             self.host.run_guest(domain)
 
         await self.system.virsh("blockjob", COMMAND_SECONDS, end, lock)
+
+    async def renew_access(self, uuid: str, lock: Lock) -> None:
+        await self.system.virsh("blockcopy", COMMAND_SECONDS, lambda: self.host.domain(uuid), lock)
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:  # noqa: ARG002
         def edit() -> None:

@@ -14,7 +14,7 @@ from proof.sim.cloud.system import COMMAND_SECONDS, SimSystem
 class _Tpms:
     system: SimSystem
 
-    async def start(self, socket: str, directory: str) -> None:
+    async def start(self, socket: str, directory: str, domain: str) -> None:  # noqa: ARG002
         await self.system.step("start swtpm", COMMAND_SECONDS)
         host, uuid, path = self.system.host, basename(socket), f"{directory}/{TPM_STATE}"
         host.tpms.add(uuid)

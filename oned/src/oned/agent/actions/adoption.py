@@ -135,6 +135,8 @@ async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found:
             raise Failed(f"{path} is missing. Check that its datastore is mounted")
         if disk.get("kind") == "link":
             await links.renew(attempt, machine, disk)
+    if uuid and own:
+        await system.facet(MIGRATIONS).renew_access(uuid, attempt.lock)
 
 
 async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> str:

@@ -42,11 +42,15 @@ class Progress(NamedTuple):
 
 
 class Drive(NamedTuple):
-    """The file behind a running domain's disk, and the state of its mirror if it has one."""
+    """The file behind a running domain's disk, and the state of its mirror if it has one.
+
+    With ``ends_first``, QEMU loses its access to this disk's mirror when another mirror ends.
+    """
 
     path: str
     mirror: Progress | None = None
     is_in_sync: bool = False
+    ends_first: bool = False
 
 
 class Peer(Protocol):
@@ -94,6 +98,9 @@ class Migrations(Protocol):
 
     async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:
         """Drop a mirror, or with ``pivot`` use only the mirror from now on."""
+
+    async def renew_access(self, uuid: str, lock: Lock) -> None:
+        """Let a confined domain open its disks again, after their paths have changed."""
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
         """Replace the ``former`` directory in a checkpoint by its own, and set a port unless 0."""

@@ -19,7 +19,8 @@ async def start(attempt: Attempt, machine: Machine) -> None:
     """Call before a domain is started, restored or received. It replaces an unused emulator."""
     if await _is_unused(attempt, machine):
         await attempt.check()
-        await attempt.system.facet(TPMS).start(tpm_socket(machine), machine["directory"])
+        emulators = attempt.system.facet(TPMS)
+        await emulators.start(tpm_socket(machine), machine["directory"], machine["domain"])
 
 
 async def stop(attempt: Attempt, machine: Machine) -> None:

@@ -6,7 +6,7 @@ import asyncio
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.checkpoints import Checkpoints
-from oned.agent.linux import files, libvirt, migrations
+from oned.agent.linux import apparmor, files, libvirt, migrations
 from oned.agent.system import Lock
 
 _COMPLETE = b"LibvirtQemudSave"
@@ -25,9 +25,10 @@ class _Checkpoints:
 
     async def restore(self, path: str, lock: Lock) -> None:
         await migrations.drop_missing_emulator(path)
-        command, xml = ["restore", "--paused", path], await definition(path)
-        if migrations.names_layers(xml):
-            command, xml = [*command, "--xml=/proc/self/fd/0"], migrations.relocated(xml, {}, 0)
+        command, saved = ["restore", "--paused", path], await definition(path)
+        xml = migrations.relocated(saved, {}, 0) if migrations.names_layers(saved) else saved
+        if (xml := xml and await apparmor.name_backing_files(xml)) != saved:
+            command.append("--xml=/proc/self/fd/0")
         await libvirt.change(*command, text=xml, lock=lock, outlives_agent=True)
 
     async def set_clock(self, uuid: str) -> None:

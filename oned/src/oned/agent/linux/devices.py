@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from typing import Any
+from xml.etree import ElementTree as ET
 
 from oned.agent.facets.devices import Devices
-from oned.agent.linux import libvirt
+from oned.agent.linux import apparmor, libvirt
 from oned.agent.system import Lock
 
 _ANSWER_SECONDS = 45
@@ -17,6 +18,8 @@ class _Devices:
         return await libvirt.query("dumpxml", "--domain", uuid)
 
     async def attach(self, uuid: str, xml: str, lock: Lock) -> None:
+        if xml.startswith("<interface"):
+            xml = apparmor.fit_nic(ET.fromstring(await self.domain_xml(uuid)), xml)  # noqa: S314
         await _change("attach-device", uuid, text=xml, lock=lock, outlives_agent=True)
 
     async def detach(self, uuid: str, xml: str, lock: Lock) -> None:

@@ -15,7 +15,7 @@ from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
-from oned.agent.linux import files, libvirt, programs, remote
+from oned.agent.linux import apparmor, files, libvirt, programs, remote
 from oned.agent.protocol import Location, layer_names
 from oned.agent.system import Lock
 
@@ -142,8 +142,8 @@ class _Migrations:
         await programs.run("qemu-img", "create", "-f", disk_format, path, str(size), lock=lock)
 
     async def drives(self, uuid: str) -> dict[str, Drive]:
-        found = {}
-        for device, disk in (await _disks(uuid)).items():
+        found, domain = {}, await _domain(uuid)
+        for device, disk in _disks(domain).items():
             mirror, source = disk.find("mirror"), disk.find("source")
             drive = Drive("" if source is None else source.get("file", ""))
             if mirror is not None:
@@ -151,14 +151,15 @@ class _Migrations:
                 done, total = job.get("cur", 0), job.get("end", 0)
                 is_in_sync = mirror.get("ready") == "yes" and done == total
                 drive = Drive(drive.path, Progress(done, total - done, total), is_in_sync)
-            found[device] = drive
+            ends_first = apparmor.is_confined(domain) and apparmor.reopens_mirror(disk)
+            found[device] = drive._replace(ends_first=ends_first)
         return found
 
     async def start_mirror(
         self, uuid: str, device: str, path: str, disk_format: str, lock: Lock
     ) -> None:
         options = [f"--format={disk_format}", "--reuse-external", "--synchronous-writes"]
-        if (await _disks(uuid))[device].find("backingStore/source") is not None:
+        if _disks(await _domain(uuid))[device].find("backingStore/source") is not None:
             options.append("--shallow")
         await libvirt.change(
             "blockcopy", uuid, device, path, *options, lock=lock, outlives_agent=True
@@ -167,6 +168,9 @@ class _Migrations:
     async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:
         ending = "--pivot" if pivot else "--abort"
         await libvirt.change("blockjob", uuid, device, ending, lock=lock, outlives_agent=True)
+
+    async def renew_access(self, uuid: str, lock: Lock) -> None:
+        await apparmor.renew_profile(await _domain(uuid), lock)
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
         await drop_missing_emulator(path)
@@ -248,8 +252,12 @@ async def _close_disk_connections(uuid: str) -> None:
         await monitor("yank", instances=copies)
 
 
-async def _disks(uuid: str) -> dict[str, ET.Element]:
-    found = ET.fromstring(await _ask("dumpxml", uuid)).iterfind("devices/disk")  # noqa: S314
+async def _domain(uuid: str) -> ET.Element:
+    return ET.fromstring(await _ask("dumpxml", uuid))  # noqa: S314
+
+
+def _disks(domain: ET.Element) -> dict[str, ET.Element]:
+    found = domain.iterfind("devices/disk")
     return {target.attrib["dev"]: disk for disk in found for target in disk.iterfind("target")}
 
 

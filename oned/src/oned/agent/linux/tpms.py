@@ -9,7 +9,7 @@ from contextlib import suppress
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.tpms import Tpms
-from oned.agent.linux import files, programs
+from oned.agent.linux import apparmor, files, programs
 from oned.agent.system import Lock
 
 _CMD_SHUTDOWN = (3).to_bytes(4, "big")
@@ -19,9 +19,10 @@ _NO_LATE_WRITE = "disable-auto-shutdown"
 
 
 class _Tpms:
-    async def start(self, socket: str, directory: str) -> None:
+    async def start(self, socket: str, directory: str, domain: str) -> None:
+        real = apparmor.granted_socket(domain) or socket
         options = ["--tpm2", "--daemon", "--terminate", f"--tpmstate=dir={directory},mode=0600"]
-        options.append(f"--ctrl=type=unixio,path={socket},mode=0600")
+        options.append(f"--ctrl=type=unixio,path={real},mode=0600")
         if _NO_LATE_WRITE in await programs.run("swtpm", "socket", "--print-capabilities"):
             options.append(f"--flags={_NO_LATE_WRITE}")
         await files.make_directory(os.path.dirname(socket))
@@ -32,6 +33,10 @@ class _Tpms:
             await files.remove(f"{directory}/.lock")
             # Left by an interrupted migration, it would carry old PCRs into the next boot.
             await files.remove(f"{directory}/tpm2-00.volatilestate")
+            await files.in_thread(_unlink, socket)
+            if real != socket:
+                await files.make_directory(os.path.dirname(real))
+                await files.in_thread(lambda path: os.symlink(real, path), socket)
             await programs.run("swtpm", "socket", *options, lock=lock, outlives_agent=True)
         except programs.ProgramFailed as error:
             raise Failed(f"The TPM did not start: {error}") from error
@@ -41,7 +46,7 @@ class _Tpms:
     async def stop(self, socket: str) -> None:
         if await files.exists(_lock_path(socket)):
             (await _take_over(socket)).release()
-            await files.remove(socket)
+            await files.in_thread(_unlink, socket)
             await files.remove(_lock_path(socket))
 
 
@@ -51,6 +56,17 @@ def facet() -> Tpms:
 
 def _lock_path(socket: str) -> str:
     return f"{socket}.lock"
+
+
+def _unlink(socket: str) -> None:
+    """Remove a socket, or a link to one with that socket and its directory."""
+    if os.path.islink(socket):
+        with suppress(FileNotFoundError):
+            os.unlink(os.readlink(socket))
+        with suppress(OSError):
+            os.rmdir(os.path.dirname(os.readlink(socket)))
+    with suppress(FileNotFoundError):
+        os.unlink(socket)
 
 
 async def _take_over(socket: str) -> Lock:

@@ -2,6 +2,9 @@
 
 All disks are mirrored first, which can be undone. After the handover they switch one by one, each
 with a record of its own, and the move can only be completed.
+
+Under AppArmor, only one of the mirrors that must end first can wait for the handover. The others
+are copied once before it, which shows that they fit, and again when it is their turn.
 """
 
 from __future__ import annotations
@@ -28,19 +31,37 @@ class DiskMove:
 
     async def run(self) -> None:
         await self._handover.begin()
-        await self._mirror(list(self._work["mirrors"]))
+        together, single = await self._order()
+        for device in single:
+            await self._mirror([device])
+            await self._drop(device)
+        await self._mirror(together)
         await self._handover.commit()
 
     async def settle(self) -> bool:
         """Complete the move or undo it, and return whether the VM has moved."""
         attempt, has_moved = self._attempt, await self._handover.is_committed()
-        for device in self._work["mirrors"]:
-            if await machines.is_running(attempt.system, self._work["machine"]):
+        together, single = await self._order()
+        for device in (*together, *single):
+            if await self._is_running():
                 await (self._switch(device) if has_moved else self._drop(device))
             elif has_moved and not await Handover(attempt, self._work, device).is_committed():
                 target = disks.local(self._path(device))
                 await disks.publish(attempt, target, partial(self._copy, device))
+        if has_moved and await self._is_running():
+            await self._libvirt.renew_access(self._uuid, attempt.lock)
         return has_moved
+
+    async def _order(self) -> tuple[list[str], list[str]]:
+        """Return the disks that are mirrored together, in the order to end that, and the rest."""
+        mirrors = self._work["mirrors"]
+        drives = await self._libvirt.drives(self._uuid) if await self._is_running() else {}
+        first = [it for it in mirrors if it in drives and drives[it].ends_first]
+        first.sort(key=lambda it: -mirrors[it]["size_mb"])
+        return first[:1] + [it for it in mirrors if it not in first], first[1:]
+
+    async def _is_running(self) -> bool:
+        return await machines.is_running(self._attempt.system, self._work["machine"])
 
     async def _mirror(self, devices: list[str]) -> None:
         for device, drive in zip(devices, await self._drives(devices)):

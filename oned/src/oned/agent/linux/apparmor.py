@@ -1,0 +1,99 @@
+"""Keeps QEMU within the AppArmor profile that libvirt writes for each domain, with no further rule.
+
+libvirt's virt-aa-helper grants the real paths of the files in the domain's XML. It appends the
+target of a block job, and writes the profile anew from the XML when such a job ends.
+"""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from contextlib import suppress
+from xml.etree import ElementTree as ET
+
+from oned.agent.errors import Failed
+from oned.agent.linux import disk_files, libvirt
+from oned.agent.system import Lock
+
+_LIBVIRT_STATE = "/var/lib/libvirt/qemu"
+"""libvirt gives this directory to QEMU's user."""
+_CHAIN_MAX = 200
+"""libvirt's own limit."""
+
+
+def is_confined(domain: ET.Element) -> bool:
+    return domain.find("seclabel[@model='apparmor']") is not None
+
+
+def granted_socket(name: str) -> str:
+    """Return a path for a socket that only the domain with this name may use; empty if none.
+
+    The profile omits the socket of an external TPM. It has this one, which libvirt no longer uses.
+    """
+    is_ours = os.access(_LIBVIRT_STATE, os.W_OK)
+    return f"{_LIBVIRT_STATE}/domain-{name}/monitor.sock" if is_ours else ""
+
+
+def reopens_mirror(disk: ET.Element) -> bool:
+    """Whether QEMU opens the mirror of a disk again, by its path, when it switches to it."""
+    return disk.find("driver[@type='qcow2']") is None or disk.find("readonly") is not None
+
+
+async def renew_profile(domain: ET.Element, lock: Lock) -> None:
+    """Grant a running domain the paths that its disks have now.
+
+    No call of libvirt does only that, but it cleans up so after a copy that QEMU refuses.
+    """
+    idle = [it for it in domain.iterfind("devices/disk[source]") if it.find("mirror") is None]
+    devices = [it.attrib["dev"] for disk in idle for it in disk.iterfind("target")]
+    if is_confined(domain) and devices:
+        with tempfile.NamedTemporaryFile() as empty, suppress(Failed):
+            copy = (domain.findtext("uuid", ""), devices[0], empty.name, "--format=qcow2")
+            await libvirt.change(
+                "blockcopy", *copy, "--reuse-external", lock=lock, outlives_agent=True
+            )
+
+
+async def name_backing_files(xml: str) -> str:
+    """Complete the chains that libvirt left out of a saved domain because it had detected them.
+
+    Otherwise virt-aa-helper reads the files' headers, which its own profile forbids.
+    """
+    domain = ET.fromstring(xml)  # noqa: S314 (written by libvirt)
+    disks = domain.findall("devices/disk/source[@file]/..") if is_confined(domain) else []
+    incomplete = [it for it in disks if it.find("backingStore") is None]
+    for disk in incomplete:
+        path = "".join(it.attrib["file"] for it in disk.iterfind("source"))
+        disk_format = "".join(it.get("type", "") for it in disk.iterfind("driver"))
+        await _add_chain(disk, path, disk_format)
+    return ET.tostring(domain, encoding="unicode") if incomplete else xml
+
+
+async def _add_chain(layer: ET.Element, path: str, disk_format: str) -> None:
+    for _ in range(_CHAIN_MAX):
+        info = await disk_files.image_info(path, disk_format) if disk_format == "qcow2" else {}
+        layer = ET.SubElement(layer, "backingStore")
+        if not (path := info.get("full-backing-filename", "")):
+            return
+        # Never probe: a guest can write any header into a raw file.
+        if not (disk_format := info.get("backing-filename-format", "")):
+            raise Failed(f"{info['filename']} does not name the format of its backing file")
+        layer.set("type", "file")
+        ET.SubElement(layer, "format", type=disk_format)
+        ET.SubElement(layer, "source", file=path)
+
+
+def fit_nic(domain: ET.Element, xml: str) -> str:
+    """Let a new NIC do without vhost-net unless the profile has it, which takes another NIC."""
+    nic = ET.fromstring(xml)  # noqa: S314 (written by the leader)
+    is_granted = any(map(_uses_vhost, domain.iterfind("devices/interface")))
+    if is_granted or domain.get("type") != "kvm" or not (is_confined(domain) and _uses_vhost(nic)):
+        return xml
+    (driver,) = nic.findall("driver") or [ET.SubElement(nic, "driver")]
+    driver.set("name", "qemu")
+    return ET.tostring(nic, encoding="unicode")
+
+
+def _uses_vhost(nic: ET.Element) -> bool:
+    is_virtio = any(it.get("type", "").startswith("virtio") for it in nic.iterfind("model"))
+    return is_virtio and nic.find("driver[@name='qemu']") is None
