@@ -18,6 +18,7 @@ import pytest
 from lab.hostlab.lab import Host, Lab, temporary
 from lab.processes import wait_until
 from oned.agent.protocol import Disk, Measure, Order, Origin, Token, Work
+from oned.config.cloud import TimeoutSettings
 from oned.controller.drivers.interface import Connection, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import connection, launch
 from oned.controller.drivers.ssh.driver import SshDriver
@@ -146,6 +147,23 @@ async def test_a_hung_agent_is_unreachable_although_sshd_answers(
                 await leader.ask(MEASURE)
     finally:
         signal_agent(host, "CONT")
+
+
+async def test_longer_timeouts_let_a_slow_host_answer(keys: Path, host: Host) -> None:
+    """The agent's start, its silence and libvirt's answer each outlast their default."""
+    patient = SshDriver(keys, timeouts=TimeoutSettings(ssh=60, libvirt=60))
+    slow_start = f'echo $$ > {AGENT_PID}; sleep 10; exec /usr/bin/python3 "$@"'
+    (await patient.connect(host.name, TOKEN)).close()  # installs the agent
+    with replaced(host, "python3", slow_start):
+        leader = await patient.connect(host.name, TOKEN)
+    slow_list = 'case "$*" in *" list "*) sleep 11 ;; esac; exec /usr/bin/virsh "$@"'
+    with closing(leader), replaced(host, "virsh", slow_list):
+        signal_agent(host, "STOP")
+        await asyncio.sleep(13)
+        signal_agent(host, "CONT")
+        reports = leader.reports(hypervisor="qemu", datastores="/var/tmp", interval_seconds=60)
+        report = await anext(reports)
+    assert (report["domains"], report["problems"]) == ({}, [])
 
 
 async def test_another_version_runs_beside_this_one_and_exits_when_its_leader_is_silent(

@@ -13,6 +13,7 @@ import sys
 import traceback
 from typing import Any
 
+from oned.agent import patience
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
 from oned.agent.linux import Linux
@@ -99,6 +100,7 @@ class Server:
             async for report in self._agent.reports(**arguments):
                 self._send({"id": number, "report": report})
         assert name == "accept"
+        patience.FACTORS.update(arguments.get("patience", {}))
         self._agent = Agent(Linux(), arguments["token"])
         await self._agent.accept()
         return {"outcome": "done"}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from decimal import Decimal
+from typing import Literal
 
 from oned.config import kinds
 from oned.config.declarations import (
@@ -16,6 +17,7 @@ from oned.template.ranks import RANK
 
 _GATE_URL = types.Pattern(r"(https?://\S+)?", "a URL").tolerating(types.Pattern(r"\S+", "a word"))
 """Only guests read it."""
+_WEEK_SECONDS = 7 * 24 * 3600
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,6 +154,26 @@ class MigrationSettings:
     live_rescheds: int = lenient("LIVE_RESCHEDS", kinds.Switch(0, 1), 1)
     cold_mode: int = lenient("COLD_MIGRATE_MODE", types.Integer(0, 2), 0)
     max_per_host: int = lenient("MAX_ACTIONS_PER_HOST", types.Integer(1), 2)
+
+
+@dataclass(frozen=True, slots=True)
+class TimeoutSettings:
+    """TIMEOUTS, in seconds. oned.conf describes each."""
+
+    ssh: int = lenient("SSH", types.Integer(9, 600), 9)
+    libvirt: int = lenient("LIBVIRT", types.Integer(10, 600), 10)
+    mount: int = lenient("MOUNT", types.Integer(2, 120), 2)
+    command: int = lenient("COMMAND", types.Integer(60, _WEEK_SECONDS), 300)
+    unplug: int = lenient("UNPLUG", types.Integer(10, _WEEK_SECONDS), 60)
+    copy: int = lenient("COPY", types.Integer(60, _WEEK_SECONDS), 6 * 3600)
+    backup: int = lenient("BACKUP", types.Integer(60, _WEEK_SECONDS), 48 * 3600)
+
+    def factor(self, name: Literal["ssh", "libvirt", "mount"]) -> float:
+        """Return by how much a timeout exceeds its default. Related limits grow by as much."""
+        return float(getattr(self, name) / getattr(DEFAULT_TIMEOUTS, name))
+
+
+DEFAULT_TIMEOUTS = TimeoutSettings()
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,6 +26,7 @@ from oned.config.cloud import (
     ResourcePolicy,
     RetentionSettings,
     SchedulerSettings,
+    TimeoutSettings,
     UsageSettings,
     VlanSettings,
     VncPortSettings,
@@ -351,6 +352,7 @@ class Config:
     vm_submit_on_hold: bool = single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
     backups: BackupSettings = group(BackupSettings)
     migration: MigrationSettings = group(MigrationSettings)
+    timeouts: TimeoutSettings = section("TIMEOUTS", TimeoutSettings)
     scheduler: SchedulerSettings = group(SchedulerSettings)
     host_policy: HostPolicy = section("DEFAULT_SCHED", HostPolicy)
     datastore_policy: ResourcePolicy = section("DEFAULT_DS_SCHED", ResourcePolicy)

@@ -123,12 +123,14 @@ class Monitor:
                     self._host_fencer.note_silence(oid, is_confirmed=failure is Silent)
                 else:
                     self._host_fencer.note_answer(oid)
-                wait = SECOND_CHANCE_SECONDS if self._reports.pop(oid, None) else 0
+                chance = SECOND_CHANCE_SECONDS * self._config.timeouts.factor("ssh")
+                wait = chance if self._reports.pop(oid, None) else 0
                 if ("lost", oid) not in self._tasks:
                     self._tasks.start(("lost", oid), partial(self._lose, oid, str(error), wait))
 
     async def _listen(self, host: Host, target: Target) -> None:
-        interval = self._config.monitoring_interval_host_seconds
+        interval, timeouts = self._config.monitoring_interval_host_seconds, self._config.timeouts
+        late = LATE_SECONDS * max(timeouts.factor(it) for it in ("ssh", "libvirt", "mount"))
         async with self._links.to(target) as connection:
             self._host_fencer.note_answer(host.oid)
             stream = connection.reports(
@@ -137,7 +139,7 @@ class Monitor:
                 interval_seconds=interval,
             )
             while True:
-                async with asyncio.timeout(interval + LATE_SECONDS):
+                async with asyncio.timeout(interval + late):
                     report = await anext(stream)
                 self._tasks.cancel(("lost", host.oid))
                 await self._notice_reboot(host.oid, report)

@@ -249,11 +249,13 @@ def _build_controller(
         config.path,
         config.peer.directory,
     )
-    api.changes.services.streams = ssh = SshDriver(environment.ssh_directory)
+    api.changes.services.streams = ssh = SshDriver(
+        environment.ssh_directory, timeouts=config.timeouts
+    )
     commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
     cloud = Controller(
         api.changes,
-        drivers(environment.ssh_directory, own_files),
+        drivers(environment.ssh_directory, own_files, config.timeouts),
         commands.execute,
         ssh.run_script,
         original_probe.ask,

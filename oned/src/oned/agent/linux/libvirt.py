@@ -8,6 +8,7 @@ from glob import glob
 from typing import Any
 from xml.etree import ElementTree as ET
 
+from oned.agent import patience
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import programs
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR, Lock, Signal
@@ -128,7 +129,9 @@ async def change(*arguments: str, **options: Any) -> str:
         raise Failed(f"virsh {arguments[0]}: {reason}") from error
 
 
-async def virsh(*arguments: str, **options: Any) -> str:
+async def virsh(*arguments: str, seconds: float | None = None, **options: Any) -> str:
+    """``seconds`` is the limit with the default of TIMEOUTS/LIBVIRT."""
+    options["seconds"] = seconds and round(seconds * patience.FACTORS["libvirt"])
     connection = ("--connect=qemu:///system", "--keepalive-interval=0")
     return await programs.run("virsh", "--quiet", *connection, *arguments, **options)
 

@@ -13,6 +13,7 @@ from typing import Any
 from urllib.parse import quote
 from xml.etree import ElementTree as ET
 
+from oned.agent import patience
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
 from oned.agent.linux import apparmor, files, libvirt, programs, remote
@@ -59,7 +60,7 @@ class _Shell:
         writer.write(f"{command}\necho AN''SWERED\n".encode())
         answer = asyncio.ensure_future(reader.readuntil(b"ANSWERED"))
         try:
-            await asyncio.wait([answer], timeout=_ANSWER_SECONDS)
+            await asyncio.wait([answer], timeout=_peer_seconds())
             if not answer.done() or answer.exception():
                 raise Unavailable(f"libvirt on {self._host} does not answer")
             return answer.result().decode(errors="replace")
@@ -76,7 +77,7 @@ class _Migrations:
             try:
                 await shell.ask("uri")
             except Unavailable:
-                await remote.run(host, *command, "uri", seconds=_ANSWER_SECONDS)  # raises the cause
+                await remote.run(host, *command, "uri", seconds=_peer_seconds())  # raises the cause
                 raise
             yield shell
 
@@ -234,6 +235,10 @@ def relocated(xml: str, directories: dict[str, str], port: int) -> str:
     for graphics in domain.iterfind("devices/graphics") if port else ():
         graphics.set("port", str(port))
     return ET.tostring(domain, encoding="unicode")
+
+
+def _peer_seconds() -> float:
+    return _ANSWER_SECONDS * patience.FACTORS["libvirt"]
 
 
 async def _ask(*arguments: str) -> str:

@@ -3,7 +3,7 @@
 A request has an ``id``, the name of its ``call`` and that call's arguments. Each reply has the
 ``id`` of its request, so that many calls can be open at once.
 
-    accept   token                                      a result; the first call
+    accept   token, patience                            a result; the first call
     run      order                                      any progress, then a result
     ask      query                                      a result
     reports  hypervisor, datastores, interval_seconds   reports without end
@@ -32,6 +32,13 @@ TEXT_MAX = 2048
 def pieces(text: str) -> list[str]:
     """Split base64 into texts that a leader keeps whole."""
     return [text[at : at + TEXT_MAX] for at in range(0, len(text), TEXT_MAX)]
+
+
+class Patience(TypedDict):
+    """The factors for the agent's limits on libvirt's answers, and on mounts."""
+
+    libvirt: float
+    mounts: float
 
 
 class Reply(TypedDict, total=False):

@@ -12,6 +12,7 @@ import asyncssh
 import msgspec
 
 from oned.agent.protocol import Order, Query, Report, Result, Token, wire
+from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import NoAnswer, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import replies
 from oned.controller.drivers.ssh.uploads import Uploads
@@ -45,11 +46,16 @@ class AgentConnection:
     """See ``oned.controller.drivers.interface.Connection``."""
 
     def __init__(
-        self, host: str, process: asyncssh.SSHClientProcess[bytes], uploads: Uploads
+        self,
+        host: str,
+        process: asyncssh.SSHClientProcess[bytes],
+        uploads: Uploads,
+        timeouts: TimeoutSettings = DEFAULT_TIMEOUTS,
     ) -> None:
         self._host = host
         self._process = process
         self._uploads = uploads
+        self._timeouts = timeouts
         self._ids = itertools.count(1)
         self._calls: dict[int, _Call] = {}
         self._unanswered = 0
@@ -60,8 +66,10 @@ class AgentConnection:
 
     async def accept(self, token: Token) -> None:
         """Send the leader token. The connection is closed if the host rejects it."""
+        factor = self._timeouts.factor
+        patience = wire.Patience(libvirt=factor("libvirt"), mounts=factor("mount"))
         try:
-            await self._result("accept", token=token)
+            await self._result("accept", token=token, patience=patience)
         except BaseException:
             self.close()
             raise
@@ -144,8 +152,9 @@ class AgentConnection:
 
     async def _ping(self) -> None:
         """Ping the agent, not sshd, which also answers while the agent hangs."""
+        most = round((UNANSWERED_MAX + 1) * self._timeouts.factor("ssh")) - 1
         await asyncio.sleep(PING_SECONDS)
-        while self._unanswered < UNANSWERED_MAX:
+        while self._unanswered < most:
             self._unanswered += 1
             self._send(id=0, call="ping")
             await asyncio.sleep(PING_SECONDS)

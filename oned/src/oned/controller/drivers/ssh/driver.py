@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from oned.agent.protocol import Token
+from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import Connection, Unreachable
 from oned.model.tables.orders import Target
 from oned.transactions.streams import Stream, StreamError
@@ -18,9 +19,15 @@ if TYPE_CHECKING:
 
 
 class SshDriver:
-    def __init__(self, directory: Path, private: Sequence[Path] = ()) -> None:
+    def __init__(
+        self,
+        directory: Path,
+        private: Sequence[Path] = (),
+        timeouts: TimeoutSettings = DEFAULT_TIMEOUTS,
+    ) -> None:
         self._directory = directory
         self._private = private
+        self._timeouts = timeouts
         self._loading = asyncio.Lock()
         self._launcher: Launcher | None = None
 
@@ -58,4 +65,6 @@ class SshDriver:
     def _load(self) -> Launcher:
         from oned.controller.drivers.ssh import launch  # noqa: PLC0415 (see the module's docstring)
 
-        return launch.Launcher(self._directory, launch.agent_sources(), self._private)
+        return launch.Launcher(
+            self._directory, launch.agent_sources(), self._private, self._timeouts
+        )

@@ -22,6 +22,7 @@ import asyncssh
 import oned.agent
 from oned.agent.protocol import Token
 from oned.agent.protocol.wire import REPLY_BYTES_MAX
+from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.drivers.ssh.connection import AgentConnection, AgentEnded, last_line
 from oned.controller.drivers.ssh.login import Login
@@ -52,9 +53,16 @@ def agent_sources() -> dict[str, str]:
 
 class Launcher:
     def __init__(
-        self, directory: Path, sources: Mapping[str, str], private: Sequence[Path] = ()
+        self,
+        directory: Path,
+        sources: Mapping[str, str],
+        private: Sequence[Path] = (),
+        timeouts: TimeoutSettings = DEFAULT_TIMEOUTS,
     ) -> None:
-        self._login = Login(directory)
+        self._login = Login(directory, timeouts.ssh)
+        self._timeouts = timeouts
+        self._start_seconds = START_SECONDS * timeouts.factor("ssh")
+        self._stream_seconds = STREAM_START_SECONDS * timeouts.factor("ssh")
         self._private = (directory, *private)
         self._bundle = json.dumps(sources, sort_keys=True).encode()
         version = f"~/{VERSIONS}/{hashlib.sha256(self._bundle).hexdigest()[:16]}"
@@ -81,7 +89,7 @@ class Launcher:
 
         async def start() -> ProgramStream:
             command = f"{self._run_module} oned.agent.streams {shlex.quote(program)}"
-            async with asyncio.timeout(STREAM_START_SECONDS):
+            async with asyncio.timeout(self._stream_seconds):
                 process = await ssh.create_process(command, encoding=None, window=WINDOW_BYTES)
                 stream = ProgramStream(host, process)
                 await stream.begin(request)
@@ -90,7 +98,7 @@ class Launcher:
         # One login at a time: beyond MaxStartups, sshd would also refuse a new leader.
         turn = self._stream_logins.setdefault(host, asyncio.Lock())
         try:
-            async with asyncio.timeout(STREAM_START_SECONDS), turn:
+            async with asyncio.timeout(self._stream_seconds), turn:
                 ssh = await self._login.connect(host)
         except TimeoutError:
             raise Unreachable(f"Too many connections wait for {host}, try again") from None
@@ -130,23 +138,24 @@ class Launcher:
         except (asyncssh.Error, OSError) as error:
             raise Unreachable(
                 f"Cannot start the agent on {host}: {one_line(str(error)) or 'no answer'}. "
-                f"Check that `ssh oneadmin@{host} python3 -V` works."
+                f"Check that `ssh oneadmin@{host} python3 -V` works. "
+                "For a slow host, raise TIMEOUTS/SSH in oned.conf."
             ) from None
 
     async def _start(
         self, ssh: asyncssh.SSHClientConnection, host: str, token: Token
     ) -> AgentConnection:
-        async with asyncio.timeout(START_SECONDS):
+        async with asyncio.timeout(self._start_seconds):
             # The window limits what the library buffers, and with that the length of a line.
             process = await ssh.create_process(
                 f"{self._run_module} oned.agent.serve", encoding=None, window=REPLY_BYTES_MAX
             )
-            connection = AgentConnection(host, process, Uploads(ssh, self._private))
+            connection = AgentConnection(host, process, Uploads(ssh, self._private), self._timeouts)
             await connection.accept(token)
             return connection
 
     async def _install(self, ssh: asyncssh.SSHClientConnection, host: str) -> None:
-        async with asyncio.timeout(START_SECONDS):
+        async with asyncio.timeout(self._start_seconds):
             process = await ssh.create_process(
                 self._install_command, encoding=None, input=self._bundle, stderr=asyncssh.STDOUT
             )

@@ -44,7 +44,8 @@ class _Dialer:
     It resolves names in its own threads, so that slow DNS for hosts cannot delay lookups of peers.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
         self._resolvers = ThreadPoolExecutor(_RESOLVERS, "resolve-host")
 
     async def create_connection(self, factory: Any, host: str, port: int) -> Any:
@@ -57,16 +58,16 @@ class _Dialer:
         *others, last = (str(address[0]) for *_, address in found)
         for address in others:
             with suppress(OSError):
-                async with asyncio.timeout(LOGIN_SECONDS / len(found)):
+                async with asyncio.timeout(self._seconds / len(found)):
                     return await loop.create_connection(factory, address, port)
         return await loop.create_connection(factory, last, port)
 
 
 class Login:
-    def __init__(self, directory: Path) -> None:
-        self._directory = directory
+    def __init__(self, directory: Path, seconds: float = LOGIN_SECONDS) -> None:
+        self._directory, self._seconds = directory, seconds
         self._turn = asyncio.Lock()
-        self._dialer = _Dialer()
+        self._dialer = _Dialer(seconds)
 
     async def connect(self, host: str) -> asyncssh.SSHClientConnection:
         """Log in to a host whose key is known, or raise ``Unreachable``."""
@@ -78,7 +79,7 @@ class Login:
             options, advice, is_known = await asyncio.to_thread(self._read_settings, host)
             await asyncio.sleep(SPACING_SECONDS)
         try:
-            async with asyncio.timeout(LOGIN_SECONDS):
+            async with asyncio.timeout(self._seconds):
                 is_direct = not (options.tunnel or options.proxy_command)
                 tunnel: Any = self._dialer if is_direct else ()
                 return await asyncssh.connect(host, tunnel=tunnel, config=None, options=options)

@@ -14,9 +14,9 @@ from oned.model.calls.call import Call
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle.placements import Role
-from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, Run
+from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, Run, Timeout
 
-COPY_SECONDS = 6 * 3600
+COPY_SECONDS = Timeout.COPY
 
 F = TypeVar("F", bound=Callable[..., Any])
 

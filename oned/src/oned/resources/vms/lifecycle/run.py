@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
+from enum import IntEnum
 from typing import NamedTuple
 
 from oned.agent.protocol import Work
+from oned.config.cloud import DEFAULT_TIMEOUTS
 from oned.model.calls import ordering
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
@@ -30,7 +32,17 @@ from oned.resources.vms.lifecycle.placements import (
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files, volumes
 
-COMMAND_SECONDS = 300
+
+class Timeout(IntEnum):
+    """The default seconds of a kind of order. Each stands for its item of TIMEOUTS in oned.conf."""
+
+    COMMAND = DEFAULT_TIMEOUTS.command
+    UNPLUG = DEFAULT_TIMEOUTS.unplug
+    COPY = DEFAULT_TIMEOUTS.copy
+    BACKUP = DEFAULT_TIMEOUTS.backup
+
+
+COMMAND_SECONDS = Timeout.COMMAND
 
 RETIRE = "retire"
 """The purpose of the orders of a retired placement, which belong to no operation."""
@@ -257,6 +269,8 @@ class Run:
             wanted["machine"].update(directory=directory, is_stored=True, nics=[])
             hostname = placement.hostname or stored_files.working_host(self.call, self.vm)
             placement = placement._replace(hostname=hostname)
+        if isinstance(seconds, Timeout):
+            seconds = getattr(self.call.config.timeouts, seconds.name.lower())
         row = ordering.build(
             self.draft,
             self.vm,

@@ -26,9 +26,10 @@ from oned.resources.vms.lifecycle import (
     work,
 )
 from oned.resources.vms.lifecycle.declaration import Outcome
+from oned.resources.vms.lifecycle.run import Timeout
 from oned.resources.vms.storage import volumes
 
-COPY_SECONDS = 48 * 3600
+COPY_SECONDS = Timeout.BACKUP
 SHOWN_SECONDS = 300
 """How long a VM stays in BACKUP while its copy is stored. Clients wait for that state to end."""
 INTERRUPTIONS_MAX = 3

@@ -11,12 +11,13 @@ from oned.resources.vms import bus_addresses
 from oned.resources.vms.domain import device_xml
 from oned.resources.vms.domain.device_xml import to_text
 from oned.resources.vms.lifecycle import Run, work
+from oned.resources.vms.lifecycle.run import Timeout
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.machine.defaults import Defaults
 from oned.resources.vms.steps.hotplug import devices
 from oned.resources.vms.storage import disks, volumes
 
-UNPLUG_SECONDS = 60
+UNPLUG_SECONDS = Timeout.UNPLUG
 """How long a guest may take to release a device."""
 
 _Action: TypeAlias = Literal["plug", "unplug", "find"]

@@ -1,0 +1,10 @@
+"""How many times longer than by default this process waits for its host.
+
+Its leader sets them once, from TIMEOUTS in oned.conf.
+"""
+
+from __future__ import annotations
+
+from oned.agent.protocol.wire import Patience
+
+FACTORS = Patience(libvirt=1.0, mounts=1.0)
