@@ -136,6 +136,7 @@ async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found:
         if disk.get("kind") == "link":
             await links.renew(attempt, machine, disk)
     if uuid and own:
+        await attempt.check()
         await system.facet(MIGRATIONS).renew_access(uuid, attempt.lock)
 
 

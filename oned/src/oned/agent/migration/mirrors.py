@@ -30,11 +30,14 @@ class DiskMove:
         self._handover = Handover(attempt, work)
 
     async def run(self) -> None:
-        await self._handover.begin()
         together, single = await self._order()
-        for device in single:
-            await self._mirror([device])
-            await self._drop(device)
+        for device in single:  # before the move begins, so that a new leader continues it
+            if not self._attempt.noted(f"{device} fits"):
+                await self._attempt.check()
+                await self._mirror([device])
+                await self._drop(device)
+                await self._attempt.note(f"{device} fits", True)
+        await self._handover.begin()
         await self._mirror(together)
         await self._handover.commit()
 
@@ -49,6 +52,7 @@ class DiskMove:
                 target = disks.local(self._path(device))
                 await disks.publish(attempt, target, partial(self._copy, device))
         if has_moved and await self._is_running():
+            await attempt.check()
             await self._libvirt.renew_access(self._uuid, attempt.lock)
         return has_moved
 
