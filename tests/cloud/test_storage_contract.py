@@ -24,7 +24,7 @@ from oned.resources.datastores import Datastore, backends, measurements
 from oned.resources.datastores.backends import Backend
 from oned.resources.datastores.backends.interface import Source
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.images import Image
+from oned.resources.images import Image, creation
 from oned.resources.reactions import results
 from oned.resources.vms.model import Vm as StoredVm
 from oned.resources.vms.storage import volumes
@@ -39,17 +39,25 @@ from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_c
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 
+VARIANTS = storage_hosts.variants()
+
+
+def has_links(backend: Backend) -> bool:
+    """Whether guests use persistent images in place."""
+    return (backend.images or backend).shares_volumes
+
+
 KINDS = [
-    pytest.param(it, kind, id=f"{it.name}-{kind}")
-    for it in backends.ALL
-    for kind, has in (("copy", True), ("thin", it.thin_formats), ("link", it.shares_volumes))
+    pytest.param(it, kind, id=f"{VARIANTS[it].name}-{kind}")
+    for it in VARIANTS
+    for kind, has in (("copy", True), ("thin", it.thin_formats), ("link", has_links(it)))
     if has
 ]
 
 
 def where(is_able: Callable[[Backend], object]) -> pytest.MarkDecorator:
-    able = list(filter(is_able, backends.ALL))
-    return pytest.mark.parametrize("backend", able, ids=lambda it: it.name)
+    able = list(filter(is_able, VARIANTS))
+    return pytest.mark.parametrize("backend", able, ids=lambda it: VARIANTS[it].name)
 
 
 def is_outside(backend: Backend) -> bool:
@@ -57,7 +65,7 @@ def is_outside(backend: Backend) -> bool:
 
 
 def datastore_of(backend: Backend) -> Datastore:
-    template = Template.parse(storage_hosts.of(backend).SETTINGS)
+    template = Template.parse(VARIANTS[backend].settings)
     return Datastore(
         oid=SHARED_ID, name="test", tm_mad=backend.tm_mads[0], base_path=SHARED, template=template
     )
@@ -83,7 +91,18 @@ class Guest(Vm):
             source = Source(self.volume["format"], lambda: self.datastore)
             backend.bind(item, self.oid, self.datastore, source)
             self.disk = item[backend.volume_item]
-            self.volume |= {"source": self.locate(image), "volume": self.locate(self.disk)}
+            self.volume |= {"source": self.locate_image(image), "volume": self.locate(self.disk)}
+            if kind == "link":
+                self.volume["source"] = backend.locate_persistent(self.locate(image))
+            else:
+                planned = self.volume.copy()
+                backend.plan_creation(item, [], planned)
+                self.volume["volume"] = planned["volume"]
+            if backend.has_image_files:
+                self.volume["source_format"] = "qcow2"
+
+    def locate_image(self, source: str) -> Location:
+        return self.datastore.backend.locate(self.datastore, source)
 
     def locate(self, name: str) -> Location:
         return self.backend.locate(self.datastore, name)
@@ -121,9 +140,14 @@ class Guest(Vm):
 async def pair(request: pytest.FixtureRequest, backend: Backend) -> AsyncIterator[Pair]:
     hosts = storage_hosts.of(backend)
     made = hosts.Simulated() if request.param == "simulated" else hosts.real(request)
+    made.backend = backend
     with closing(made):
         await made.connect()
         yield made
+
+
+def image_for(pair: Pair, kind: str) -> str:
+    return pair.new_persistent_image() if kind == "link" else pair.new_image()
 
 
 async def refused(host: Any, order: Order, reason: str) -> None:
@@ -134,7 +158,9 @@ async def refused(host: Any, order: Order, reason: str) -> None:
 
 def test_each_backend_has_both_halves_and_test_hosts() -> None:
     folders = {it.backend for it in disk_types.declared()}
-    assert {it.disk_type for it in backends.ALL} == set(disk_types.declared())
+    assert {it.disk_type for it in backends.ALL} >= set(disk_types.declared())
+    for it in backends.ALL:
+        assert it.disk_type == disk_types.named(it.disk_type.name).with_driver(it.tm_mads[0])
     assert storage.backends().keys() == folders
     assert {it.__name__.rpartition(".")[2] for it in modules_of(storage_hosts.__name__)} == folders
     stores = [name for it in storage.backends().values() for name in it.stores]
@@ -159,11 +185,11 @@ async def test_a_host_carries_out_the_servers_orders(pair: SimulatedPair, backen
         return result
 
     async def add_datastore(text: str) -> int:
-        text += f" TM_MAD={backend.tm_mads[0]} {storage_hosts.of(backend).SETTINGS}"
+        text += f" TM_MAD={backend.tm_mads[0]} {VARIANTS[backend].settings}"
         oid = zone(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(text), -1)
-        if backend.shares_directories:
-            pair.share_datastore(oid)
-        if (made := Datastore.load(zone, oid)).has_own_space:
+        made = Datastore.load(zone, oid)
+        pair.add_datastore(oid, is_system=made.is_system)
+        if made.has_own_space:
             found = await host.ask(measurements.query(new_call(zone, ONEADMIN), made))
             assert found["space"]["free_mb"]
             zone.decide(measurements.record, oid, found)
@@ -176,8 +202,13 @@ async def test_a_host_carries_out_the_servers_orders(pair: SimulatedPair, backen
         images = await add_datastore(f"NAME=images DS_MAD={backend.ds_mad} BRIDGE_LIST=a")
         system = await add_datastore("NAME=vms TYPE=SYSTEM_DS")
         os = await settle(storage_zone.allocate(zone, name="os", datastore=images))
-        copy = await settle(zone(ALICE, "one.image.clone", os, "kept", -1))
-        zone(ALICE, "one.image.persistent", copy, True)
+        if backend.can_change_persistence:
+            copy = await settle(zone(ALICE, "one.image.clone", os, "kept", -1))
+            zone(ALICE, "one.image.persistent", copy, True)
+        else:
+            with zone.draft(ALICE) as draft:
+                copy = creation.clone(draft, os, "kept", persistent=True).oid
+            await settle(copy)
         sources = [Image.load(zone, oid).source for oid in (os, copy)]
         text = "CPU=1 MEMORY=64 DISK=[IMAGE=os, SIZE=30] DISK=[IMAGE=kept] DISK=[TYPE=fs, SIZE=5]"
         vm = zone(ALICE, "one.vm.allocate", TemplateArgument.parse(text), True)
@@ -199,7 +230,7 @@ async def test_a_host_carries_out_the_servers_orders(pair: SimulatedPair, backen
 
 @pytest.mark.parametrize(("backend", "kind"), KINDS)
 async def test_a_volume_lasts_until_it_is_deleted(pair: Pair, backend: Backend, kind: str) -> None:
-    host, image = pair.hosts[0], pair.new_image()
+    host, image = pair.hosts[0], image_for(pair, kind)
     vm = Guest(backend, image, kind)
     await do(host, vm.create(), vm.start())
     await pair.let_guest_write(vm, vm.disk, 1)
@@ -222,6 +253,7 @@ async def test_a_former_host_can_change_nothing(pair: Pair, backend: Backend) ->
     late += [vm.order("cleanup")] if backend.shares_directories else []
     release = vm.order("release")
     vm.epoch = 2
+    pair.fence_first()
     await do(new, vm.take_over())
     for order in late:
         await refused(old, order, "epoch 2")
@@ -258,7 +290,8 @@ async def test_an_open_volume_gets_no_second_writer(pair: Pair, backend: Backend
     await pair.let_guest_write(vm, vm.disk, 1)
     vm.epoch = 2
     await do(new, vm.order("prepare", disks=[]))
-    for order in (vm.start(), vm.order("delete"), Guest(backend, vm.disk, "link").create()):
+    aliases = [Guest(backend, vm.disk, "link").create()] if has_links(backend) else []
+    for order in (vm.start(), vm.order("delete"), *aliases):
         await refused(new, order | {"timeout_seconds": 0}, "in use by a guest")
     await do(new, vm.order("delete", with_volumes=False))
     assert pair.writes(vm.disk) == 1
@@ -280,11 +313,11 @@ async def test_the_volume_of_another_vm_stays(pair: Pair, backend: Backend) -> N
     query = {**backend.measure(vm.datastore), "vms": [former.oid]}
     (aside,) = (await host.ask(query))["orphans"]
     assert (pair.writes(former.disk), pair.writes(f"{dirname(former.disk)}/{aside}")) == (0, 1)
-    third.volume["volume"] = third.locate(pair.new_image())
+    third.volume["volume"] = third.locate(pair.new_volume())
     await refused(host, third.create(), "this zone did not create it")
 
 
-@where(lambda it: is_outside(it) and it.can_snapshot)
+@where(lambda it: is_outside(it) and has_links(it) and it.can_snapshot)
 async def test_a_volume_of_another_owner_is_not_reverted(pair: Pair, backend: Backend) -> None:
     host, owner = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
     await do(host, owner.create(), owner.change("create-disk-snapshot", snapshot=0), owner.start())
@@ -301,7 +334,7 @@ async def test_a_volume_of_another_owner_is_not_reverted(pair: Pair, backend: Ba
     assert pair.writes(owner.disk) == 1
 
 
-@where(lambda it: is_outside(it) and it.thin_formats)
+@where(lambda it: is_outside(it) and it.thin_formats and it.can_change_persistence)
 async def test_a_clone_has_the_changes_of_a_persistent_use(pair: Pair, backend: Backend) -> None:
     host, image = pair.hosts[0], pair.new_image()
     before, user, after = (Guest(backend, image, kind) for kind in ("thin", "link", "thin"))
@@ -344,7 +377,7 @@ async def test_a_checkpoint_is_restored_once(pair: Pair, backend: Backend) -> No
 
 @pytest.mark.parametrize(("backend", "kind"), [it for it in KINDS if it.values[0].can_snapshot])
 async def test_snapshots_keep_content_and_size(pair: Pair, backend: Backend, kind: str) -> None:
-    host, image = pair.hosts[0], pair.new_image()
+    host, image = pair.hosts[0], image_for(pair, kind)
     vm = Guest(backend, image, kind)
 
     async def change(verb: str, number: int) -> None:
@@ -359,7 +392,7 @@ async def test_snapshots_keep_content_and_size(pair: Pair, backend: Backend, kin
         return pair.writes(vm.disk), found["size_mb"], found["details"]["snapshots"]
 
     async def export(**arguments: int) -> int:
-        copy = vm.locate(f"{image}-{Subject().name}") | {"owner": "image"}
+        copy = vm.locate_image(f"{image}-{Subject().name}") | {"owner": "image"}
         await do(host, vm.change("export-disk", image=copy, **arguments))
         assert not pair.is_thin(copy["path"])
         return pair.writes(copy["path"])

@@ -72,7 +72,7 @@ MUTANTS = (
     Mutant(
         "cleanup-leaves-the-domain",
         "A VM that is deleted does not run any more.",
-        (Edit(_PLACEMENTS, "Action(machines.destroy)", "Action(machines.inspect)"),),
+        (Edit(_PLACEMENTS, "Action(release)", "Action(machines.inspect)"),),
         runs="recover-recreate",
     ),
     Mutant(

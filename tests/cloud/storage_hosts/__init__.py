@@ -4,21 +4,24 @@ Each storage backend has a module here, named like its folders, with:
 
 SETTINGS    the attributes that its datastores need on these hosts
 Simulated   a ``SimulatedPair`` that has its storage
+VARIANTS    optionally, further settings with which its disks have other capabilities
 real        returns such a ``RealPair``, given pytest's ``request``
 """
 
 from __future__ import annotations
 
 import asyncio
+from functools import cache
 from importlib import import_module
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from lab.hostlab import guests
 from lab.hostlab.lab import Lab
 from oned.agent.agent import Agent
 from oned.agent.protocol import Token
 from oned.controller.drivers.ssh.driver import SshDriver
+from oned.resources.datastores import backends
 from oned.resources.datastores.backends import Backend
 from proof.orders import DATASTORES, Subject, Vm
 from proof.sim.cloud import ceph as simulated
@@ -37,7 +40,39 @@ def of(backend: Backend) -> ModuleType:
     return import_module(f"{__name__}.{backend.disk_type.backend}")
 
 
-class RealPair:
+class Variant(NamedTuple):
+    backend: Backend
+    name: str
+    settings: str
+
+
+@cache
+def variants() -> dict[Backend, Variant]:
+    found = [Variant(it, it.name, of(it).SETTINGS) for it in backends.ALL]
+    found += [each for it in backends.ALL for each in getattr(of(it), "VARIANTS", ())]
+    return {it.backend: it for it in found}
+
+
+class _Pair:
+    """The defaults suit a backend whose images and disks are all alike."""
+
+    backend: Backend
+
+    def new_image(self) -> str:
+        raise NotImplementedError
+
+    def new_persistent_image(self) -> str:
+        return self.new_image()
+
+    def new_volume(self) -> str:
+        """Create a volume that no zone has marked."""
+        return self.new_image()
+
+    def fence_first(self) -> None:
+        """Do to the first host's storage what fencing does, if its epoch alone is not enough."""
+
+
+class RealPair(_Pair):
     """Files are those that the first host sees."""
 
     def __init__(self, lab: Lab) -> None:
@@ -76,7 +111,7 @@ class RealPair:
         await until(lambda: self.writes(path) == count)
 
 
-class SimulatedPair:
+class SimulatedPair(_Pair):
     def __init__(self) -> None:
         loop = asyncio.get_running_loop()
         self._nodes = {name: Hypervisor(name, loop) for name in ("a", "b")}
@@ -91,6 +126,11 @@ class SimulatedPair:
         mount = Directory()
         for node in self._nodes.values():
             node.files.find(DATASTORES).change({str(oid): mount})
+
+    def add_datastore(self, oid: int, *, is_system: bool) -> None:
+        """Provide the storage of a new datastore."""
+        if self.backend.shares_directories:
+            self.share_datastore(oid)
 
     async def connect(self) -> None:
         for agent in self.hosts:

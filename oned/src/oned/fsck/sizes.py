@@ -24,4 +24,4 @@ def disk_mb(disk: Items) -> int:
 
 def disk_type(disk: Items) -> disk_types.DiskType:
     """Return what its backend declares about it. All counting is fsck's own."""
-    return disk_types.named(disk.text("DISK_TYPE"))
+    return disk_types.named(disk.text("DISK_TYPE")).with_driver(disk.text("TM_MAD"))

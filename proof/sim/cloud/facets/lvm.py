@@ -47,8 +47,10 @@ class _Devices:
         await self._switch(f"deactivate {' '.join(names)}", names, unmap)
 
     async def discard(self, name: str) -> None:
+        found = self._volumes.get(name) or next((it for it in self._sizes if it.name == name), None)
+        if found is None:
+            return
         await self._system.step(f"discard {name}")
-        found = self._find(name)
         for volume in [*(it for it in self._sizes if it.pool is found), found]:
             self._unmap(volume)
 

@@ -58,7 +58,7 @@ def test_a_new_zone_has_three_that_users_see(known):
         ("DS_MAD=fs", "No TM_MAD in template"),
         ("TM_MAD=ssh", "No DS_MAD in template"),
         ("TYPE=SYSTEM_DS\nDS_MAD=fs\nTM_MAD=ssh", "cannot have DS_MAD"),
-        ("DS_MAD=lvm\nTM_MAD=lvm", "DS_MAD lvm is not supported yet"),
+        ("DS_MAD=dev\nTM_MAD=dev", "DS_MAD dev is not supported yet"),
         ("DS_MAD=fs\nTM_MAD=shh", 'TM_MAD named "shh" is not defined'),
         ("DS_MAD=fs\nTM_MAD=ssh\nBRIDGE_LIST=-oProxyCommand", "must be a host name"),
         ('DS_MAD=fs\nTM_MAD=ssh\nBRIDGE_LIST="::1%$(id)"', "must be a host name"),

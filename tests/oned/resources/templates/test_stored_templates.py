@@ -91,7 +91,7 @@ def test_templates_store_what_a_vm_cannot_have(inventory, text):
 @pytest.mark.parametrize(
     ("text", "error"),
     [
-        ("TM_MAD_SYSTEM=lvm", "TM_MAD_SYSTEM other than"),
+        ("TM_MAD_SYSTEM=fs_lvm", "TM_MAD_SYSTEM other than"),
         ("NIC=[NETWORK_ID=0, NETWORK_MODE=dummy]", "NETWORK_MODE other than"),
         ("NIC=[NETWORK_ID=0] NIC_DEFAULT=[FILTER=clean-traffic]", "FILTER is not supported"),
         ("NIC=[NETWORK_ID=0, DNS=ns] " * 9, "Too many NIC"),

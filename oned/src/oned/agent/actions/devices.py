@@ -135,6 +135,8 @@ def _identity(device: ET.Element) -> tuple[str, ...]:
     if device.tag == "controller":
         return device.tag, device.get("type", ""), device.get("index", "")
     source = _value(device, "source", "file") or _value(device, "source", "name")
+    if device.tag == "disk":
+        source = source or _value(device, "source", "dev")
     mac = _value(device, "mac", "address")
     name = basename(layer_names.disk_of(source))
     return device.tag, _value(device, "target", "dev"), name, mac.lower()

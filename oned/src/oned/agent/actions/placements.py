@@ -62,6 +62,20 @@ async def activate(attempt: Attempt, work: Handover) -> Result:
     return {"outcome": "done"}
 
 
+async def deactivate(attempt: Attempt, work: Handover) -> Result:
+    machine = work["machine"]
+    if await machines.is_running(attempt.system, machine):
+        raise Failed(f"{machine['domain']} is running, so it keeps its disks")
+    await storage.deactivate(attempt, machine)
+    return {"outcome": "done"}
+
+
+async def release(attempt: Attempt, work: Handover) -> Result:
+    result = await machines.destroy(attempt, {"action": "destroy", "machine": work["machine"]})
+    await storage.deactivate(attempt, work["machine"])
+    return result
+
+
 async def delete(attempt: Attempt, work: Handover) -> Result:
     machine = work["machine"]
     if await machines.is_running(attempt.system, machine):
@@ -76,6 +90,7 @@ async def delete(attempt: Attempt, work: Handover) -> Result:
 ACTIONS = {
     "activate": Action(activate, lambda work: storage.mounts(work["machine"])),
     "take-over": Action(take_over, lambda work: storage.mounts(work["machine"])),
-    "release": Action(machines.destroy),
+    "deactivate": Action(deactivate),
+    "release": Action(release),
     "delete": Action(delete, lambda work: storage.mounts(work["machine"])),
 }

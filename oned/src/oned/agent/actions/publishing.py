@@ -50,8 +50,10 @@ async def _local_file(attempt: Attempt, work: Publish) -> str:
         return await system.real_path(source["path"])
     if not await disks.is_published(system, staged):
         await system.make_directory(dirname(staged))
-        export = partial(storage.backend(source).export_image, attempt, source)
-        await disks.publish(attempt, disks.local(staged), export)
+        backend = storage.backend(source)
+        async with backend.reading(attempt, source):
+            export = partial(backend.export_image, attempt, source)
+            await disks.publish(attempt, disks.local(staged), export)
     return staged
 
 

@@ -38,6 +38,7 @@ async def store(attempt: Attempt, work: Transfer) -> Result:
     if await machines.is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be stored")
     await storage.of(attempt, machine).require()
+    await storage.deactivate(attempt, machine)
     if stored := work["stored"]:
         for name in await attempt.system.names(machine["directory"]):
             if name.endswith(SNAPSHOTS_SUFFIX):

@@ -10,7 +10,7 @@ from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.guests import machines
-from oned.agent.protocol import Result
+from oned.agent.protocol import Disk, Machine, Result
 from oned.agent.protocol.backups import RestoreDisks, RestoreImage
 from oned.agent.storage import disks
 from oned.agent.storage.interface import Replacement
@@ -88,11 +88,19 @@ async def _write(
         name = disk["name"]
         await attempt.say(f"Restoring {name}")
         chain = await transfer.fetch(attempt, archive, work["chain"], name, _scratch(work))
-        await _check_size(attempt, chain, name, disk["size_mb"])
+        await _check_size(attempt, chain, name, await _capacity_mb(attempt, work["machine"], disk))
         if path := await replacements[name].write(chain):
             written[name] = path
         await attempt.system.remove(_scratch(work))
     return written
+
+
+async def _capacity_mb(attempt: Attempt, machine: Machine, disk: Disk) -> int:
+    """A volume may be larger than it was ordered, and then so is its backup."""
+    if storage.is_file(disk):
+        return disk["size_mb"]
+    content = await storage.volume(attempt, machine, disk).open(None)
+    return max(disk["size_mb"], await content.size_mb())
 
 
 async def _check_size(attempt: Attempt, chain: list[str], name: str, limit_mb: int) -> None:

@@ -16,6 +16,7 @@ from oned.agent.protocol import (
     CHECKPOINT,
     Boot,
     Control,
+    Disk,
     Location,
     Machine,
     Nic,
@@ -202,7 +203,9 @@ async def save(attempt: Attempt, work: Save) -> Result:
     machine = work["machine"]
     if await is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be saved")
-    await storage.of(attempt, machine).require()
+    # A stored VM whose disks are all outside its directory may have none.
+    if work["disks"].keys() - _volumes(machine).keys():
+        await storage.of(attempt, machine).require()
     result = await internal_snapshots.purge(attempt, work)
     for name, image in work["disks"].items():
         await save_disk(attempt, machine, name, image, work.get("formats", {}).get(name, ""))
@@ -213,12 +216,20 @@ async def save_disk(
     attempt: Attempt, machine: Machine, name: str, image: Location, disk_format: str = ""
 ) -> None:
     """Replace a persistent image with a copy of a disk that no guest has open."""
-    if not attempt.noted(f"saved {name}"):
+    if attempt.noted(f"saved {name}"):
+        return
+    if disk := _volumes(machine).get(name):
+        await storage.volume(attempt, machine, disk).save(image)
+    else:
         path = f"{machine['directory']}/{name}"
         await inspection.require_savable(attempt.system, path, disk_format, image)
         await disks.publish(attempt, image, partial(_copy_back, attempt, path, image))
         await snapshot_files.save(attempt, path, image)
-        await attempt.note(f"saved {name}", True)
+    await attempt.note(f"saved {name}", True)
+
+
+def _volumes(machine: Machine) -> dict[str, Disk]:
+    return {disk["name"]: disk for disk in machine.get("volumes", ())}
 
 
 async def _copy_back(attempt: Attempt, path: str, image: Location, temporary: str) -> None:

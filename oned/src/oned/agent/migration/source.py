@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 
+from oned.agent import storage
 from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.execution import journal
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
@@ -22,9 +23,12 @@ class DomainMove:
         self._libvirt = attempt.system.facet(MIGRATIONS)
         self._uuid, self._host = work["machine"]["uuid"], work["target"]["host"]
         self._handover = Handover(attempt, work)
+        self._stays_paused = False
 
     async def run(self) -> None:
         """Try the migration. Whether it raises or not, ``settle`` tells where the VM is."""
+        for volume in storage.volumes(self._attempt, self._work["machine"]):
+            self._stays_paused = self._stays_paused or await volume.moves_while_paused()
         await self._attempt.say(f"Connecting to {self._host}")
         lock = await self._stop_earlier_transfer()
         try:
@@ -40,6 +44,7 @@ class DomainMove:
         (await self._stop_earlier_transfer()).release()
         if await self._handover.is_committed():
             await machines.destroy(attempt, {"action": "destroy", "machine": self._work["machine"]})
+            await storage.deactivate(attempt, self._work["machine"])
             return True
         while await self._libvirt.progress(self._uuid):
             await self._abort_and_pause()
@@ -84,7 +89,7 @@ class DomainMove:
             judge.check(progress, clock())
 
     async def _resume_target(self, peer: Peer, sending: asyncio.Future[None]) -> None:
-        """Resume the guest as soon as its process here is gone. If that fails, ``adopt`` does."""
+        """Resume the guest as soon as its process here is gone. Otherwise, ``adopt`` does."""
         exiting = asyncio.ensure_future(self._libvirt.wait_until_exited(self._uuid))
         try:
             await asyncio.wait([sending, exiting], return_when=asyncio.FIRST_COMPLETED)
@@ -101,7 +106,8 @@ class DomainMove:
                 has_moved = not await machines.is_running(system, machine)
             if has_moved:
                 await self._handover.commit()
-                await peer.resume(self._uuid)
+                if not self._stays_paused:
+                    await peer.resume(self._uuid)
 
     async def _stop_earlier_transfer(self) -> Lock:
         """Take the lock that a transfer keeps even when its agent is killed."""

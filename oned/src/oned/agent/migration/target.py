@@ -28,6 +28,8 @@ async def receive(attempt: Attempt, work: Receive) -> Result:
     else:
         await _receive_files(attempt, work, source)
     if work.get("is_live"):
+        for volume in storage.volumes(attempt, machine):
+            await volume.expect_guest()
         await tpm.start(attempt, machine)
     return {"outcome": "done"}
 

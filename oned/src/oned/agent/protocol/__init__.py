@@ -153,6 +153,7 @@ class _DiskOptions(TypedDict, total=False):
     is_cdrom: bool
     is_thick: bool
     snapshots: list[int]
+    source_format: str
 
 
 class Disk(_DiskOptions):
@@ -162,6 +163,7 @@ class Disk(_DiskOptions):
     A ``thin`` disk holds only the changes to its source, and a ``link`` is the source itself.
     With ``volume``, the disk is that volume and has no file.
     ``snapshots`` are those of a persistent source, which are copied with it.
+    ``source_format`` is that of its source, if that has another one.
     With ``is_thick``, the file's whole size is allocated when it is created or grown.
     """
 

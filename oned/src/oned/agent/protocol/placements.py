@@ -14,12 +14,13 @@ class _HandoverOptions(TypedDict, total=False):
 class Handover(_HandoverOptions):
     """Take or give up a VM.
 
-    activate  take over its volumes, so that orders of earlier epochs are rejected on every host
-    release   destroy its domain and clean up its network; no volume is touched
-    delete    delete its directory, and ``with_volumes`` its other disks, unless a guest uses them
+    activate    take over its volumes, so that orders of earlier epochs are rejected on every host
+    deactivate  give up the volumes of a guest that does not run, so that another host can have them
+    release     destroy its domain, clean up its network, and deactivate; no volume changes
+    delete      delete its directory, and ``with_volumes`` its other disks, unless they are in use
     """
 
-    action: Literal["activate", "release", "delete"]
+    action: Literal["activate", "deactivate", "release", "delete"]
     machine: Machine
 
 

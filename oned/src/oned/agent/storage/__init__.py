@@ -87,6 +87,12 @@ async def prepare_arrival(attempt: Attempt, machine: Machine) -> None:
     await _connect(attempt, machine)
 
 
+async def deactivate(attempt: Attempt, machine: Machine) -> None:
+    """Give up a VM's disks outside its directory, so that another host can have them."""
+    for each in volumes(attempt, machine):
+        await each.deactivate()
+
+
 class VmStorage:
     """The ``Store`` of a VM that has disks outside its directory.
 
@@ -111,8 +117,7 @@ class VmStorage:
         await volume(self._attempt, self._machine, disk).create()
 
     async def delete_all(self) -> None:
-        for each in volumes(self._attempt, self._machine):
-            await each.deactivate()
+        await deactivate(self._attempt, self._machine)
         await self._directory.delete_all()
 
 

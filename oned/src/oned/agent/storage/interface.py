@@ -6,7 +6,8 @@ Every method inspects first, so it can be killed anywhere and called again.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager
 from typing import ClassVar, NamedTuple, Protocol
 
 from oned.agent.execution.action import Action
@@ -123,6 +124,17 @@ class Volume(ABC):
     async def prepare_arrival(self) -> None:  # noqa: B027
         """Let this host open it for a migration, while its source still has it."""
 
+    async def expect_guest(self) -> None:  # noqa: B027
+        """After ``prepare_arrival``, if the guest arrives running. The VM's directory exists."""
+
+    async def moves_while_paused(self) -> bool:
+        """Whether a migrating guest must wait for ``deactivate`` here, and ``activate`` there."""
+        return False
+
+    async def save(self, image: Location) -> None:
+        """Replace the file of a persistent image, of which this disk is a copy."""
+        raise NotImplementedError
+
     async def activate(self, *, is_open: bool) -> None:  # noqa: B027
         """Take it over, and reject earlier epochs. ``is_open`` if the guest already runs here."""
 
@@ -197,6 +209,11 @@ class Backend(ABC):
     @abstractmethod
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> Content:
         """Return the data of an image that no VM uses, or raise ``Failed`` if it is another's."""
+
+    @asynccontextmanager
+    async def reading(self, attempt: Attempt, image: Location) -> AsyncIterator[None]:  # noqa: ARG002
+        """Let this host read an image with ``export_image``."""
+        yield
 
     async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
         """Copy an image to a new file. The default is for images that are files."""

@@ -12,7 +12,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
 from oned.model.tables.levels import Level
 from oned.resources import datastores
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, backends
 from oned.resources.images import Image, backups, creation, files
 from oned.resources.images import Type as ImageType
 from oned.resources.templates import vm_copies
@@ -130,11 +130,12 @@ def _check(backup: Image, datastore: Datastore, only: int) -> None:
 
 def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> Image:
     is_raw = disk.get("FORMAT", disk.get("DRIVER")) == "raw"
+    step_mb = backends.of_disk(disk).size_step_mb
     image = Image(
         name=name,
         type=ImageType.DATABLOCK,
         format=datastore.backend.only_format or ("raw" if is_raw else "qcow2"),
-        size=int(disk["SIZE"]),
+        size=-(-int(disk["SIZE"]) // step_mb) * step_mb,
     )
     image.template.set("FROM_BACKUP_DS", str(backup.datastore_id))
     if prefix := disk.get("DEV_PREFIX"):

@@ -23,7 +23,7 @@ from oned.template import Template, types
 from oned.template.schema import Schema
 
 _OTHER_DRIVERS = (
-    *("dev", "fs_lvm", "fs_lvm_ssh", "interactive", "iscsi_libvirt", "lvm", "netapp"),
+    *("dev", "fs_lvm", "interactive", "iscsi_libvirt", "netapp"),
     *("purefa", "restic", "rsync", "virtiofs"),
 )
 
@@ -167,7 +167,7 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
 
 def _apply_backend(datastore: Datastore) -> None:
     backend = datastore.backend
-    if datastore.type == Type.FILE_DS and not backend.has_image_files:
+    if datastore.type == Type.FILE_DS and not backend.disk_type.is_in_directory:
         raise internal_error(f"A FILE_DS cannot be on {backend.title}: use DS_MAD=fs.")
     if len(datastore.bridges) > 1 and not (backend.has_several_bridges or datastore.is_backup):
         able = backends.titles(lambda it: it.has_several_bridges)
@@ -176,7 +176,7 @@ def _apply_backend(datastore: Datastore) -> None:
     if datastore.disk_type == backend.disk_type.number:
         given = types.bare(datastore.template.get("DISK_TYPE")).upper()
         wanted = backends.of_disk({"DISK_TYPE": given})
-        if wanted.disk_type not in (disk_types.FILE, backend.disk_type):
+        if wanted.disk_type.name not in (disk_types.FILE.name, backend.disk_type.name):
             raise internal_error(f"DISK_TYPE {given} needs TM_MAD {wanted.tm_mads[0]}.")
     backend.check(datastore)
     datastore.disk_type = backend.disk_type.number

@@ -37,7 +37,7 @@ def query(call: Call, datastore: Datastore) -> Measure | Describe:
                 repository = repositories.with_password(call, repository)
         return Describe(query="backup", repository=repository, source="")
     asked = datastore.backend.measure(datastore)
-    if datastore.is_system:
+    if datastore.is_system or "vms" in asked:
         asked["vms"] = _live_vms(call)
     return asked
 

@@ -51,9 +51,10 @@ def _check_level(call: Call, datastore: Datastore) -> None:
     if datastore.is_system:
         call.require(datastore.backend.level, f"A system datastore with TM_MAD {datastore.tm_mad}")
         return
-    # Images that are files need no level: below it, they are copied.
-    for backend in (it for it in backends.ALL if not it.has_image_files):
-        if datastore.ds_mad == backend.ds_mad or datastore.tm_mad in backend.tm_mads:
+    # Images whose disks are files need no level: below it, they are copied.
+    for backend in (it for it in backends.ALL if not it.disk_type.is_in_directory):
+        has_volumes = datastore.ds_mad == backend.ds_mad and not backend.has_image_files
+        if has_volumes or datastore.tm_mad in backend.tm_mads:
             call.require(backend.level, f"A {backend.title} datastore")
 
 

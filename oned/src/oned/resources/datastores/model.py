@@ -97,7 +97,8 @@ class Datastore(Member):
 
     @property
     def backend(self) -> Backend:
-        return LOCAL if self.is_backup or self.read_only else BY_TM_MAD[self.tm_mad]
+        found = LOCAL if self.is_backup or self.read_only else BY_TM_MAD[self.tm_mad]
+        return found if self.is_system else found.images or found
 
     @property
     def has_own_space(self) -> bool:
@@ -112,7 +113,10 @@ class Datastore(Member):
     @property
     def bridges(self) -> list[str]:
         """All such hosts. A backup datastore can have several, and so can some backends."""
-        return self.template.get("BRIDGE_LIST").split()
+        names = self.template.get("BRIDGE_LIST").split()
+        backend = self.backend
+        # Only the first has the files. In OpenNebula, such a list does not say where they are.
+        return names[:1] if backend.has_several_bridges and not backend.shares_volumes else names
 
     @property
     def storage_host(self) -> str:

@@ -135,7 +135,7 @@ def clone(
         raise action_error("Cannot clone images with snapshots")
     if datastore.type != datastores.Type.IMAGE_DS:
         raise action_error("Clone only supported for IMAGE_DS Datastores")
-    if (datastore.is_dummy, datastore.disk_type) != (home.is_dummy, home.disk_type):
+    if (datastore.is_dummy, datastore.backend.disk_type) != (home.is_dummy, home.backend.disk_type):
         raise action_error("Clone only supported to same DS_MAD Datastores")
     original.backend.check_clone(home, datastore)
     with verbs.creating(Image.KIND):

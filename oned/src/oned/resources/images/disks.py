@@ -168,4 +168,5 @@ def location(call: Call, image: Image) -> Location:
     """Where hosts find an image."""
     datastore = call.view(Datastore, image.datastore_id)
     owner = f"{orders.name(Image.KIND.root, image.oid)}-{image.regtime}"
-    return image.backend.locate_image(datastore, image.source, owner)
+    found = image.backend.locate_image(datastore, image.source, owner)
+    return image.backend.locate_persistent(found) if image.persistent else found

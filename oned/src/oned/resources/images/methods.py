@@ -104,6 +104,10 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
         raise internal_error(f"{refused}: a {Type(image.type).name} is read-only.")
     if image.snapshots.ids and not persistent:
         raise internal_error(f"{refused}: Image has snapshots.")
+    if persistent != image.persistent and not image.backend.can_change_persistence:
+        raise internal_error(
+            f"{refused}: on {image.backend.title}, that is decided when an image is created."
+        )
     image.persistent = persistent
     save(call, image)
     return oid

@@ -180,7 +180,7 @@ class Image(PoolObject):
 
     @property
     def backend(self) -> backends.Backend:
-        return backends.of_number(self.disk_type)
+        return backends.of_number(self.disk_type).of_image(self.source)
 
     @property
     def is_file(self) -> bool:

@@ -24,6 +24,8 @@ class DiskType(NamedTuple):
         clones_beside_image: a clone takes space and quota in its image's datastore, and not in
             the system datastore.
         order_key: a key that identifies its orders in place of ``backend``.
+        copying_drivers: the values of TM_MAD with which its images are files, and clones are in
+            the system datastore.
     """
 
     name: str
@@ -32,6 +34,11 @@ class DiskType(NamedTuple):
     is_in_directory: bool = False
     clones_beside_image: bool = False
     order_key: str = ""
+    copying_drivers: tuple[str, ...] = ()
+
+    def with_driver(self, tm_mad: str) -> DiskType:
+        is_copied = tm_mad in self.copying_drivers
+        return self._replace(clones_beside_image=False) if is_copied else self
 
 
 FILE = DiskType("FILE", 0, "files", is_in_directory=True)

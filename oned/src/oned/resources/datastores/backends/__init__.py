@@ -29,7 +29,7 @@ CDROM_TYPES = frozenset(it.cdrom_type for it in ALL)
 DERIVED = frozenset(name for it in ALL for name in it.system_attributes() | it.image_attributes())
 """The attributes of a datastore's template that follow from its backend."""
 
-DISK_ITEMS = tuple(name for it in ALL for name in (it.volume_item, *it.settings) if name)
+DISK_ITEMS = tuple({name: 0 for it in ALL for name in (it.volume_item, *it.settings) if name})
 """The items that backends add to a DISK."""
 
 _BY_DISK_TYPE = {it.disk_type.name: it for it in reversed(ALL)}
@@ -37,7 +37,7 @@ _BY_DISK_TYPE = {it.disk_type.name: it for it in reversed(ALL)}
 
 def of_disk(disk: Mapping[str, str]) -> Backend:
     """Return the backend of a DISK. For any file it is ``LOCAL``: its datastore tells more."""
-    return _BY_DISK_TYPE.get(disk.get("DISK_TYPE", ""), LOCAL)
+    return _BY_DISK_TYPE.get(disk.get("DISK_TYPE", ""), LOCAL).of_disk(disk)
 
 
 def of_number(disk_type: int) -> Backend:

@@ -6,7 +6,7 @@ The defaults suit a backend whose images and disks are named volumes outside the
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, MutableMapping
+from collections.abc import Callable, Iterable, Mapping, MutableMapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
@@ -83,8 +83,13 @@ class Backend(ABC):
         can_migrate: a VM can move to another system datastore of this backend.
         can_migrate_live: it can do so while it runs.
         can_snapshot: its disks and images can have snapshots.
+        can_snapshot_persistent: so can a disk of a persistent image, which then keeps them.
         can_resize_live: it can grow the disk of a running guest.
         can_preallocate: it honours SPARSE = NO.
+        can_change_persistence: an image can become persistent, and the reverse.
+        is_active_on_one_host: a host must give a VM's volumes up before another can have them.
+        needs_own_system_datastore: its images work only in a system datastore of this backend.
+        size_step_mb: a volume's size is usually rounded up to a multiple of this.
         only_format: that of all its images and disks; empty if they may be raw or qcow2.
         thin_formats: the formats of the images that it clones without copying them.
         system_snapshot_formats: the formats of the disks that can hold system snapshots.
@@ -98,6 +103,7 @@ class Backend(ABC):
         settings: the attributes that it adds to datastores. They give access to whatever the
             hosts can reach, so only administrators may set them. Each DISK shows a copy.
         fixed_settings: those that cannot change while the datastore is in use.
+        images: the backend of its image datastores, if those work differently.
     """
 
     name: str
@@ -111,8 +117,13 @@ class Backend(ABC):
     can_migrate: bool = False
     can_migrate_live: bool = False
     can_snapshot: bool = False
+    can_snapshot_persistent: bool = True
     can_resize_live: bool = False
     can_preallocate: bool = False
+    can_change_persistence: bool = True
+    is_active_on_one_host: bool = False
+    needs_own_system_datastore: bool = False
+    size_step_mb: int = 1
     only_format: str = ""
     thin_formats: tuple[str, ...] = ()
     system_snapshot_formats: tuple[str, ...] = ()
@@ -126,6 +137,15 @@ class Backend(ABC):
     settings: Mapping[str, types.Type[Any]] = field(default_factory=dict)
     fixed_settings: tuple[str, ...] = ()
     imports: Imports = field(default_factory=Imports)
+    images: Backend | None = None
+
+    def of_image(self, source: str) -> Backend:  # noqa: ARG002
+        """Choose among the backends with this disk type, by the SOURCE of an image."""
+        return self
+
+    def of_disk(self, disk: Mapping[str, str]) -> Backend:  # noqa: ARG002
+        """The same for a DISK. The result may have other capabilities than its datastore's."""
+        return self
 
     # Datastores
 
@@ -156,7 +176,7 @@ class Backend(ABC):
         return {"LN_TARGET": "NONE", "CLONE_TARGET": clones}
 
     def measure(self, datastore: Settings) -> Measure:
-        """Build the query for a datastore's space."""
+        """Build the query for its space. With ``vms``, an image datastore shows orphans too."""
         backend = self.disk_type.backend
         return Measure(query="measure", directory=datastore.base_path, backend=backend)
 
@@ -193,7 +213,11 @@ class Backend(ABC):
         """As ``locate``. A name may be given out again, so the host checks the ``owner``."""
         return {**self.locate(datastore, source), "owner": owner}
 
-    # Disks. Backends with the same disk type must decide these alike.
+    def locate_persistent(self, image: Location) -> Location:
+        """Add to the location of a persistent image how it is created."""
+        return image
+
+    # Disks
 
     @abstractmethod
     def bind(
@@ -207,6 +231,9 @@ class Backend(ABC):
         disk["DISK_TYPE"] = self.disk_type.name
         if self.only_format:
             disk.update(FORMAT=self.only_format, DRIVER=self.only_format)
+
+    def join(self, disk: MutableMapping[str, str], others: Iterable[Mapping[str, str]]) -> None:  # noqa: B027
+        """After ``bind``, move a volatile DISK to where its VM's other disks are."""
 
     def unbind(self, disk: MutableMapping[str, str]) -> None:
         """Undo ``bind`` for a volatile DISK whose VM is recreated, perhaps in another datastore."""

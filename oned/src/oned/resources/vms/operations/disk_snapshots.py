@@ -45,8 +45,10 @@ class CreateDiskSnapshot(DiskChange):
             raise action_error("Cannot make snapshots on volatile disks")
         if disks.is_read_only(disk):
             raise action_error("Cannot make snapshots on readonly disks")
-        if not checks.backend(run, disk).can_snapshot:
+        if not (backend := checks.backend(run, disk)).can_snapshot:
             raise action_error("The disk's datastore does not support snapshots")
+        if "PERSISTENT" in disk and not backend.can_snapshot_persistent:
+            raise action_error("The disk's datastore cannot keep snapshots of a persistent image")
         checks.name(self.name)
         checks.count(run.vm)
         checks.image_rights(run, disk)

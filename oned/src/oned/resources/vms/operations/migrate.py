@@ -12,6 +12,7 @@ from oned.resources.vms.operations.live_migrate import LiveMigrate
 from oned.resources.vms.steps import power
 from oned.resources.vms.steps.migration import orders
 from oned.resources.vms.steps.migration.move import Move
+from oned.resources.vms.storage import volumes
 
 SAVE, POWEROFF, POWEROFF_HARD = MODES = range(3)
 """How a running guest is stopped: the ``type`` of one.vm.migrate."""
@@ -51,7 +52,7 @@ class Migrate(Move):
         if result["outcome"] != "done":
             return self.leave(run)
         if not self.is_running:
-            return self.copy
+            return self._move(run)
         return self.save if self.mode == SAVE else self.stop
 
     @step(State.SAVE_MIGRATE, seconds=COPY_SECONDS)
@@ -65,7 +66,7 @@ class Migrate(Move):
             return self.inspect
         self.is_running, self.has_checkpoint = False, True
         run.stamp("retime")
-        return self.copy
+        return self._move(run)
 
     @step(State.SAVE_MIGRATE, seconds=lambda call: call.config.shutdown_timeout_seconds)
     def stop(self, run: Run) -> Work:
@@ -75,7 +76,19 @@ class Migrate(Move):
     @stop.result
     def stopped(self, run: Run, result: Result) -> Next:
         self.is_running = not power.has_stopped(run, result)
-        return self.leave(run) if self.is_running else self.copy
+        return self.leave(run) if self.is_running else self._move(run)
+
+    def _move(self, run: Run) -> Next:
+        return self.deactivate if volumes.is_active_on_one_host(run.vm) else self.copy
+
+    @step(_COPYING)
+    def deactivate(self, run: Run) -> Work:
+        """The source gives up the volumes that can be active on only one host."""
+        return run.control("deactivate")
+
+    @deactivate.result
+    def deactivated(self, run: Run, result: Result) -> Next:
+        return self.copy if result["outcome"] == "done" else self.leave(run)
 
     @step(_COPYING, on=Role.TARGET, seconds=COPY_SECONDS, fails_to=_NOT_COPIED)
     def copy(self, run: Run) -> Work:
@@ -145,7 +158,7 @@ class Migrate(Move):
             return self.inspect
         if not success and run.step in ("save", "stop"):
             return self.inspect
-        if not success and run.step in ("prepare", "copy"):
+        if not success and run.step in ("prepare", "deactivate", "copy"):
             return self.leave(run)
         return self.retry(run)
 

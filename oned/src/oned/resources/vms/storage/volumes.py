@@ -79,6 +79,7 @@ def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Data
     else:
         backend.unbind(disk)
         datastore.backend.bind(disk, vm.oid, datastore, None)
+        datastore.backend.join(disk, vm.spec.vectors("DISK"))
 
 
 @WRITTEN.of(Vm)
@@ -144,6 +145,12 @@ def rank(vm: Vm, datastore: Datastore) -> tuple[bool, bool, int]:
 def incompatibility(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
     """Empty unless the datastore of a disk's image excludes this system datastore."""
     for disk in disks:
+        is_choosy = "IMAGE_ID" in disk and backends.of_disk(disk).needs_own_system_datastore
+        if is_choosy and not _suits(disk["TM_MAD"], datastore):
+            return (
+                f"Image {disk['IMAGE_ID']} needs a system datastore with TM_MAD {disk['TM_MAD']},"
+                f" but {datastore.oid} has {datastore.tm_mad}"
+            )
         if COMPATIBLE in disk and datastore.oid not in IDS.read(disk[COMPATIBLE], [datastore.oid]):
             return (
                 f"System datastore {datastore.oid} is not in {COMPATIBLE} of datastore"
@@ -187,6 +194,11 @@ def is_in_directory(disk: Mapping[str, str]) -> bool:
 def files(disks: Iterable[Mapping[str, str]]) -> list[Mapping[str, str]]:
     """The disks that are in the VM's directory."""
     return list(filter(is_in_directory, disks))
+
+
+def is_active_on_one_host(vm: Vm) -> bool:
+    """Whether its host must give up a disk before another one can have it."""
+    return any(backends.of_disk(it).is_active_on_one_host for it in vm.spec.vectors("DISK"))
 
 
 def is_on_shared_storage(call: Call, vm: Vm) -> bool:
@@ -240,6 +252,8 @@ def reference(call: Call, disk: Mapping[str, str]) -> Disk:
         datastore = call.view(Datastore, int(disk["DATASTORE_ID"]))
         volume["volume"] = backend.locate(datastore, disk[backend.volume_item])
         volume["is_cdrom"] = is_cdrom(disk)
+        if image and image.format not in ("", volume["format"]):
+            volume["source_format"] = image.format
     if is_in_place(disk):
         volume["kind"] = "link"
     else:

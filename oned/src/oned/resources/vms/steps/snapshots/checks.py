@@ -50,6 +50,8 @@ def image_rights(run: Run, disk: Mapping[str, str]) -> None:
 
 def backend(run: Run, disk: Mapping[str, str]) -> Backend:
     """Return the backend that has a disk's data."""
+    if not volumes.is_in_directory(disk):
+        return backends.of_disk(disk)
     return run.call.view(Datastore, _datastore_id(run.vm, disk)).backend
 
 

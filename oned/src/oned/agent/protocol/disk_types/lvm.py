@@ -1,0 +1,33 @@
+"""Logical volumes, under OpenNebula's names, and what LVM adds to orders.
+
+A ``Location`` has ``group/volume`` as its path. With the key ``pool``, a new volume is thin, and in
+that pool. A ``Measure`` has the group as its directory. With the key ``fallback``, a host without
+that group measures this directory instead.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from oned.agent.protocol.disk_types import DiskType
+
+DISK_TYPE = DiskType("BLOCK", 2, "lvm", clones_beside_image=True, copying_drivers=("fs_lvm_ssh",))
+
+COPY_PREFIX, CLONE_PREFIX = "lv-one-", "vm-one-"
+"""Followed by a VM's ID, they begin the names of its volumes with fs_lvm_ssh, and with lvm."""
+
+
+def pool_of(location: Mapping[str, object]) -> str:
+    return str(location.get("pool", ""))
+
+
+def snapshot_prefix(name: str) -> str:
+    """Followed by its ID, this names a snapshot of a volume."""
+    return f"{name}_s" if name.startswith(COPY_PREFIX) else f"{name}_one_s"
+
+
+def vm_of_volume(name: str) -> str:
+    """The VM's ID in the name of its disk, snapshot or pool; empty for other names."""
+    found = re.match(rf"(?:{COPY_PREFIX}|{CLONE_PREFIX})([0-9]+)-", name)
+    return found[1] if found else ""

@@ -1,0 +1,75 @@
+"""The backend for LVM: disks are logical volumes of a group on a disk that all hosts share.
+
+``facet`` has its primitives, and ``linux`` implements them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager
+from typing import ClassVar
+
+from oned.agent.errors import Failed
+from oned.agent.execution.attempt import Attempt
+from oned.agent.execution.mounts import Mounts
+from oned.agent.protocol import Disk, Location, Machine, Measure, Result, Work
+from oned.agent.protocol.disk_types.lvm import vm_of_volume
+from oned.agent.storage.files.local import LocalStore
+from oned.agent.storage.interface import ORPHANS_MAX, Backend, Store
+from oned.agent.storage.lvm import activation, images
+from oned.agent.storage.lvm.content import LvmContent
+from oned.agent.storage.lvm.facet import LVM
+from oned.agent.storage.lvm.lvs import ASIDE, Lvs
+from oned.agent.storage.lvm.volume import LvmVolume
+
+
+class LvmBackend(Backend):
+    stores: ClassVar[Mapping[str, Callable[[Attempt, Machine], Store]]] = {
+        "lvm": LocalStore,
+        "fs_lvm_ssh": LocalStore,
+    }
+
+    import_image = staticmethod(images.import_file)
+    create_image = staticmethod(images.create)
+    remove_image = staticmethod(images.remove)
+    restore_image = staticmethod(images.restore)
+
+    def volume(self, attempt: Attempt, machine: Machine, disk: Disk) -> LvmVolume:
+        return LvmVolume(attempt, machine, disk)
+
+    async def measure(self, mounts: Mounts, query: Measure) -> Result:
+        name = query["directory"]
+        group = mounts.system.facet(LVM)(name)
+        if (space := await group.space()) is None:
+            if fallback := query.get("fallback"):
+                return Result(outcome="done", space=await mounts.space(str(fallback)))
+            raise Failed(f"This host has no volume group {name}. Run on it: vgcreate {name} DEVICE")
+        result = Result(outcome="done", space=space)
+        if "vms" in query:
+            names, known = await group.volumes(), {"", *map(str, query["vms"])}
+            unknown = (it for it in names if ASIDE in it or vm_of_volume(it) not in known)
+            result["orphans"] = sorted(unknown)[:ORPHANS_MAX]
+        return result
+
+    async def adopt_image(self, attempt: Attempt, work: Work) -> None:
+        image = Lvs(attempt, work["image"])
+        async with image.locked() as (group, found):
+            if not image.is_owned(volume := activation.require(image, found)):
+                await group.retag(volume.name, [image.owner], [])
+
+    async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> LvmContent:  # noqa: ARG002
+        lvs = Lvs(attempt, image)
+        lvs.require_no_other_owner(activation.require(lvs, await lvs.read()))
+        return LvmContent(lvs, None, f"{attempt.system.home}/{lvs.name}", stays=False)
+
+    @asynccontextmanager
+    async def reading(self, attempt: Attempt, image: Location) -> AsyncIterator[None]:
+        async with activation.reading(Lvs(attempt, image)):
+            yield
+
+    async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
+        lvs = Lvs(attempt, image)
+        await lvs.group.read(lvs.name, path, "raw")
+
+
+BACKEND = LvmBackend()

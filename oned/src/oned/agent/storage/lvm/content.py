@@ -1,0 +1,173 @@
+"""Resizes, snapshots and exports a logical volume. Only a thin one has snapshots."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
+from posixpath import dirname
+
+from oned.agent.errors import Failed
+from oned.agent.facets.trees import TREES
+from oned.agent.protocol import Location, disk_types
+from oned.agent.storage import disks
+from oned.agent.storage.guest import Guest
+from oned.agent.storage.lvm import activation, allocation, holding, images, sources
+from oned.agent.storage.lvm.facet import Lv
+from oned.agent.storage.lvm.lvs import ASIDE, EXPORT, Lvs
+
+
+class LvmContent:
+    """``scratch`` begins the names of its temporary files. With ``stays``, it is left active."""
+
+    def __init__(self, lvs: Lvs, guest: Guest | None, scratch: str, *, stays: bool) -> None:
+        self._lvs, self._attempt = lvs, lvs.attempt
+        self._guest, self._scratch, self._stays = guest, scratch, stays
+
+    async def size_mb(self) -> int:
+        return activation.require(self._lvs, await self._lvs.read()).size_mb
+
+    async def grow(self, size_mb: int) -> None:
+        async with self._active() as volume:
+            await self._announce(await allocation.grow(self._lvs, volume, size_mb))
+
+    async def snapshots(self) -> list[int]:
+        return self._lvs.snapshots(await self._lvs.read())
+
+    async def create_snapshot(self, number: int) -> None:
+        lvs, attempt, name = self._lvs, self._attempt, self._lvs.snapshot(number)
+        async with self._active() as volume:
+            if not volume.pool:
+                raise Failed(f"{lvs.path} is not thin, so it cannot have snapshots")
+            # A restored zone gives out IDs again.
+            if not attempt.noted("vacated"):
+                if name in await lvs.read():
+                    async with lvs.locked() as (group, _):
+                        await group.rename(name, f"{name}{ASIDE}{attempt.unique_name()}")
+                await attempt.note("vacated", True)
+            await self._capture(volume, name)
+
+    async def revert(self, number: int) -> None:
+        lvs, name = self._lvs, self._lvs.snapshot(number)
+        if name not in await holding.require_unused(lvs, await lvs.read()):
+            raise Failed(f"{lvs.path} has no snapshot {number}")
+        async with self._active() as volume, lvs.locked() as (group, found):
+            growth = max(found[name].size_mb - volume.size_mb, 0)
+            await allocation.reserve(lvs, group, found, volume.pool, growth)
+            marks = volume.tags if lvs.epoch is None else {*volume.tags, lvs.epoch_tag}
+            await group.create_snapshot(lvs.next, name, "", marks)
+            await activation.take(lvs, group, await lvs.read())
+
+    async def delete_snapshot(self, number: int) -> None:
+        async with self._active():
+            await self._remove(self._lvs.snapshot(number))
+
+    async def export(self, image: Location, snapshot: int | None) -> None:
+        system = self._attempt.system
+        async with self._active() as volume:
+            await self._clean_up()
+            if not disk_types.is_file(image):
+                if not await allocation.is_published(target := Lvs(self._attempt, image)):
+                    await self._to_volume(volume, snapshot, target)
+                await images.seal(target)
+            elif await system.exists(image["path"], image["host"]):
+                await system.sync(dirname(image["path"]), image["host"])
+            else:
+                await system.facet(TREES).make_directory(dirname(image["path"]), image["host"])
+                await self._to_file(volume, snapshot, image)
+            await self._clean_up()
+
+    async def save(self, image: Location, disk_format: str) -> None:
+        """Replace the file of a persistent image with a disk that no guest has open."""
+        await holding.require_unused(self._lvs, await self._lvs.read())
+        async with self._active():
+            await sources.to_file(self._lvs, self._lvs.name, image, disk_format, self._scratch)
+
+    async def settle(self) -> None:
+        async with self._active() as volume:
+            await self._clean_up()
+            await self._announce(volume)
+
+    @asynccontextmanager
+    async def _active(self) -> AsyncIterator[Lv]:
+        if self._stays:
+            yield await activation.activate(self._lvs, await self._lvs.read())
+        else:
+            async with activation.briefly(self._lvs) as volume:
+                yield volume
+
+    async def _announce(self, volume: Lv) -> None:
+        """Tell a guest the volume's size."""
+        if await self._lvs.group.has_stand_in(volume.name):
+            await self._lvs.group.connect_stand_in(volume.name, volume.size_mb)
+        if self._guest:
+            await self._guest.resize(volume.size_mb)
+
+    async def _to_volume(self, volume: Lv, snapshot: int | None, target: Lvs) -> None:
+        if self._guest and not volume.pool:
+            await sources.from_file(target, await self._mirror(volume), "raw", volume.size_mb)
+        else:
+            source = await self._stable(volume, snapshot)
+            await sources.copy_volume(target, self._lvs, source.name, source.size_mb)
+
+    async def _to_file(self, volume: Lv, snapshot: int | None, image: Location) -> None:
+        attempt = self._attempt
+        if self._guest and not volume.pool:
+            mirror = disks.local(await self._mirror(volume))
+
+            async def write(temporary: str) -> None:
+                await attempt.system.copy(mirror, {**image, "path": temporary}, attempt.lock)
+
+            await disks.publish(attempt, image, write)
+        else:
+            source = await self._stable(volume, snapshot)
+            await sources.to_file(self._lvs, source.name, image, "raw", self._scratch)
+
+    async def _mirror(self, volume: Lv) -> str:
+        """Have QEMU copy a thick disk to a file on this host."""
+        attempt, path = self._attempt, f"{self._scratch}.part-{self._attempt.unique_name()}"
+        assert self._guest is not None
+        await attempt.system.create_disk(path, "raw", volume.size_mb, "", attempt.lock)
+        await attempt.interruptible(self._guest.copy_to(path, "raw"))
+        return path
+
+    async def _stable(self, volume: Lv, snapshot: int | None) -> Lv:
+        """Return an active volume with the wanted content, to which no guest writes."""
+        lvs = self._lvs
+        if snapshot is None and self._guest is None:
+            return volume
+        name = lvs.name + EXPORT if snapshot is None else lvs.snapshot(snapshot)
+        if snapshot is None:
+            await self._capture(volume, name)
+        async with lvs.locked() as (group, found):
+            if name not in found:
+                raise Failed(f"{lvs.path} has no snapshot {snapshot}")
+            await group.activate(name)
+            return found[name]
+
+    async def _capture(self, volume: Lv, name: str) -> None:
+        """Create a snapshot, unless it exists. The guest is frozen only once it is our turn."""
+        lvs = self._lvs
+        async with lvs.locked() as (group, found), AsyncExitStack() as stack:
+            if name not in found:
+                await allocation.reserve(lvs, group, found, volume.pool, volume.size_mb)
+                if self._guest:
+                    await stack.enter_async_context(self._guest.quiesced())
+                await group.create_snapshot(name, lvs.name, "", [lvs.owner])
+
+    async def _remove(self, name: str) -> None:
+        if name in await self._lvs.read():
+            async with self._lvs.locked() as (group, found):
+                await allocation.remove(self._lvs, group, found, [found[name]])
+
+    async def _clean_up(self) -> None:
+        """Remove the temporary snapshot and files, and deactivate the snapshots that were read."""
+        lvs = self._lvs
+        await disks.remove_partial(self._attempt.system, disks.local(self._scratch))
+        found = await lvs.read()
+        read = [it for it in map(lvs.snapshot, lvs.snapshots(found)) if found[it].is_active]
+        if read or lvs.name + EXPORT in found:
+            async with lvs.locked() as (group, found):
+                if read:
+                    await group.deactivate(read)
+                if export := found.get(lvs.name + EXPORT):
+                    await allocation.remove(lvs, group, found, [export])

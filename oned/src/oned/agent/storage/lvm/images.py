@@ -1,0 +1,79 @@
+"""Orders about images in a volume group: thick and read-only, or thin if they are persistent.
+
+They are the orders for files, with the logical volume as ``volume``. The file is only for staging.
+"""
+
+from __future__ import annotations
+
+from typing import cast
+
+from oned.agent.errors import Failed, Superseded
+from oned.agent.execution.attempt import Attempt
+from oned.agent.facets.backups import BACKUPS
+from oned.agent.protocol import Import, Remove, Result, Work
+from oned.agent.storage import disks
+from oned.agent.storage.files import images
+from oned.agent.storage.interface import Fetch
+from oned.agent.storage.lvm import activation, allocation, sources
+from oned.agent.storage.lvm.lvs import Lvs
+
+
+async def import_file(attempt: Attempt, work: Work) -> Result:
+    image, path = Lvs(attempt, work["volume"]), work["path"]
+    try:
+        if not await allocation.is_published(image):
+            if not attempt.noted("image"):  # Without it, a staged file's format is unknown.
+                await attempt.system.remove(path)
+            staged = await images.import_file(attempt, cast("Import", work))
+            await sources.from_file(image, path, staged["format"], max(staged["size_mb"], 1))
+    except (Failed, Superseded):
+        await attempt.system.remove(path)
+        raise
+    await images.remove(attempt, Remove(action="remove", path=path))
+    return await seal(image)
+
+
+async def create(attempt: Attempt, work: Work) -> Result:
+    image, disk = Lvs(attempt, work["volume"]), work["disk"]
+    if not await allocation.is_published(image):
+        if disk["source"]:
+            await sources.from_image(image, Lvs(attempt, disk["source"]), disk["size_mb"])
+        else:
+            await sources.staged(image, disk, work["path"])
+    elif disk["source"]:
+        async with activation.reading(Lvs(attempt, disk["source"])):
+            pass  # An interrupted attempt may have left it active.
+    return await seal(image)
+
+
+async def restore(attempt: Attempt, work: Work, fetch: Fetch) -> None:
+    image = Lvs(attempt, work["volume"])
+
+    async def write(name: str) -> None:
+        await overwrite(image, name, await fetch())
+
+    if not await allocation.is_published(image):
+        await allocation.publish(image, work["size_mb"], write)
+    await seal(image)
+
+
+async def overwrite(lvs: Lvs, name: str, chain: list[str]) -> None:
+    """Write a chain of backups to an active volume."""
+    attempt, device = lvs.attempt, lvs.group.device(name)
+    await attempt.system.facet(BACKUPS).overwrite(chain, disks.local(device), "raw", attempt.lock)
+
+
+async def remove(attempt: Attempt, work: Work) -> Result:
+    await allocation.delete(Lvs(attempt, work["volume"]))
+    return await images.remove(attempt, Remove(action="remove", path=work["path"]))
+
+
+async def seal(image: Lvs) -> Result:
+    """Give up a new image. A thick one never changes again, so all hosts may read it at once."""
+    found = await image.read()
+    volume = activation.require(image, found)
+    await activation.deactivate(image, found)
+    if volume.kind == "thick" and not volume.is_read_only:
+        async with image.locked() as (group, _):
+            await group.make_read_only(image.name)
+    return {"outcome": "done", "format": "raw", "size_mb": volume.size_mb}

@@ -1,0 +1,209 @@
+"""Disks as logical volumes on a disk that all hosts share, under OpenNebula's names.
+
+With ``lvm``, images are volumes too, and disks are thin clones in their image's group. With
+``fs_lvm_ssh``, images are files on a storage host, and are copied into the system datastore's
+group. A VM's other files are in a directory on its host.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, MutableMapping
+from dataclasses import replace
+from typing import cast
+
+from lxml import etree
+
+from oned.agent.protocol import Disk, Location, Machine, Measure
+from oned.agent.protocol.disk_types.lvm import CLONE_PREFIX, COPY_PREFIX, DISK_TYPE, vm_of_volume
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.model.tables.levels import Level
+from oned.resources.datastores.backends.files import FileBackend
+from oned.resources.datastores.backends.interface import FS, Backend, Settings, Source
+from oned.template import types
+from oned.template.schema import Schema
+
+THIN = "LVM_THIN_ENABLE"
+_SETTINGS = {THIN: types.BOOLEAN}
+_SCHEMA = Schema(_SETTINGS, guarded=(THIN,))
+_NAME = r"[\w+][\w+.-]{0,31}"
+"""Short enough for the names of snapshots and unfinished copies."""
+
+
+def group_of(datastore_id: object) -> str:
+    return f"vg-one-{datastore_id}"
+
+
+class _Volumes(Backend):
+    """What both drivers have in common."""
+
+    def check(self, datastore: Settings) -> None:
+        checks.validate(_SCHEMA, datastore.template)
+        super().check(datastore)
+
+    def measure(self, datastore: Settings) -> Measure:
+        return {**super().measure(datastore), "directory": group_of(datastore.oid)}
+
+    def vm_of(self, orphan: str) -> str:
+        return orphan if ".aside-" in orphan else vm_of_volume(orphan) or orphan
+
+    def name_image(self, call: Call, datastore: Settings, image_id: int) -> str:  # noqa: ARG002
+        return f"{group_of(datastore.oid)}/img-one-{image_id}"
+
+    def owns_image(self, call: Call, datastore: Settings, image_id: int, source: str) -> bool:
+        return source == self.name_image(call, datastore, image_id)
+
+    def check_source(self, source: str, disk_format: str) -> None:
+        if not re.fullmatch(f"{_NAME}/{_NAME}", source, re.ASCII) or disk_format.lower() != "raw":
+            raise internal_error(
+                "On LVM, SOURCE must be GROUP/VOLUME, each of at most 32 characters, and FORMAT"
+                " must be raw."
+            )
+
+    def of_image(self, source: str) -> Backend:
+        return IMAGE_FILES if source.startswith("/") else LVM
+
+    def of_disk(self, disk: Mapping[str, str]) -> Backend:
+        # A volatile disk gets its TM_MAD only when its VM is saved.
+        is_copy = f"/{COPY_PREFIX}" in disk.get(self.volume_item, "")
+        if not (is_copy or disk.get("TM_MAD") in THICK_COPIES.tm_mads):
+            return LVM
+        return THIN_COPIES if checks.is_yes(disk, THIN) else THICK_COPIES
+
+    def plan_creation(self, disk: Mapping[str, str], snapshots: list[int], order: Disk) -> None:
+        super().plan_creation(disk, snapshots, order)
+        if self.can_snapshot:
+            of_vm = disk[self.volume_item].partition("/")[2].rpartition("-")[0]
+            order["volume"] = _thin(order["volume"], f"{of_vm}-pool")
+
+    def add_source(self, node: etree._Element, machine: Machine, disk: Disk) -> None:
+        node.set("type", "block")
+        etree.SubElement(node, "source", dev=f"{machine['directory']}/{disk['name']}")
+        etree.SubElement(node, "backingStore")
+
+
+class _Clones(_Volumes):
+    def check(self, datastore: Settings) -> None:
+        super().check(datastore)
+        datastore.template.set("DRIVER", "raw")
+        if not checks.is_yes(datastore.template, THIN, default=True):
+            checks.warn(datastore.template, f"{THIN} has no effect: with lvm, all disks are thin.")
+
+    def measure(self, datastore: Settings) -> Measure:
+        query = super().measure(datastore)
+        if datastore.is_system:  # It needs a group only for VMs without an image.
+            return cast("Measure", {**query, "fallback": datastore.base_path})
+        return {**query, "vms": []}
+
+    def locate_persistent(self, image: Location) -> Location:
+        return _thin(image, f"{image['path'].partition('/')[2]}-pool")
+
+    def bind(
+        self,
+        disk: MutableMapping[str, str],
+        vm_id: int,
+        system: Settings,
+        image: Source | None,  # noqa: ARG002
+    ) -> None:
+        if "IMAGE_ID" not in disk:
+            self.bind_volatile(disk, system)
+        group = disk["SOURCE"].partition("/")[0] if "IMAGE_ID" in disk else group_of(system.oid)
+        own = f"{group}/{CLONE_PREFIX}{vm_id}-{disk['DISK_ID']}"
+        disk[self.volume_item] = disk["SOURCE"] if disk.get("CLONE") == "NO" else own
+
+    def join(self, disk: MutableMapping[str, str], others: Iterable[Mapping[str, str]]) -> None:
+        """A volatile disk goes into the group of the VM's first volume."""
+        if first := next(filter(None, (it.get(self.volume_item) for it in others)), ""):
+            name = disk[self.volume_item].partition("/")[2]
+            disk[self.volume_item] = f"{first.partition('/')[0]}/{name}"
+
+
+class _Copies(_Volumes):
+    def bind(
+        self,
+        disk: MutableMapping[str, str],
+        vm_id: int,
+        system: Settings,
+        image: Source | None,  # noqa: ARG002
+    ) -> None:
+        if "IMAGE_ID" not in disk:
+            self.bind_volatile(disk, system)
+        disk.update(FORMAT="raw", DRIVER="raw")
+        disk[self.volume_item] = f"{group_of(system.oid)}/{COPY_PREFIX}{vm_id}-{disk['DISK_ID']}"
+
+
+class _ImageFiles(FileBackend):
+    def check(self, datastore: Settings) -> None:
+        checks.validate(_SCHEMA, datastore.template)
+        super().check(datastore)
+        first, *others = datastore.template.get("BRIDGE_LIST").split() or [""]
+        if others:
+            checks.warn(datastore.template, f"Of BRIDGE_LIST, only {first} keeps the images.")
+
+    def image_attributes(self) -> dict[str, str]:
+        return {"LN_TARGET": "SYSTEM", "CLONE_TARGET": "SYSTEM"}
+
+
+def _thin(volume: Location, pool: str) -> Location:
+    return cast("Location", {**volume, "pool": pool})
+
+
+LVM = _Clones(
+    name="lvm",
+    title="LVM",
+    tm_mads=("lvm",),
+    ds_mad="lvm",
+    disk_type=DISK_TYPE,
+    level=Level.SAFEGUARDS,
+    shares_volumes=True,
+    can_snapshot=True,
+    can_resize_live=True,
+    can_change_persistence=False,
+    is_active_on_one_host=True,
+    needs_own_system_datastore=True,
+    only_format="raw",
+    thin_formats=("raw",),
+    size_step_mb=4,
+    has_several_bridges=True,
+    volume_item="LV_NAME",
+    settings=_SETTINGS,
+)
+IMAGE_FILES = _ImageFiles(
+    name="fs_lvm_ssh",
+    title="LVM",
+    tm_mads=DISK_TYPE.copying_drivers,
+    ds_mad=FS,
+    disk_type=DISK_TYPE.with_driver("fs_lvm_ssh"),
+    level=LVM.level,
+    shares_volumes=False,
+    has_image_files=True,
+    has_several_bridges=True,
+    shows_errors=False,
+    settings=_SETTINGS,
+    fixed_settings=(THIN,),
+)
+THIN_COPIES = _Copies(
+    name=IMAGE_FILES.name,
+    title="LVM",
+    tm_mads=IMAGE_FILES.tm_mads,
+    ds_mad=FS,
+    disk_type=IMAGE_FILES.disk_type,
+    level=LVM.level,
+    shares_volumes=True,
+    can_snapshot=True,
+    can_snapshot_persistent=False,
+    can_resize_live=True,
+    is_active_on_one_host=True,
+    needs_own_system_datastore=True,
+    only_format="raw",
+    size_step_mb=LVM.size_step_mb,
+    has_image_files=True,
+    has_several_bridges=True,
+    volume_item=LVM.volume_item,
+    settings=_SETTINGS,
+    images=IMAGE_FILES,
+)
+THICK_COPIES = replace(THIN_COPIES, can_snapshot=False)
+BACKENDS = (LVM, THICK_COPIES)
