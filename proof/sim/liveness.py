@@ -84,7 +84,7 @@ def leader_killed(trial: Trial) -> None:
     knows_of_leases = leader.node.core.options.lease < ELECTION_TIMEOUT
     # A snapshot names no lease: its receiver promises a whole timeout, until the next heartbeat.
     cores = [machine.node.core for machine in _followers(trial) if machine.node]
-    trial.world.run(2 * HEARTBEAT, lambda: all(core.promise < ELECTION_TIMEOUT for core in cores))
+    trial.world.run(2 * HEARTBEAT, lambda: all(core.promised_round for core in cores))
     leader.crash(power_lost=False)
     if knows_of_leases:
         trial.wait(SUCCEEDED, trial.has_leader, "a killed leader is succeeded at once")

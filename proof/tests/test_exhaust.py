@@ -150,7 +150,7 @@ def test_a_server_does_the_same_under_another_id() -> None:
 def rest(server: Server) -> None:
     """Put the moments in a running core where a thawed one has them; nothing else changes."""
     core: Any = server.core
-    core.last_contact = THAWED
+    core.last_contact, core.promised_until = THAWED, AT_TIMEOUT
     core.election_deadline = AT_ELECTION
     if core.leadership is not None:
         core.leadership.started, core.leadership.next_heartbeat = THAWED, AT_HEARTBEAT

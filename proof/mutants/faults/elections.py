@@ -16,6 +16,8 @@ from proof.mutants.faults import (
 )
 from proof.mutants.mutant import Edit, Mutant
 
+_TRANSCRIPT = "tests/oned/raft/test_scenarios.py::test_scenario_replays_to_its_transcript"
+
 MUTANTS = (
     Mutant(
         "several-votes-a-term",
@@ -195,7 +197,7 @@ MUTANTS = (
     Mutant(
         "gone-leader-loses-its-lease",
         "Who hears that a leader's process has ended waits for the end of its lease: it may live.",
-        (Edit(ELECTIONS, "max(now, state.last_contact + state.promise)", "now"),),
+        (Edit(ELECTIONS, "max(now, state.promised_until)", "now"),),
     ),
     Mutant(
         "former-leader-gets-a-short-lease",
@@ -203,10 +205,27 @@ MUTANTS = (
         (
             Edit(
                 FOLLOWING,
-                "state.promise = lease or state.options.election_timeout",
-                "state.promise = 2 * state.options.heartbeat",
+                "now + (lease or state.options.election_timeout)",
+                "now + state.options.lease",
             ),
         ),
+    ),
+    Mutant(
+        "promise-not-renewed",
+        "Each round renews the promise that the leader's lease rests on.",
+        (Edit(FOLLOWING, " or round_ > state.promised_round:", ":"),),
+    ),
+    Mutant(
+        "entries-extend-the-promise",
+        "A gone leader's successor waits for the lease of the last round, and no longer.",
+        (Edit(FOLLOWING, "round_ > state.promised_round:", "round_ >= state.promised_round:"),),
+        runs=f"{_TRANSCRIPT}[gone-leader-gets-no-lease-from-entries]",
+    ),
+    Mutant(
+        "loyal-only-during-the-lease",
+        "One lost heartbeat does not let a server that is cut off depose the leader.",
+        (Edit(STATE, "now < self.last_contact + self.options.loyalty", "now < 0"),),
+        runs=f"{_TRANSCRIPT}[late-heartbeat-deposes-nobody]",
     ),
     Mutant(
         "killed-leader-waited-for",
@@ -235,8 +254,8 @@ MUTANTS = (
         (
             Edit(
                 STATE,
-                "max(deadline, self.last_contact + self.promise)",
-                "max(deadline, self.last_contact + self.promise) if self.may_campaign else NEVER",
+                "max(deadline, self.promised_until)",
+                "max(deadline, self.promised_until) if self.may_campaign else NEVER",
             ),
         ),
     ),

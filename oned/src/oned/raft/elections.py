@@ -9,6 +9,15 @@ from oned.raft.state import State
 from oned.raft.timing import NOT_YET
 from oned.raft.types import NO_SERVER, Role, ServerId, Term
 
+FIRST_TURN = 1 / 30
+"""Heartbeat intervals from the end of a gone leader's lease to the first campaign.
+
+The other voters heard the last round at nearly the same time, and are free by then.
+"""
+
+NEXT_TURN = 1 / 3
+"""Heartbeat intervals until the next voter campaigns, if the one before has not asked it."""
+
 
 def become_follower(state: State, now: float, term: Term, why: Ending) -> None:
     """Become a follower, in the current term or a higher one."""
@@ -70,13 +79,15 @@ def on_leader_gone(state: State, now: float) -> None:
     """Campaign as soon as the lease expires, because the leader's process seems to have ended.
 
     It may still be alive, if something else closes and refuses its connections. The promise behind
-    its lease is therefore kept, and a leader that is heard again stays.
+    its lease is therefore kept, and a leader that is heard again stays. All voters notice the end
+    at once, so they take turns by ID to avoid a split vote.
     """
     if not state.may_campaign or state.hurried_until != NOT_YET:
         return
-    expired = max(now, state.last_contact + state.promise)
+    expired = max(now, state.promised_until)
     state.hurried_until = expired + state.options.election_timeout
-    deadline = expired + state.options.heartbeat * state.random()
+    before = sum(voter < state.server_id for voter in state.voters - {state.leader_id})
+    deadline = expired + state.options.heartbeat * (FIRST_TURN + NEXT_TURN * before)
     state.election_deadline = min(state.election_deadline, deadline)
 
 
@@ -99,6 +110,9 @@ def on_vote_request(state: State, now: float, request: VoteRequest) -> None:
     if granted and not request.pre:
         state.voted_for = request.sender
         state.wait_for_leader(now, patiently=True)
+    elif request.pre and current and not granted and now < state.hurried_until:
+        # The candidate's log is too short, so this server need not wait for its turn.
+        state.election_deadline = min(state.election_deadline, max(now, state.promised_until))
     state.writes.messages.append(
         VoteReply(
             term=request.term if granted else state.term,

@@ -8,14 +8,22 @@ from oned.raft.timing import NOT_YET
 from oned.raft.types import NO_SERVER, Entry, Index, Role, ServerId, Term
 
 
-def hear_leader(state: State, now: float, leader: ServerId, lease: float = 0.0) -> None:
-    """Record a message from this term's leader, and the lease that it relies on."""
+def hear_leader(
+    state: State, now: float, leader: ServerId, lease: float = 0.0, round_: int = 0
+) -> None:
+    """Record a message from this term's leader, and the lease that it relies on.
+
+    The leader counts its lease from the start of a round, so only the first message of each round
+    extends the promise.
+    """
     assert state.leadership is None, f"two leaders in term {state.term}: {leader} too"
     another = state.leader_id != leader
     state.role = Role.FOLLOWER
     state.leader_id = leader
     state.last_contact = now
-    state.promise = lease or state.options.election_timeout
+    if another or not lease or round_ > state.promised_round:
+        state.promised_until = now + (lease or state.options.election_timeout)
+        state.promised_round = round_
     state.hurried_until = NOT_YET
     state.wait_for_leader(now)
     if another:

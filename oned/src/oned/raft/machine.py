@@ -138,7 +138,7 @@ class Raft(State):
             case VoteReply():
                 self._count(now, message)
             case AppendRequest():
-                following.hear_leader(self, now, message.sender, message.lease)
+                following.hear_leader(self, now, message.sender, message.lease, message.round)
                 following.on_append_request(self, message)
             case AppendReply():
                 replication.on_append_reply(self, now, message)

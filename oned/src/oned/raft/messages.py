@@ -46,8 +46,8 @@ class AppendRequest:
         round: the leader's heartbeat counter, which the reply echoes. Reads wait for it.
         answers: the newest of the receiver's questions that ``commit`` answers, see
             ``oned.raft.reads``; 0 for none.
-        lease: for how many seconds the receiver must not vote for another candidate. 0 means an
-            election timeout.
+        lease: for how many seconds the receiver must not vote for another candidate, from when it
+            first hears of ``round``. 0 means an election timeout.
         promised: the last committed entry on the sender's own disk; ``commit`` can be ahead of it.
             The receiver remembers it, to notice if that disk is rolled back.
     """

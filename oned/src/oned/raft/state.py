@@ -28,7 +28,8 @@ class State:
         writes: what is durable, and what is still to be written.
         outbox: messages that need not wait for a write.
         last_contact: when a leader was last heard.
-        promise: for how many seconds after that this server votes for no other candidate.
+        promised_until: until then, it votes for no other candidate, because of that leader's lease.
+        promised_round: the leader's round from which that promise counts.
         hurried_until: until then, election timeouts are short, because the leader is gone.
         election_deadline: when it campaigns, unless it hears a leader first.
         granted: the servers that have granted their vote, or their pre-vote if ``pre_campaign``.
@@ -64,7 +65,8 @@ class State:
         self.writes = Writes(hard_state, log.last_index)
         # A restarted voter may have promised a leader not to vote; it keeps the promise.
         self.last_contact = now
-        self.promise = options.election_timeout
+        self.promised_until = now + options.election_timeout
+        self.promised_round = 0
         self.hurried_until = NOT_YET
         self.election_deadline = NEVER
         self.pre_campaign = False
@@ -118,8 +120,10 @@ class State:
         )
 
     def is_bound(self, now: float) -> bool:
-        """Whether this server must refuse other candidates, because of a leader's lease."""
-        return self.leadership is not None or now < self.last_contact + self.promise
+        """Whether this server must refuse other candidates, because it has a leader."""
+        if self.leadership is not None or now < self.promised_until:
+            return True
+        return self.hurried_until == NOT_YET and now < self.last_contact + self.options.loyalty
 
     def wait_for_leader(self, now: float, *, patiently: bool = False) -> None:
         """Pick a new random election deadline.
@@ -130,7 +134,7 @@ class State:
         hurried = now < self.hurried_until and not patiently
         timeout = self.options.heartbeat if hurried else self.options.election_timeout
         deadline = now + timeout * (1 + self.random())
-        self.election_deadline = max(deadline, self.last_contact + self.promise)
+        self.election_deadline = max(deadline, self.promised_until)
 
     def commit_to(self, index: Index) -> None:
         """Advance the commit index to ``index``, unless it is already higher."""

@@ -30,9 +30,17 @@ class Options:
 
     @property
     def lease(self) -> float:
-        """For how long a voter that has heard this leader votes for no other candidate.
+        """For how long a voter that has heard a new round votes for no other candidate.
 
-        Each heartbeat renews the lease, and one round of replies may be late. When the leader's
-        process is known to have ended, an election waits only this long.
+        Each heartbeat renews the lease, and its replies may take a third of the interval. When the
+        leader's process is known to have ended, an election waits only for the rest of the lease.
+        """
+        return min(1.5 * self.heartbeat, self.election_timeout)
+
+    @property
+    def loyalty(self) -> float:
+        """For how long a voter ignores candidates after any message from a leader that is not gone.
+
+        It outlasts one lost heartbeat, so that a server that is cut off finds no supporter.
         """
         return min(2 * self.heartbeat, self.election_timeout)
