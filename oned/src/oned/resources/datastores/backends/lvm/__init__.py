@@ -115,7 +115,8 @@ class _Clones(_Volumes):
 
     def join(self, disk: MutableMapping[str, str], others: Iterable[Mapping[str, str]]) -> None:
         """A volatile disk goes into the group of the VM's first volume."""
-        if first := next(filter(None, (it.get(self.volume_item) for it in others)), ""):
+        names = (it.get(self.volume_item) for it in others if it.get("DISK_TYPE") == DISK_TYPE.name)
+        if first := next(filter(None, names), ""):
             name = disk[self.volume_item].partition("/")[2]
             disk[self.volume_item] = f"{first.partition('/')[0]}/{name}"
 
