@@ -197,7 +197,7 @@ MUTANTS = (
     Mutant(
         "gone-leader-loses-its-lease",
         "Who hears that a leader's process has ended waits for the end of its lease: it may live.",
-        (Edit(ELECTIONS, "max(now, state.promised_until)", "now"),),
+        (Edit(ELECTIONS, "expired = max(now, state.promised_until)", "expired = now"),),
     ),
     Mutant(
         "former-leader-gets-a-short-lease",
