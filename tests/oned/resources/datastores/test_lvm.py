@@ -183,5 +183,5 @@ def test_thin_or_thick_stays_while_a_datastore_has_images(zone):
 def test_it_needs_its_zone_level(text):
     with closing(prepared(Known(level=Level.OPERATIONS))) as old:
         add(old, "DS_MAD=fs TM_MAD=ssh", "plain")
-        with pytest.raises(Failure, match="level 5"):
+        with pytest.raises(Failure, match="once all servers of the zone know it"):
             add(old, text)
