@@ -214,6 +214,14 @@ class OldVm:
         number = self.spec["CONTEXT"]["DISK_ID"]
         iso = f"genisoimage -quiet -V CONTEXT -J -R -o disk.{number} context.sh; rm context.sh"
         self.sh(f"cat >context.sh; {iso}", stdin=context)
+        self.create_domain()
+        sh(self.host, RULES.format(ip=self.ip), f"{self.domain}-0")
+        self.started_as = virsh(self.host, "dumpxml", self.domain)
+        if not self.is_linux:
+            wait_for_write(self.host, self.domain)
+
+    def create_domain(self) -> None:
+        """Create its disks, and start it. Its directory has the context CD already."""
         is_q35 = self.machine == "q35"
         xml = DOMAIN.format(
             oid=self.oid,
@@ -224,17 +232,13 @@ class OldVm:
             emulator=self.emulator,
             disks="".join(map(self._create_disk, self.spec["DISK"])),
             directory=self.directory,
-            context=number,
+            context=self.spec["CONTEXT"]["DISK_ID"],
             cd_bus="sata" if is_q35 else "ide",
             mac=self.mac,
             port=self.spec["GRAPHICS"]["PORT"],
             ports=Q35_PORTS * is_q35,
         )
         self.sh("cat >deployment.0; virsh -q -c qemu:///system create deployment.0", stdin=xml)
-        sh(self.host, RULES.format(ip=self.ip), f"{self.domain}-0")
-        self.started_as = virsh(self.host, "dumpxml", self.domain)
-        if not self.is_linux:
-            wait_for_write(self.host, self.domain)
 
     def _create_disk(self, disk: dict) -> str:
         source, name, is_clone = disk["SOURCE"], f"disk.{disk['DISK_ID']}", disk["CLONE"] == "YES"
