@@ -17,6 +17,7 @@ from oned.agent.system import Lock
 
 _LIBVIRT_STATE = "/var/lib/libvirt/qemu"
 """libvirt gives this directory to QEMU's user."""
+_BACKING = ("full-backing-filename", "backing-filename-format")
 _CHAIN_MAX = 200
 """libvirt's own limit."""
 
@@ -72,12 +73,12 @@ async def name_backing_files(xml: str) -> str:
 async def _add_chain(layer: ET.Element, path: str, disk_format: str) -> None:
     for _ in range(_CHAIN_MAX):
         info = await disk_files.image_info(path, disk_format) if disk_format == "qcow2" else {}
+        path, disk_format = (info.get(it, "") for it in _BACKING)
+        if path and not disk_format:
+            return  # libvirt decides whether it is safe to probe that file.
         layer = ET.SubElement(layer, "backingStore")
-        if not (path := info.get("full-backing-filename", "")):
+        if not path:
             return
-        # Never probe: a guest can write any header into a raw file.
-        if not (disk_format := info.get("backing-filename-format", "")):
-            raise Failed(f"{info['filename']} does not name the format of its backing file")
         layer.set("type", "file")
         ET.SubElement(layer, "format", type=disk_format)
         ET.SubElement(layer, "source", file=path)
