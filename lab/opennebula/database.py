@@ -43,6 +43,7 @@ _FIRST_RULES = (
         for kind, right in ((32, 2), (64, 1), (4096, 1))
     ),
 )
+_INHERITED = ("TM_MAD", "LN_TARGET", "CLONE_TARGET", "LVM_THIN_ENABLE")
 _SECTIONS = ("DATASTORE", "NETWORK", "VM", "IMAGE")
 
 
@@ -136,7 +137,7 @@ class Database(Objects):
             **{
                 key: image[key] for key in ("DATASTORE", "DATASTORE_ID", "SOURCE", "SIZE", "FORMAT")
             },
-            **{key: home["TEMPLATE"][key] for key in ("TM_MAD", "LN_TARGET", "CLONE_TARGET")},
+            **{key: it for key, it in home["TEMPLATE"].items() if key in _INHERITED},
             "DISK_ID": number,
             "IMAGE": image["NAME"],
             "IMAGE_ID": oid,

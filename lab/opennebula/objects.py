@@ -15,6 +15,7 @@ TIME = 1_700_000_000
 ONEADMIN_PASSWORD = "opennebula"
 
 _DATASTORE_TYPES = ("IMAGE_DS", "SYSTEM_DS", "FILE_DS", "BACKUP_DS")
+_DISK_TYPES = ("FILE", "CD_ROM", "BLOCK", "RBD")
 _IMAGE_TYPES = ("OS", "CDROM", "DATABLOCK", "KERNEL", "RAMDISK", "CONTEXT", "BACKUP", "FILESYSTEM")
 _RIGHTS = [f"{who}_{right}" for who in ("OWNER", "GROUP", "OTHER") for right in "UMA"]
 _UNOWNED = ("CLUSTER", "GROUP", "HOOK", "HOST", "SCHED_ACTION", "USER", "VDC", "ZONE")
@@ -117,14 +118,17 @@ class Objects:
         base_path: str = "",
         **template: Any,
     ) -> int:
-        ds_mad = ds_mad or (tm_mad if tm_mad in ("ceph", "dummy") else "fs")
-        given = {"TM_MAD": tm_mad, "TYPE": type, "DISK_TYPE": "RBD" if tm_mad == "ceph" else "FILE"}
-        is_copied = tm_mad in ("ssh", "local")
+        ds_mad = ds_mad or (tm_mad if tm_mad in ("ceph", "dummy", "lvm") else "fs")
+        disk_type = "RBD" if tm_mad == "ceph" else "BLOCK" if "lvm" in tm_mad else "FILE"
+        given = {"TM_MAD": tm_mad, "TYPE": type, "DISK_TYPE": disk_type}
+        is_local = tm_mad in ("ssh", "local")
         if type == "SYSTEM_DS":
-            given["SHARED"] = "NO" if is_copied else "YES"
+            given["SHARED"] = "NO" if is_local else "YES"
         else:
+            is_copied = is_local or tm_mad.startswith("fs_lvm")
             given |= {"DS_MAD": ds_mad, "LN_TARGET": "SYSTEM" if is_copied else "NONE"}
-            given["CLONE_TARGET"] = "SELF" if tm_mad == "ceph" else "SYSTEM"
+            given["CLONE_TARGET"] = "SELF" if tm_mad in ("ceph", "lvm") else "SYSTEM"
+        given |= template
         oid = self.last_ids["DATASTORE"] + 1
         self.objects["CLUSTER"][0]["DATASTORES"].add(oid)
         return self.add(
@@ -134,14 +138,14 @@ class Objects:
             TM_MAD=tm_mad,
             BASE_PATH=base_path or f"/var/lib/one//datastores/{oid}",
             TYPE=_DATASTORE_TYPES.index(type),
-            DISK_TYPE=3 * (tm_mad == "ceph"),
+            DISK_TYPE=_DISK_TYPES.index(given["DISK_TYPE"]),
             STATE=0,
             CLUSTERS={0},
             TOTAL_MB=2**30,
             FREE_MB=2**30,
             USED_MB=0,
             IMAGES=set(),
-            TEMPLATE=given | template,
+            TEMPLATE=given,
         )
 
     def image(
@@ -158,6 +162,8 @@ class Objects:
         **template: Any,
     ) -> int:
         home = self.objects["DATASTORE"][datastore]
+        if home["DS_MAD"] == "lvm":
+            source = source or f"vg-one-{datastore}/img-one-{self.last_ids['IMAGE'] + 1}"
         source = source or f"{home['BASE_PATH']}/{hashlib.sha256(name.encode()).hexdigest()[:32]}"
         oid = self.add(
             *("IMAGE", name),

@@ -157,7 +157,7 @@ def test_a_vm_of_version_4_is_adopted_and_used(imported, persistent):
         ({"DRIVER": "vmdk"}, {}, "in the format vmdk"),
         ({"TYPE": "RBD", "DRIVER": "raw"}, {}, "another driver than TM_MAD shared"),
         ({"DRIVER": "qcow2"}, {"images": "ceph", "format": "raw"}, "in the format qcow2"),
-        ({"TM_MAD_SYSTEM": "ssh"}, {"images": "ceph", "format": "raw"}, "local copy of a Ceph"),
+        ({"TM_MAD_SYSTEM": "ssh"}, {"images": "ceph", "format": "raw"}, "an image on Ceph"),
         ({"TARGET": None}, {}, "DISK 0 has no TARGET"),
     ],
 )

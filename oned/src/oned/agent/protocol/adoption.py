@@ -65,3 +65,8 @@ class AdoptImage(TypedDict):
     image: Location
     snapshots: list[int] | None
     front_ends: list[str]
+
+
+def is_device(path: str) -> bool:
+    """Whether the target of a disk's link is a block device, which no file driver may adopt."""
+    return path.startswith("/dev/") and not path.startswith("/dev/shm/")  # noqa: S108

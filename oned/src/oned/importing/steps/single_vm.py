@@ -17,6 +17,7 @@ from oned.model.calls.draft import Draft
 from oned.model.vm_states import ACTIVE, State
 from oned.resources.images import Image
 from oned.resources.vms.adoption import imported
+from oned.resources.vms.backups import settings as backup_settings
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files
@@ -99,6 +100,8 @@ class VmConverter:
         imported.update(vm, space.view)
         for problem, action in imported.obstacles(vm, space.view):
             space.unsupported(vm, problem, action)
+        for problem in () if vm.read_only else backup_settings.fall_back(vm):
+            space.note(vm, problem, "Check that its backup datastore has room for full backups.")
 
     def _book_resources(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         state = vm.lifecycle_state

@@ -31,7 +31,7 @@ def read(space: Workspace) -> None:
 
 def _datastore(space: Workspace, datastore: Datastore) -> None:
     hosts.join_clusters(space, datastore)
-    first, *others = datastore.bridges or [""]
+    first, *others = datastore.template.get("BRIDGE_LIST").split() or [""]
     backend = backends.BY_TM_MAD.get(datastore.tm_mad, backends.LOCAL)
     if others and not (backend.has_several_bridges or datastore.is_backup):
         space.note(datastore, f"Only {first} stays in BRIDGE_LIST, without {' '.join(others)}")
@@ -41,6 +41,8 @@ def _datastore(space: Workspace, datastore: Datastore) -> None:
         for name in ("TYPE", "DS_MAD", "TM_MAD"):  # The elements count, as in OpenNebula.
             trial.template.remove(name)
         attributes.apply_template(trial, lambda _level: True)
+        if not trial.backend.disk_type.is_in_directory:
+            _take_derived(datastore, trial)
         checks.validate(attributes.SCHEMA, datastore.template)
         for problem in attributes.SCHEMA.warnings(datastore.template):
             space.note(datastore, problem)
@@ -55,11 +57,23 @@ def _datastore(space: Workspace, datastore: Datastore) -> None:
     elif (
         datastore.type in (Type.IMAGE_DS, Type.FILE_DS)
         and datastore.images
-        and not (datastore.is_dummy or datastore.backend.shares_volumes or first)
+        and not (datastore.is_dummy or datastore.backend.shares_volumes)
     ):
-        action = "Before activation, name a storage host in its BRIDGE_LIST."
-        space.note(datastore, "Its images are on the old front-end", action)
+        if not first:
+            action = "Before activation, name a storage host in its BRIDGE_LIST."
+            space.note(datastore, "Its images are on the old front-end", action)
+        elif datastore.backend.has_several_bridges:
+            action = "If another host should keep them, put it first in BRIDGE_LIST."
+            space.note(datastore, f"{first} will fetch its images from the old front-end", action)
     space.hold(datastore)
+
+
+def _take_derived(datastore: Datastore, checked: Datastore) -> None:
+    """New disks copy these, and some versions and clients have stored other values."""
+    datastore.disk_type = checked.disk_type
+    for name in ("DISK_TYPE", "LN_TARGET", "CLONE_TARGET"):
+        if value := checked.template.get(name):
+            datastore.template.set(name, value)
 
 
 def _add_modtime(element: Element) -> None:
@@ -84,6 +98,8 @@ def _image(space: Workspace, image: Image) -> None:
             problem = f"{title}'s incremental backups can be deleted here, but not restored"
             space.note(image, problem, "Make a full backup after activation.")
     elif not (datastore.is_dummy or image.is_file or image.has_failed):
+        if datastore.backend.has_image_files and not datastore.read_only:
+            image.disk_type = datastore.backend.disk_type.number  # Its TM_MAD may have changed.
         image.format = imported_disks.read_format(image.format)
         if image.format not in ("", *imported_disks.FORMATS):
             action = "Convert it to qcow2 with qemu-img, and register it again."

@@ -13,7 +13,7 @@ from oned.importing.steps.vm_uses import Uses
 from oned.importing.workspace import Workspace
 from oned.model.calls.draft import Draft
 from oned.model.common import checks
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, backends
 from oned.resources.images import Image
 from oned.resources.networks import filtering, links
 from oned.resources.networks.drivers import DRIVERS
@@ -57,7 +57,9 @@ class References:
         for disk in vm.spec.vectors("DISK"):
             if "IMAGE_ID" in disk:
                 self._use(vm, image := self._space.view(Image, int(disk["IMAGE_ID"])))
-                if image.format and (own := disk["FORMAT"]) != image.format:
+                backend = backends.of_disk(disk)
+                is_converted = backend.only_format and backend.has_image_files
+                if image.format not in ("", own := disk["FORMAT"]) and not is_converted:
                     problem = (
                         f"DISK {disk['DISK_ID']} is used as {own}, but new disks of its image"
                         f" {image.oid} are {image.format}"

@@ -17,6 +17,11 @@ DISK_TYPE = DiskType("BLOCK", 2, "lvm", clones_beside_image=True, copying_driver
 COPY_PREFIX, CLONE_PREFIX = "lv-one-", "vm-one-"
 """Followed by a VM's ID, they begin the names of its volumes with fs_lvm_ssh, and with lvm."""
 
+ALLOW_SUDO = (
+    "echo 'oneadmin ALL=(root) NOPASSWD: /usr/sbin/lvm, /usr/sbin/dmsetup'"
+    " | sudo tee /etc/sudoers.d/oneadmin-lvm"
+)
+
 
 def pool_of(location: Mapping[str, object]) -> str:
     return str(location.get("pool", ""))
@@ -25,6 +30,16 @@ def pool_of(location: Mapping[str, object]) -> str:
 def snapshot_prefix(name: str) -> str:
     """Followed by its ID, this names a snapshot of a volume."""
     return f"{name}_s" if name.startswith(COPY_PREFIX) else f"{name}_one_s"
+
+
+def old_snapshot_names(name: str, number: int) -> tuple[str, str]:
+    """The name of a snapshot, and the one that the driver lvm of OpenNebula 7.0 gave it."""
+    return f"{snapshot_prefix(name)}{number}", f"{name}_s{number}"
+
+
+def mapped_name(path: str) -> str:
+    """The device mapper's name for ``group/volume``."""
+    return path.replace("-", "--").replace("/", "-")
 
 
 def vm_of_volume(name: str) -> str:

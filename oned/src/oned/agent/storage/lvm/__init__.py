@@ -16,7 +16,7 @@ from oned.agent.protocol import Disk, Location, Machine, Measure, Result, Work
 from oned.agent.protocol.disk_types.lvm import vm_of_volume
 from oned.agent.storage.files.local import LocalStore
 from oned.agent.storage.interface import ORPHANS_MAX, Backend, Store
-from oned.agent.storage.lvm import activation, images
+from oned.agent.storage.lvm import activation, adoption, images
 from oned.agent.storage.lvm.content import LvmContent
 from oned.agent.storage.lvm.facet import LVM
 from oned.agent.storage.lvm.lvs import ASIDE, Lvs
@@ -52,10 +52,7 @@ class LvmBackend(Backend):
         return result
 
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
-        image = Lvs(attempt, work["image"])
-        async with image.locked() as (group, found):
-            if not image.is_owned(volume := activation.require(image, found)):
-                await group.retag(volume.name, [image.owner], [])
+        await adoption.image(Lvs(attempt, work["image"]))
 
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> LvmContent:  # noqa: ARG002
         lvs = Lvs(attempt, image)

@@ -14,14 +14,11 @@ from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import files, programs
 from oned.agent.linux.programs import FileLock, ProgramFailed
 from oned.agent.protocol import Space
+from oned.agent.protocol.disk_types.lvm import ALLOW_SUDO, mapped_name
 from oned.agent.protocol.disks import MB
 from oned.agent.storage.lvm.facet import Groups, Lv
 from oned.agent.system import Lock
 
-ALLOW_SUDO = (
-    "echo 'oneadmin ALL=(root) NOPASSWD: /usr/sbin/lvm, /usr/sbin/dmsetup'"
-    " | sudo tee /etc/sudoers.d/oneadmin-lvm"
-)
 _ANSWER_SECONDS = 120
 _SECTORS = MB // 512
 _FIELDS = "lv_name,lv_attr,lv_size,lv_tags,pool_lv,origin"
@@ -224,7 +221,7 @@ class Group:
         return f"{self._group}/{name}"
 
     def _mapped(self, name: str) -> str:
-        return "-".join(it.replace("-", "--") for it in (self._group, name))
+        return mapped_name(self._path(name))
 
     def _own_devices(self, name: str, present: Collection[str]) -> list[str]:
         """The devices of a volume or pool that exist, each before those that it uses."""

@@ -15,7 +15,7 @@ from oned.agent.protocol import Disk, Location, Machine, disk_types
 from oned.agent.storage import directories, disks
 from oned.agent.storage.guest import Guest
 from oned.agent.storage.interface import Tracked, Volume
-from oned.agent.storage.lvm import activation, allocation, backups, holding, sources, tags
+from oned.agent.storage.lvm import activation, adoption, allocation, backups, holding, sources, tags
 from oned.agent.storage.lvm.content import LvmContent
 from oned.agent.storage.lvm.facet import Lv
 from oned.agent.storage.lvm.lvs import Found, Lvs
@@ -137,6 +137,10 @@ class LvmVolume(Volume):
             async with lvs.locked() as (group, found):
                 for held in sorted(held_elsewhere(found)):
                     await group.retag(held.name, [], tags.named(held, tags.HOST))
+
+    async def adopt(self) -> None:
+        is_shared = self._is_link and bool(self._disk.get("is_cdrom"))
+        await adoption.disk(self._lvs, self._machine, self._link, is_shared=is_shared)
 
     async def _activate(self, *, is_open: bool) -> Lv:
         lvs, found = self._lvs, await self._lvs.read()

@@ -17,6 +17,7 @@ from oned.agent.protocol.disk_types import DiskType
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.tables.levels import Level
+from oned.resources.datastores.backends.surveys import Survey
 from oned.template import Template, types
 
 FS = "fs"
@@ -60,12 +61,16 @@ class Imports(NamedTuple):
         inherited: the variables that a datastore takes from there unless it has its own, each
             with a noun for messages.
         backup_format: the FORMAT of its own incremental backups.
+        former_drivers: other values of TM_MAD that created the same volumes.
+        survey: compares its volumes with the database before the zone is activated.
     """
 
     files: Mapping[str, str] = {}
     defaults: tuple[str, ...] = ()
     inherited: Mapping[str, str] = {}
     backup_format: str | None = None
+    former_drivers: tuple[str, ...] = ()
+    survey: Survey | None = None
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)

@@ -12,7 +12,7 @@ from oned.model.common import checks
 from oned.model.pools.objects import PoolObject
 from oned.model.vm_states import State
 from oned.resources.clusters import Cluster
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, backends
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
 from oned.resources.vms.adoption import imported_disks, imported_hardware
@@ -63,7 +63,18 @@ def _disks(vm: Vm, view: View) -> Iterator[tuple[dict[str, str], Image | None, D
     for disk in vm.spec.vectors("DISK"):
         image = view(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
         home = view(Datastore, image.datastore_id) if image else None
-        yield imported_disks.updated(disk, image), image, home
+        yield imported_disks.updated(imported_disks.renamed(disk, home), image), image, home
+
+
+def bound_disks(vm: Vm, view: View) -> list[dict[str, str]]:
+    """Return each DISK of a deployed VM without obstacles, as its adoption records it."""
+    system, found = view(Datastore, vm.current_history.ds_id), list[dict[str, str]]()
+    for disk, image, home in _disks(vm, view):
+        imported_disks.bind(disk, vm.oid, image, home, system)
+        if image is None:
+            backends.of_disk(disk).join(disk, found)
+        found.append(checks.given(disk))
+    return found
 
 
 def obstacles(vm: Vm, view: View | None = None) -> Iterator[tuple[str, str]]:
@@ -87,6 +98,15 @@ def obstacles(vm: Vm, view: View | None = None) -> Iterator[tuple[str, str]]:
         system = view(Datastore, vm.current_history.ds_id)
         for disk, _, home in _disks(vm, view):
             yield from imported_disks.obstacles(disk, home, system)
+            if _would_lose_snapshots(vm, disk):
+                problem = f"DISK {disk['DISK_ID']} has snapshots that its image cannot keep"
+                yield problem, "Delete them."
+
+
+def _would_lose_snapshots(vm: Vm, disk: Mapping[str, str]) -> bool:
+    if "PERSISTENT" not in disk or backends.of_disk(disk).can_snapshot_persistent:
+        return False
+    return bool(records.tree(vm, int(disk["DISK_ID"])).ids)
 
 
 def _has_layers(vm: Vm, disk: Mapping[str, str]) -> bool:
@@ -106,14 +126,12 @@ def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
     _replace(vm, "NIC", own)
     if not is_deployed:
         return
-    record, disks = vm.current_history, list(_disks(vm, view))
+    record, disks = vm.current_history, bound_disks(vm, view)
     system = view(Datastore, record.ds_id)
     if BY_TM_MAD.get(record.tm_mad) != system.backend:
         record.tm_mad = system.tm_mad
-    for disk, image, home in disks:
-        imported_disks.bind(disk, vm.oid, image, home, system)
-    _replace(vm, "DISK", [checks.given(disk) for disk, _, _ in disks])
-    for disk, _, _ in disks:
+    _replace(vm, "DISK", disks)
+    for disk in disks:
         if "PERSISTENT" in disk:
             _update_image(draft, vm, disk)
 
@@ -121,7 +139,8 @@ def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
 def _update_image(draft: Draft, vm: Vm, disk: dict[str, str]) -> None:
     """Here a persistent image has the format, size and snapshots of its disk at all times."""
     disk_id, image = int(disk["DISK_ID"]), draft.edit(Image, int(disk["IMAGE_ID"]))
-    image.format = disk.get("FORMAT", image.format)
+    if not backends.of_disk(disk).only_format:  # Otherwise it is converted on its way back.
+        image.format = disk.get("FORMAT", image.format)
     original = {"ORIGINAL_NEXT_SNAPSHOT": str(image.snapshots.next_id or "")}
     records.edit(vm, "DISK", disk_id, ORIGINAL_SIZE=str(image.size), **original)
     records.set_size(draft, vm, disk_id, int(disk["SIZE"]))

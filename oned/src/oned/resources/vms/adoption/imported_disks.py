@@ -12,7 +12,7 @@ from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import Datastore, backends
 from oned.resources.datastores.backends import BY_TM_MAD, LOCAL
 from oned.resources.images import Image
-from oned.resources.vms.storage import disks
+from oned.resources.vms.storage import disks, volumes
 from oned.template.types import bare
 
 Items = Mapping[str, str]
@@ -30,6 +30,13 @@ def read_format(text: str) -> str:
     """Before 6.0, a format could name the file system in a raw file."""
     text = bare(text).lower()
     return "raw" if text in _RAW else text
+
+
+def renamed(disk: Items, home: Datastore | None) -> Items:
+    """Give a DISK the driver of its image's datastore, if that took the place of its own."""
+    if home and disk.get("TM_MAD") in home.backend.imports.former_drivers:
+        return {**disk, "TM_MAD": home.tm_mad}
+    return disk
 
 
 def updated(given: Items, image: Image | None) -> dict[str, str]:
@@ -64,6 +71,11 @@ def was_shared(disk: Items) -> bool:
     return is_shared and disk.get("LN_TARGET", "NONE") == "NONE"
 
 
+def is_image_itself(disk: Items) -> bool:
+    """Whether its guest uses the image's own file or volume."""
+    return was_link(disk) if volumes.is_in_directory(disk) else volumes.is_in_place(disk)
+
+
 def was_link(disk: Items) -> bool:
     """Whether its guest uses the image's own file."""
     return was_shared(disk) and disk.get("CLONE") == "NO"
@@ -86,13 +98,15 @@ def obstacles(disk: Items, home: Datastore | None, system: Datastore) -> Iterato
         yield f"{name} was created with TM_MAD {driver} and TYPE {disk['TYPE']}", _REPLACE
     elif disk.get("FORMAT", "raw") not in formats:
         yield f"{name} is a {disk['TYPE']} disk in the format {disk['FORMAT']}", _REPLACE
-    elif home and is_copy and not home.backend.has_image_files:
-        problem = f"{name} is a local copy of a {home.backend.title} image"
+    elif home and is_copy and not home.backend.disk_type.is_in_directory:
+        problem = f"{name} is a local copy of an image on {home.backend.title}"
         yield problem, "Save it as an image, and use that."
     elif backend.disk_type != place.backend.disk_type:
         # A volatile disk may be a file in any system datastore.
         if home or not backend.disk_type.is_in_directory:
             yield f"{name} was created with another driver than {_driver_of(place)}", _REPLACE
+    elif backend.needs_own_system_datastore and not {driver, system.tm_mad} <= {*backend.tm_mads}:
+        yield f"{name} has TM_MAD {driver}, which does not work with {_driver_of(system)}", _REPLACE
     elif home and was_link(disk) and not is_plain_cdrom(disk):
         for each in (it for it in (home, system) if not it.backend.shares_directories):
             yield f"{name} is a link to its image, which {_driver_of(each)} cannot keep", _RELINK

@@ -12,6 +12,7 @@ from oned.resources.vms.capacity import demand, vnc_ports
 from oned.resources.vms.lifecycle import Placement, Role, Run, work
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.machine import firmware
+from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files, volumes
 
 
@@ -29,9 +30,13 @@ def plan(run: Run, *, keeps_memory: bool) -> None:
 
 def needs_keeper(run: Run, *, keeps_memory: bool) -> bool:
     """Whether the VM has files that cannot stay in its system datastore."""
-    disks = volumes.files(run.vm.spec.vectors("DISK"))
-    has_files = bool(keeps_memory or disks or firmware.state_files(run.vm))
-    return has_files and run.placement(Role.HOME).vm_mad != DUMMY and not is_shared(run)
+    is_real = run.placement(Role.HOME).vm_mad != DUMMY
+    return has_files(run.vm, keeps_memory=keeps_memory) and is_real and not is_shared(run)
+
+
+def has_files(vm: Vm, *, keeps_memory: bool) -> bool:
+    """Whether its directory has anything that a stored VM needs."""
+    return bool(keeps_memory or volumes.files(vm.spec.vectors("DISK")) or firmware.state_files(vm))
 
 
 def kept_by(run: Run, stored: Placement, keeper: Datastore) -> Placement:

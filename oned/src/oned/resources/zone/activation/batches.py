@@ -75,9 +75,9 @@ def _record(draft: Draft, state: Import, images: list[int], vms: list[int]) -> N
 
 
 def _is_in_place(call: Call, image: Image) -> bool:
-    """Whether a VM writes to the image's own file. That VM's order then covers it."""
+    """Whether a VM writes to the image itself. That VM's order then covers it."""
     return image.persistent and any(
-        disk.get("IMAGE_ID") == str(image.oid) and imported_disks.was_link(disk)
+        disk.get("IMAGE_ID") == str(image.oid) and imported_disks.is_image_itself(disk)
         for vm in Vm.load_all(call.reader, image.vms)
         if imported.is_deployed(vm)
         for disk in vm.spec.vectors("DISK")

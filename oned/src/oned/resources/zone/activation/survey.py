@@ -31,7 +31,10 @@ from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
-from oned.resources.zone.activation import old_settings, vm_files
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps import storage
+from oned.resources.vms.storage import stored_files
+from oned.resources.zone.activation import old_settings, old_volumes, vm_files
 from oned.resources.zone.activation.old_settings import Concern
 
 _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
@@ -135,9 +138,16 @@ class _Survey:
         self._placements = {it.vm: it for it in PLACEMENTS.find(call.reader)}
         self._lines: dict[str, defaultdict[str, list[str]]] = {}
         self._keepers = {it.bridge for it in self._datastores.values() if it.storage_host}
+        surveyed = [it for it in self._datastores.values() if it.backend.imports.survey]
+        self._surveys = {
+            it.backend.disk_type.backend: survey
+            for it in surveyed
+            if (survey := it.backend.imports.survey)
+        }
+        self._bridges = {name for it in surveyed for name in it.bridges}
         if self._hosts and not front_ends:
             self.problem("The old front-ends are unknown. Name each one with --front-end HOST")
-        known = {*front_ends, *self._hosts.values(), *self._keepers}
+        known = {*front_ends, *self._hosts.values(), *self._keepers, *self._bridges}
         for name in sorted(set(skipped) - known):
             self.problem(f"{name} is neither a host nor an old front-end, so it cannot be skipped")
 
@@ -168,6 +178,9 @@ class _Survey:
         for name in sorted(self._keepers):
             others = (it for it in self._front_ends if it != name)
             parts[name] += _PYTHON + "".join(_LOGIN.format(host=quote(it)) for it in others)
+        for word, survey in self._surveys.items():
+            for name in self._surveyed():
+                parts[name] += f"{{ {survey.script}\n}} </dev/null | sed 's/^/{word} /'\n"
         return {it: _DAEMONS + parts[it] + _END for it in sorted(parts) if it not in self._skipped}
 
     def read(self, name: str, output: str) -> None:
@@ -186,8 +199,13 @@ class _Survey:
         self._check_directories()
         self._check_datastores()
         self._check_vms()
+        self._check_volumes()
         self._check_settings()
         self.verdict.notes += [f"{name} was not checked" for name in sorted(self._skipped)]
+
+    def _surveyed(self) -> set[str]:
+        """The machines that may have to adopt a volume."""
+        return {*self._hosts.values(), *self._keepers, *self._bridges}
 
     def _on_hosts(self) -> Iterator[Placement]:
         for each in self._placements.values():
@@ -197,8 +215,14 @@ class _Survey:
     def _on_front_ends(self) -> Iterator[Placement]:
         for each in self._placements.values():
             if each.is_stored and (datastore := self._datastores.get(each.ds_id)):
-                if not datastore.backend.shares_volumes:
+                if not datastore.backend.shares_directories and self._has_files(each, datastore):
                     yield each
+
+    def _has_files(self, stored: Placement, datastore: Datastore) -> bool:
+        if not datastore.backend.shares_volumes:
+            return True
+        vm = self._call.view(Vm, stored.vm)
+        return storage.has_files(vm, keeps_memory=stored_files.has_memory(vm))
 
     def _check_domains(self) -> None:
         last = counters.last_oid(self._call.reader, "vm_pool")
@@ -257,10 +281,27 @@ class _Survey:
                 )
 
     def _check_vms(self) -> None:
-        targets = dict(it.partition(" ")[::2] for it in self._said("disk"))
-        work = partial(vm_files.check, oids=sorted(self._live), targets=targets)
+        work = partial(vm_files.check, oids=sorted(self._live), targets=self._targets())
         for text in self._call.sliced("disks", work):
             self.problem(text)
+
+    def _check_volumes(self) -> None:
+        hosts = self._surveyed() & self._lines.keys()
+        for word, survey in self._surveys.items():
+            work = partial(
+                old_volumes.collect,
+                survey=survey,
+                vms=sorted(self._live),
+                stores=self._datastores.values(),
+                targets=self._targets(),
+            )
+            answers = {it: self._lines[it][word] for it in hosts}
+            for each in survey.judge(self._call.sliced(("volumes", word), work), answers):
+                lines = self.verdict.problems if each.is_problem else self.verdict.notes
+                lines.append(xml.printable(each.text))
+
+    def _targets(self) -> dict[str, str]:
+        return dict(it.partition(" ")[::2] for it in self._said("disk"))
 
     def _check_settings(self) -> None:
         call, hosts = self._call, self._all_hosts

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from posixpath import basename
 
 from oned.agent.protocol import layer_names
+from oned.agent.protocol.adoption import is_device
 from oned.model.calls.call import Call
 from oned.model.calls.slices import Steps
 from oned.resources.images import Image
@@ -14,20 +15,23 @@ from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import disks, volumes
 
-_COST = 8192
+COST = 8192
 """Of one VM: about the length of its XML."""
 
 SCRIPT = r"""
 disks() {
     base=$1; shift
     for vm; do for it in "$base/$vm"/disk.*; do
+        case $([ ! -L "$it" ] || readlink "$it") in /dev/*)
+            echo "disk $vm/${it##*/} $(readlink "$it")"; continue
+        esac
         [ -f "$it" ] || continue
         printf 'disk %s ' "$vm/${it##*/}"
         if [ -L "$it" ]; then readlink -f "$it"; else echo; fi
     done; done
 }
 """
-"""Prints each file, with its target if it is a link."""
+"""Prints each file, with its target if it is a link. A link to a device may dangle."""
 
 
 def check(call: Call, oids: Iterable[int], targets: Mapping[str, str]) -> Steps[list[str]]:
@@ -36,19 +40,30 @@ def check(call: Call, oids: Iterable[int], targets: Mapping[str, str]) -> Steps[
     for oid in oids:
         if vm := Vm.load(call.reader, oid):
             found += _problems(call, vm, targets)
-        yield _COST
+        yield COST
     return found
+
+
+def escape(vm: Vm) -> str:
+    return f"To go on without the VM: onevm recover --delete-db {vm.oid}"
 
 
 def _problems(call: Call, vm: Vm, targets: Mapping[str, str]) -> Iterator[str]:
     if vm.read_only or not hardware.is_legacy(vm):
         return
-    escape = f"To go on without the VM: onevm recover --delete-db {vm.oid}"
+    way_out = escape(vm)
     for problem, action in imported.obstacles(vm, call.view):
-        yield f"VM {vm.oid}: {problem}. In OpenNebula: {action} Then import again. {escape}"
+        yield f"VM {vm.oid}: {problem}. In OpenNebula: {action} Then import again. {way_out}"
     for given in volumes.files(vm.spec.vectors("DISK")):
         name = disks.file_name(given)
-        if "IMAGE_ID" not in given or (target := targets.get(f"{vm.oid}/{name}")) is None:
+        target = targets.get(f"{vm.oid}/{name}")
+        if target and is_device(target):
+            yield (
+                f"VM {vm.oid}: {name} should be a file, but is a link to {target}. Shut the guest"
+                f" down, and replace the link with a copy from qemu-img convert. {way_out}"
+            )
+            continue
+        if "IMAGE_ID" not in given or target is None:
             continue
         image = call.view(Image, int(given["IMAGE_ID"]))
         disk, owner = imported_disks.updated(given, image), basename(layer_names.disk_of(target))
@@ -57,10 +72,10 @@ def _problems(call: Call, vm: Vm, targets: Mapping[str, str]) -> Iterator[str]:
         if imported_disks.was_link(disk) and owner in ("", name):
             yield (
                 f"VM {vm.oid}: {name} should be a link to {image.source}, but has data of its own."
-                f" Shut the guest down, move the current file to that path, and link it. {escape}"
+                f" Shut the guest down, move the current file to that path, and link it. {way_out}"
             )
         elif not imported_disks.was_link(disk) and owner == basename(image.source):
             yield (
                 f"VM {vm.oid}: {name} should be a copy, but is a link to {image.source}. Shut the"
-                f" guest down, and replace the link with a copy from qemu-img convert. {escape}"
+                f" guest down, and replace the link with a copy from qemu-img convert. {way_out}"
             )

@@ -9,6 +9,7 @@ from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Machine, layer_names
+from oned.agent.protocol.adoption import is_device
 from oned.agent.storage.files.volume import data_path
 from oned.agent.system import System
 
@@ -25,9 +26,14 @@ async def is_link(system: System, path: str) -> bool:
 async def check(system: System, machine: Machine, disk: Disk) -> None:
     """Raise ``Failed`` unless the file is what the order takes it for."""
     path, source = f"{machine['directory']}/{disk['name']}", disk["source"]
+    if is_device(real := await system.real_path(path)):
+        raise Failed(
+            f"{path} should be a file, but is a link to {real}. Shut the guest down, and replace"
+            " the link with a copy from qemu-img convert"
+        )
     if source is None or disk.get("is_cdrom") or not await system.exists(path):
         return
-    image, real = source["path"], await system.real_path(path)
+    image = source["path"]
     names = (await own_name(system, image), await system.real_path(image))
     is_image = real in names or layer_names.disk_of(real) in names
     if disk.get("kind") == "link" and not is_image:

@@ -21,7 +21,8 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.datastores.backends.files import FileBackend
-from oned.resources.datastores.backends.interface import FS, Backend, Settings, Source
+from oned.resources.datastores.backends.interface import FS, Backend, Imports, Settings, Source
+from oned.resources.datastores.backends.lvm.survey import SURVEY
 from oned.template import types
 from oned.template.schema import Schema
 
@@ -82,6 +83,26 @@ class _Volumes(Backend):
         node.set("type", "block")
         etree.SubElement(node, "source", dev=f"{machine['directory']}/{disk['name']}")
         etree.SubElement(node, "backingStore")
+
+    def recognize(self, disk: MutableMapping[str, str]) -> None:
+        """Only TM_MAD is reliable: Sunstone sets DISK_TYPE=FILE, and 7.2 has other targets."""
+        if (driver := disk.get("TM_MAD", "").lower()) not in self.tm_mads:
+            return
+        disk.update(TM_MAD=driver, DISK_TYPE=self.disk_type.name)
+        disk.setdefault("DRIVER", "raw")  # whatever the image's file was
+        disk.pop(self.volume_item, None)
+        if THIN in disk:  # OpenNebula's scripts know no other word for it.
+            disk[THIN] = types.BOOLEAN.format(disk[THIN].lower() == "yes")
+        if "IMAGE_ID" in disk:
+            disk.update((self.images or self).image_attributes())
+            kinds = {"FILE": self.disk_type.name, "BLOCK_CDROM": self.cdrom_type}
+            disk["TYPE"] = kinds.get(disk["TYPE"].upper(), disk["TYPE"])
+
+    def bind_imported(self, disk: MutableMapping[str, str], vm_id: int, system: Settings) -> None:
+        """A volatile disk stays thin or thick, whatever its datastore says today."""
+        is_thin = disk.get(THIN, "")
+        self.bind(disk, vm_id, system, None)
+        disk[THIN] = is_thin
 
 
 class _Clones(_Volumes):
@@ -169,6 +190,7 @@ LVM = _Clones(
     size_step_mb=4,
     has_several_bridges=True,
     volume_item="LV_NAME",
+    imports=Imports(survey=SURVEY),
     settings=_SETTINGS,
 )
 IMAGE_FILES = _ImageFiles(
@@ -184,6 +206,7 @@ IMAGE_FILES = _ImageFiles(
     shows_errors=False,
     settings=_SETTINGS,
     fixed_settings=(THIN,),
+    imports=Imports(former_drivers=("fs_lvm",)),
 )
 THIN_COPIES = _Copies(
     name=IMAGE_FILES.name,
@@ -204,6 +227,11 @@ THIN_COPIES = _Copies(
     has_several_bridges=True,
     volume_item=LVM.volume_item,
     settings=_SETTINGS,
+    imports=Imports(
+        files={"fs_lvm.conf": "etc/tm/fs_lvm"},
+        defaults=("ZERO_LVM_ON_CREATE=yes", "ZERO_LVM_ON_DELETE=yes"),
+        survey=SURVEY,
+    ),
     images=IMAGE_FILES,
 )
 THICK_COPIES = replace(THIN_COPIES, can_snapshot=False)

@@ -1,0 +1,123 @@
+"""Compares the logical volumes that hosts see, and have active, with OpenNebula's database."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from oned.agent.protocol.disk_types.lvm import ALLOW_SUDO, mapped_name, old_snapshot_names
+from oned.resources.datastores.backends.surveys import OldVolume, Remark, Survey
+
+_SCRIPT = """\
+id -nG | grep -qw disk || echo ungrouped
+command -v lvm >/dev/null && sudo -n dmsetup version >/dev/null &&
+    sudo -n lvm lvs --all --noheadings --separator=/ -o vg_name,lv_name,lv_attr,pool_lv &&
+    echo listed"""
+_FIELDS = 4
+
+
+class _Lv(NamedTuple):
+    pool: str
+    is_active: bool
+    is_open: bool
+
+
+Listing = Mapping[str, _Lv]
+"""What one host sees, by ``group/volume``."""
+
+
+def _judge(volumes: Sequence[OldVolume], answers: Mapping[str, Sequence[str]]) -> Iterator[Remark]:
+    listings = {host: _parse(lines) for host, lines in answers.items() if "listed" in lines}
+    for host in sorted({it.adopter for it in volumes} & answers.keys()):
+        if host not in listings:
+            yield Remark(f"{host} cannot use LVM. Install lvm2 there, and run: {ALLOW_SUDO}")
+        if "ungrouped" in answers[host]:
+            yield Remark(f"{host} cannot open volumes. Run there: sudo usermod -aG disk oneadmin")
+    groups = {host: {it.partition("/")[0] for it in found} for host, found in listings.items()}
+    unseen: dict[tuple[str, str], OldVolume] = {}
+    for volume in (it for it in volumes if it.adopter in listings):
+        if (group := volume.name.partition("/")[0]) in groups[volume.adopter] or volume.link == "":
+            yield from _compare(volume, listings[volume.adopter])
+        else:
+            unseen.setdefault((volume.adopter, group), volume)
+    for (host, group), volume in unseen.items():
+        other = "" if volume.host else ", or put a host that has it first in BRIDGE_LIST"
+        yield Remark(
+            f"{host} sees no volume in {group}, where {volume.user} should be. Connect it to the"
+            f" disk of that group{other}. {volume.escape}"
+        )
+    for host, found in sorted(listings.items()):
+        strangers = [it for it in volumes if it.host != host and it.name in found]
+        yield from _strays(host, found, [it for it in strangers if not it.is_shared])
+
+
+def _parse(lines: Sequence[str]) -> Listing:
+    found = {}
+    for fields in (it.split("/") for it in lines):
+        if len(fields) == _FIELDS:
+            group, name, flags, pool = fields
+            is_active, is_open = flags[4:5] != "-", flags[5:6] == "o"
+            found[f"{group}/{name.strip('[]')}"] = _Lv(
+                pool and f"{group}/{pool}", is_active, is_open
+            )
+    return found
+
+
+def _compare(volume: OldVolume, found: Listing) -> Iterator[Remark]:
+    device = f"/dev/{volume.name}"
+    if volume.link not in (None, device):
+        yield Remark(
+            f"{volume.user} should be {device}, but is {volume.link or 'a file'}. In OpenNebula,"
+            f" save the disk as an image, and use that. Then import again. {volume.escape}"
+        )
+    elif volume.name not in found:
+        yield Remark(f"{volume.name}, which is {volume.user}, is missing. {volume.escape}")
+    else:
+        group, _, name = volume.name.partition("/")
+        for number in volume.snapshots:
+            if not any(f"{group}/{it}" in found for it in old_snapshot_names(name, number)):
+                text = f"Snapshot {number} of {volume.user} has no volume. Delete it later"
+                yield Remark(text, is_problem=False)
+
+
+def _strays(host: str, found: Listing, volumes: Sequence[OldVolume]) -> Iterator[Remark]:
+    """Judge the volumes that must not be active on this host. Hosts activate thick ones at boot."""
+    idle: list[str] = []
+    pools: dict[str, OldVolume] = {}
+    members: defaultdict[str, list[str]] = defaultdict(list)
+    for name, each in found.items():
+        if each.is_active:
+            members[each.pool].append(name)
+    for volume in volumes:
+        own = found[volume.name]
+        if own.is_open:
+            yield Remark(
+                f"{volume.user} is open on {host}, where it does not belong. Stop the guest or"
+                f" program that has /dev/{volume.name}, or import again if the VM has moved"
+            )
+        elif own.pool and (part := found.get(f"{own.pool}_tmeta")) and part.is_active:
+            pools.setdefault(own.pool, volume)
+        elif own.is_active:
+            idle.append(volume.name)
+    if idle:
+        command = f"sudo lvm lvchange -an {' '.join(idle)}"
+        yield Remark(f"{host} has volumes active that are not its own. Run there: {command}")
+    for pool, volume in pools.items():
+        if not any(found[it].is_open for it in members[pool]):
+            yield Remark(
+                f"{host} has the thin pool of {volume.user} active, and could corrupt it. Run"
+                f" there: {_discard(pool, members[pool], has_device=found[pool].is_active)}"
+            )
+
+
+def _discard(pool: str, members: Sequence[str], *, has_device: bool) -> str:
+    """Not with lvchange: a pool writes its outdated metadata when it is deactivated."""
+    base = mapped_name(pool)
+    devices = [*map(mapped_name, members), *[base] * has_device]
+    devices += [base + it for it in ("-tpool", "_tdata", "_tmeta")]
+    wipe = f"sudo dmsetup wipe_table --force --nolockfs {base}_tmeta"
+    return f"{wipe} && sudo dmsetup remove --retry {' '.join(devices)}"
+
+
+SURVEY = Survey(_SCRIPT, _judge)
