@@ -24,6 +24,7 @@ PREPARATIONS = {
     "browser": "-m lab.apt chromium /usr/share/novnc/core/rfb.js",
     "host lab": "-m lab.hostlab prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
+    "full hosts": "-m lab.hostlab prepare-full",
     "Ceph": "-m lab.hostlab prepare-ceph",
     "Open vSwitch": "-m lab.hostlab prepare-ovs",
     "UEFI guest": "-m lab.hostlab prepare-uefi",

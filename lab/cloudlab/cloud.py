@@ -29,8 +29,9 @@ RECOVER = {"failure": 0, "success": 1, "retry": 2, "delete": 3, "recreate": 4}
 _FILTERS = {"host": (), "datastore": (), "market": (), "vm": (-2, -1, -1, -1)}
 
 
-def settle(problem: Callable[[], object], seconds: float = WAIT_SECONDS) -> None:
+def settle(problem: Callable[[], object], seconds: float = 0) -> None:
     """Wait until there is no problem, through failovers; or raise LabError with the last one."""
+    seconds = seconds or WAIT_SECONDS
     deadline = time.monotonic() + seconds
     while True:
         try:
@@ -182,7 +183,7 @@ class Cloud:
                 found.append(guests.tiny_boots(host.path(f"{DATASTORES}/0/{vm}/disk.0")))
         return found
 
-    def wait_for_vm(self, vm: int, state: State, seconds: float = WAIT_SECONDS) -> None:
+    def wait_for_vm(self, vm: int, state: State, seconds: float = 0) -> None:
         def problem() -> str | None:
             found = self.info("vm", vm)
             if state_of(found) is state:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import fcntl
 import json
-import shutil
 from enum import Enum
 from pathlib import Path
 from typing import Self
@@ -31,13 +30,12 @@ class Moment(Enum):
 def install(lab: Lab) -> None:
     """Call this before a leader connects."""
     source = Path(__file__).with_name("host")
-    (lab.shared / "gates").mkdir()
+    (lab.shared / "gates").mkdir(exist_ok=True)
     (lab.shared / "gates").chmod(0o777)
     for host in lab.hosts:
-        programs = host.path("/usr/local/bin")
-        shutil.copyfile(source / "proxy.py", programs / "proxy.py").chmod(0o644)
+        host.write("/usr/local/bin/proxy.py", (source / "proxy.py").read_text())
         for name in ("python3", "virsh", "mv"):
-            shutil.copyfile(source / "wrapper", programs / name).chmod(0o755)
+            host.write(f"/usr/local/bin/{name}", (source / "wrapper").read_text(), 0o755)
 
 
 class Gate:
@@ -77,8 +75,8 @@ def hold_all(lab: Lab) -> Gate:
 def journal_entry(lab: Lab, subject: str, action: str, since: float) -> Entry | None:
     """The first order with this action that a host has received since that time."""
     for host in lab.hosts:
-        for file in host.path(JOURNAL).glob(f"orders/{subject}-*.json"):
-            entries: list[Entry] = json.loads(file.read_text())
+        for text in host.read(f"{JOURNAL}/orders/{subject}-*.json"):
+            entries: list[Entry] = json.loads(text)
             for entry in entries:
                 if entry["action"] == action and entry["events"][0]["time"] >= since:
                     return entry
@@ -87,5 +85,5 @@ def journal_entry(lab: Lab, subject: str, action: str, since: float) -> Entry | 
 
 def lowest_term(lab: Lab) -> int:
     """Return the lowest term among the hosts' leader tokens."""
-    tokens = [host.path(f"{JOURNAL}/token.json").read_text() for host in lab.hosts]
+    tokens = [token for host in lab.hosts for token in host.read(f"{JOURNAL}/token.json")]
     return min(int(json.loads(token)["term"]) for token in tokens)

@@ -7,14 +7,14 @@ import os
 import sys
 from pathlib import Path
 
-from lab import apt
-from lab.hostlab import bmc, ceph, guests, openvswitch, packages
+from lab.hostlab import bmc, ceph, full_hosts, guests, openvswitch, packages
 from lab.hostlab.lab import DEFAULT_FOLDER, Lab
 from lab.processes import BenchmarkError
 
 VERBS = {
     "prepare": "install the lab's packages and build its guests",
     "prepare-debian": "build the guest with Debian's initramfs and cloud-init",
+    "prepare-full": "build the disk of full hosts",
     "prepare-ceph": "install the packages of Ceph",
     "ceph": "start a Ceph cluster, and print the attributes for its datastores",
     "prepare-ovs": "install Open vSwitch",
@@ -36,6 +36,7 @@ def _arguments() -> argparse.Namespace:
     subparsers = parser.add_subparsers(dest="verb", required=True)
     verbs = {verb: subparsers.add_parser(verb, help=text) for verb, text in VERBS.items()}
     verbs["up"].add_argument("count", nargs="?", type=int, default=2)
+    verbs["up"].add_argument("--full", action="store_true", help="emulated machines")
     for verb in ("ssh", "kill", "cut", "heal", "bmc"):
         verbs[verb].add_argument("host")
     verbs["ssh"].add_argument("command", nargs=argparse.REMAINDER)
@@ -48,35 +49,41 @@ def _status(lab: Lab) -> None:
         print(host.name, host.address, "on" if host.has_power() else "off", *domains)
 
 
-def main() -> None:  # noqa: PLR0912 (one for each verb)
-    arguments = _arguments()
-    lab = Lab(arguments.dir)
-    match arguments.verb:
-        case "prepare" | "prepare-debian" | "prepare-uefi" | "prepare-ceph" | "prepare-ovs" if (
-            reason := packages.unsupported()
-        ):
+def _prepare(verb: str) -> None:
+    match verb:
+        case _ if reason := packages.unsupported():
             print(f"note: tests with virtual machines will be skipped: {reason}")
         case "prepare":
             packages.install()
             guests.build()
         case "prepare-debian":
-            packages.install()
-            apt.provide(["mmdebstrap"])
+            packages.install("mmdebstrap")
             guests.build(guests.DEBIAN_SOURCE)
+        case "prepare-full":
+            packages.install("mmdebstrap")
+            full_hosts.build()
         case "prepare-ceph":
             packages.install(*ceph.PACKAGES)
         case "prepare-ovs":
             packages.install(*openvswitch.PACKAGES)
+        case "prepare-uefi":
+            packages.install("ovmf", "swtpm-tools", "qemu-system-arm", "qemu-efi-aarch64")
+            guests.build(guests.UEFI_SOURCE)
+
+
+def main() -> None:
+    arguments = _arguments()
+    lab = Lab(arguments.dir)
+    match arguments.verb:
+        case verb if verb.startswith("prepare"):
+            _prepare(verb)
         case "ceph":
             if not lab.hosts:
                 sys.exit("error: start the hosts first: python -m lab.hostlab up")
             (cluster := ceph.Ceph(lab)).start()
             print(cluster.attributes)
-        case "prepare-uefi":
-            packages.install("ovmf", "swtpm-tools", "qemu-system-arm", "qemu-efi-aarch64")
-            guests.build(guests.UEFI_SOURCE)
         case "up":
-            lab.up(arguments.count)
+            lab.up(arguments.count, full=arguments.full)
             _status(lab)
         case "status":
             _status(lab)

@@ -106,27 +106,29 @@ def boots_with(accelerator: str, seconds: float = PROBE_SECONDS) -> bool:
             qemu.terminate()
 
 
-def build(source: Path = SOURCE) -> None:
-    """Build the guests, once for each state of their sources."""
-    if _folder(source).exists():
+def build(source: Path = SOURCE, *arguments: str) -> None:
+    """Build the guests, once for each state of their sources and arguments."""
+    if folder(source, *arguments).exists():
         return
-    print("building the lab's guests (a minute or two)", flush=True)
+    print("building the lab's guests (a few minutes)", flush=True)
     run("apt-get", "update", "-q")  # mirrors drop the kernels of old package lists
     CACHE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as work:
         built = Path(work, "guests")
         environment = os.environ | {"PATH": PATH}
-        if subprocess.run([source / "build", built], env=environment, check=False).returncode:
+        command = [source / "build", built, *arguments]
+        if subprocess.run(command, env=environment, check=False).returncode:
             raise LabError("the guests could not be built: see the messages above")
-        built.rename(_folder(source))
+        built.rename(folder(source, *arguments))
 
 
-def _folder(source: Path) -> Path:
+def folder(source: Path, *arguments: str) -> Path:
     sources = b"".join(file.read_bytes() for file in sorted(source.iterdir()))
+    sources += " ".join(arguments).encode()
     return CACHE / f"guests-{hashlib.sha256(sources).hexdigest()[:12]}"
 
 
 def _built(name: str, source: Path = SOURCE, verb: str = "prepare") -> Path:
-    if not (file := _folder(source) / name).exists():
+    if not (file := folder(source) / name).exists():
         raise goprograms.NotBuilt(f"the lab's guests are not built: python -m lab.hostlab {verb}")
     return file

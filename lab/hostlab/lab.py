@@ -1,36 +1,35 @@
-"""A lab: hypervisor hosts in namespaces, on one LAN with this machine.
+"""A lab: hypervisor hosts on one LAN with this machine.
 
-A host is a process tree whose PID 1 is ``host/boot``. Everything a lab has is in its folder or ends
-with its processes. ``up`` and ``down`` may be repeated, and complete an interrupted run.
+Everything a lab has is in its folder or ends with its processes. ``up`` and ``down`` may be
+repeated, and complete an interrupted run.
 """
 
 from __future__ import annotations
 
 import filecmp
-import hashlib
 import json
 import os
-import shlex
 import shutil
 import subprocess
 import sys
-import time
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass
+from operator import methodcaller
 from pathlib import Path
 
 from lab.hostlab import guests, packages, processes, records, switch
-from lab.hostlab.processes import LabError, run, succeeds
-from lab.processes import wait_until
+from lab.hostlab.full_hosts import FullHost
+from lab.hostlab.hosts import SOURCE, VIRSH, Host, stop
+from lab.hostlab.processes import LabError, run
 
-SOURCE = Path(__file__).resolve().parent
+__all__ = ["DATASTORES", "DEFAULT_FOLDER", "SOURCE", "VIRSH", "Host", "Lab", "kept", "temporary"]
+
 DEFAULT_FOLDER = Path(os.environ.get("HOSTLAB_DIR") or guests.CACHE / "lab")
 DATASTORES = "/var/lib/one/datastores"
 HOSTS_MAX = 80
-VIRSH = ("virsh", "-q", "-c", "qemu:///system")
 
 
 @dataclass(frozen=True)
@@ -40,6 +39,7 @@ class Settings:
     lan: int | None = None
     hosts: int = 0
     kvm: bool = False
+    full: bool = False
 
 
 class Lab:
@@ -63,7 +63,8 @@ class Lab:
 
     @property
     def hosts(self) -> list[Host]:
-        return [Host(self, number + 1) for number in range(self.settings.hosts)]
+        kind = FullHost if self.settings.full else Host
+        return [kind(self, number + 1) for number in range(self.settings.hosts)]
 
     @property
     def known_hosts(self) -> str:
@@ -107,17 +108,21 @@ class Lab:
             host.run("ln", "-sfT", f"/shared/{directory.name}", f"{DATASTORES}/{datastore}")
         return directory
 
+    def denials(self) -> list[str]:
+        """What AppArmor has refused on the hosts that have power."""
+        return [line for host in self.hosts if host.has_power() for line in host.denials()]
+
     def cut_link(self, first: Host, second: Host) -> None:
         """Drop the packets between two hosts. Both still reach everything else."""
         for host, other in ((first, second), (second, first)):
-            host.run("sudo", "iptables", "-A", "INPUT", "-s", other.address, "-j", "DROP")
+            host.run("iptables", "-A", "INPUT", "-s", other.address, "-j", "DROP", user="root")
 
     def heal_links(self) -> None:
         for host in self.hosts:
-            host.run("sudo", "iptables", "-F", "INPUT")
+            host.run("iptables", "-F", "INPUT", user="root")
 
-    def up(self, count: int = 2, *, kvm: bool = False) -> None:
-        """Start hosts. Those that run are kept."""
+    def up(self, count: int = 2, *, kvm: bool = False, full: bool = False) -> None:
+        """Start hosts. Those that run are kept, and a lab keeps its kind of host."""
         packages.require()
         if not 0 < count <= HOSTS_MAX:
             raise LabError(f"a lab has 1 to {HOSTS_MAX} hosts")
@@ -133,22 +138,24 @@ class Lab:
             run("ssh-keygen", "-t", "ed25519", "-N", "", "-f", self.ssh_directory / "id_ed25519")
         # After a reboot of the machine only the disks are left.
         lan = self.settings.lan if self.switch.is_running() else self.switch.start()
-        self._save(Settings(lan, max(count, self.settings.hosts), kvm))
+        self.switch.attach(lan)
+        full = self.settings.full if self.settings.hosts else full
+        self._save(Settings(lan, max(count, self.settings.hosts), kvm or full, full))
         with ThreadPoolExecutor() as pool:
-            list(pool.map(Host.install, self.hosts))
+            list(pool.map(methodcaller("install"), self.hosts))
             self._write_names()
-            list(pool.map(Host.heal, self.hosts))
+            list(pool.map(methodcaller("heal"), self.hosts))
 
     def down(self) -> None:
         """Remove hosts, guests, disks and network."""
         if not self._file.exists():
             for pid_file in processes.kill_orphans(self.folder):
-                _stop(pid_file)
+                stop(pid_file)
             return
         self._save(Settings())
         self.switch.stop()
         with ThreadPoolExecutor() as pool:
-            list(pool.map(_stop, self.folder.glob("*.pid")))
+            list(pool.map(stop, self.folder.glob("*.pid")))
         for directory in filter(Path.is_dir, self.folder.iterdir()):
             shutil.rmtree(directory)
         shutil.rmtree(self.folder)
@@ -163,107 +170,16 @@ class Lab:
         names += "".join(f"{host.address} {host.name}\n" for host in self.hosts)
         known, config = "", ""
         for host in self.hosts:
-            host.path("/etc/hosts").write_text(names)
-            key = host.path("/etc/ssh/ssh_host_ed25519_key.pub").read_text()
+            (host.etc / "hosts").write_text(names)
+            key = (host.etc / "ssh/ssh_host_ed25519_key.pub").read_text()
             known += f"{host.name},{host.address} {key}"
             config += f"Host {host.name}\n  HostName {host.address}\n"
         (self.ssh_directory / "known_hosts").write_text(known)
         (self.ssh_directory / "config").write_text(config)
 
 
-class Host:
-    """A hypervisor with its own files, network, processes, sshd and libvirtd."""
-
-    def __init__(self, lab: Lab, number: int) -> None:
-        self.name = f"node{number}"
-        self.address = lab.address(10 + number)
-        self._lab, self._number = lab, number
-        self._disk = lab.folder / self.name
-        self._pid_file = self._disk.with_suffix(".pid")
-        self._ports = (self.name, f"{self.name}-guests")
-
-    def path(self, path: str) -> Path:
-        """Where this machine has a file of the host. Of /usr, only /usr/local is the host's own."""
-        return self._disk / path.removeprefix("/usr").lstrip("/")
-
-    def ssh(self, user: str = "oneadmin") -> list[str]:
-        """The command that logs in."""
-        keys = self._lab.ssh_directory
-        return [
-            *("ssh", "-F", "none", "-i", f"{keys}/id_ed25519", "-oIdentitiesOnly=yes"),
-            *(f'-oUserKnownHostsFile="{keys}/known_hosts"', "-oBatchMode=yes"),
-            *("-oKexAlgorithms=curve25519-sha256", "-oConnectTimeout=20", f"{user}@{self.address}"),
-        ]
-
-    def run(self, *command: str, user: str = "oneadmin", stdin: str = "") -> str:
-        """The output of a command that must succeed. No shell interprets its words."""
-        return run(*self.ssh(user), shlex.join(command), stdin=stdin)
-
-    def virsh(self, *arguments: str) -> str:
-        return self.run(*VIRSH, *arguments)
-
-    def domains(self) -> list[str]:
-        return self.virsh("list", "--name").split()
-
-    def runs(self) -> list[records.Run]:
-        return records.parse(self.name, self.path(records.FILE).read_text())
-
-    def authorize(self, public_key: str) -> None:
-        """Let another key log in as oneadmin, in place of the one that was last authorized."""
-        self.run("tee", ".ssh/authorized_keys", stdin=public_key)
-
-    @property
-    def pid(self) -> int:
-        """A process in the host's network namespace; 0 without power."""
-        return processes.pid_of(self._pid_file)
-
-    def has_power(self) -> bool:
-        return self.pid != 0
-
-    def install(self) -> None:
-        """Create the host's disk, unless it has one."""
-        if not self._disk.exists():
-            new = self._disk.with_suffix(".new")
-            run(SOURCE / "host/install", new, self.name, self._lab.ssh_directory / "id_ed25519")
-            new.rename(self._disk)
-
-    def heal(self) -> None:
-        """Give it power and network, and wait until libvirt answers."""
-        settings = self._lab.settings
-        if not self.has_power():
-            self.kill()
-            boot = (SOURCE / "host/boot", self._disk, self.name, f"{self.address}/24")
-            device = "kvm" if settings.kvm else ""
-            processes.start(self._pid_file, *boot, _cgroup(self._pid_file), device)
-        for card, port in enumerate(self._ports):
-            # Always the same MAC: neighbours would look for the old one for half a minute.
-            mac = f"02:10:{card}0:00:{settings.lan:02x}:{self._number:02x}"
-            self._lab.switch.connect(port, self.pid, f"eth{card}", mac)
-        wait_until(self._answers, f"answering: {self.name} (see {self.path('/var/log')})", 120)
-
-    def cut(self) -> None:
-        """Pull its network cables. The host and its guests keep running."""
-        for port in self._ports:
-            self._lab.switch.disconnect(port)
-
-    def kill(self) -> None:
-        """A power failure: the host and its guests are gone at once, the disk stays."""
-        for port in self._ports:  # first, or the kernel would close connections politely
-            self._lab.switch.remove(port)
-        _stop(self._pid_file)
-        lost = [run.domain for run in self.runs() if run.is_running]
-        with self.path(records.FILE).open("a") as file:
-            file.writelines(f"{time.time()} stopped {domain}\n" for domain in lost)
-
-    def _answers(self) -> bool:
-        if not self.has_power():
-            log = self._pid_file.with_suffix(".log").read_text()
-            raise LabError(f"{self.name} did not boot:\n{log}")
-        return succeeds(*self.ssh(), *VIRSH, "list")
-
-
 @contextmanager
-def temporary(folder: Path, count: int = 2) -> Iterator[Lab]:
+def temporary(folder: Path, count: int = 2, *, full: bool = False) -> Iterator[Lab]:
     """A lab that is removed afterwards, even if this process is killed."""
     packages.require()
     down = (sys.executable, "-m", "lab.hostlab", "--dir", str(folder.resolve()), "down")
@@ -274,25 +190,16 @@ def temporary(folder: Path, count: int = 2) -> Iterator[Lab]:
         start_new_session=True,
     ):
         lab = Lab(folder)
-        lab.up(count)
+        lab.up(count, full=full)
         yield lab
 
 
-def _cgroup(pid_file: Path) -> str:
-    return f"hostlab-{hashlib.sha256(bytes(pid_file)).hexdigest()[:12]}"
-
-
-def _stop(pid_file: Path) -> None:
-    """Kill a host and remove its cgroups, which are busy for a moment after their last process."""
-    processes.stop(pid_file)
-    name = _cgroup(pid_file)
-
-    def are_removed() -> bool:
-        walk = os.walk("/sys/fs/cgroup", topdown=False)
-        cgroups = [Path(path) for path, _, _ in walk if name in path]
-        for cgroup in cgroups:
-            with suppress(OSError):
-                cgroup.rmdir()
-        return not cgroups
-
-    wait_until(are_removed, f"removed: cgroup {name}")
+@contextmanager
+def kept(folder: Path, count: int = 2) -> Iterator[Lab]:
+    """Full hosts that stay up, cleared of the guests, files and zone of an earlier use."""
+    lab = Lab(folder)
+    lab.up(count, full=True)
+    for host in lab.hosts:
+        host.run(f"/shared/.machines/{host.name}/clear", user="root")
+    run("find", lab.shared, "-mindepth", 1, "-not", "-path", "*/.machines*", "-delete")
+    yield lab

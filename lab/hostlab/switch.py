@@ -24,15 +24,24 @@ class Switch:
         """Start it and connect this machine; returns the LAN's number, the first that is free."""
         processes.start(self.pid_file, "unshare", "--net", "sleep", "infinity")
         run(*self._link("add", "lan", "up", "type", "bridge"))
-        peer = ("peer", "name", UPLINK, "netns", self._pid)
         for lan in range(256):
-            card = f"hostlab{lan}"
-            if succeeds("ip", "link", "add", card, "type", "veth", *peer):
-                run(*self._link("set", UPLINK, "master", "lan", "up"))
-                run("ip", "address", "add", f"{address(lan, 1)}/24", "dev", card)
-                run("ip", "link", "set", card, "up")
+            if self.attach(lan):
                 return lan
         raise LabError("cannot create a network card for the lab: modprobe veth")
+
+    def attach(self, lan: int) -> bool:
+        """Connect the caller's network namespace, unless it has a LAN with this number."""
+        card, mac = f"hostlab{lan}", f"02:10:00:00:{lan:02x}:00"
+        peer = ("peer", "name", UPLINK, "netns", self._pid)
+        if succeeds("ip", "link", "show", card):
+            return False
+        self.remove(UPLINK)
+        if not succeeds("ip", "link", "add", card, "address", mac, "type", "veth", *peer):
+            return False
+        run(*self._link("set", UPLINK, "master", "lan", "up"))
+        run("ip", "address", "add", f"{address(lan, 1)}/24", "dev", card)
+        run("ip", "link", "set", card, "up")
+        return True
 
     def is_running(self) -> bool:
         return processes.pid_of(self.pid_file) != 0

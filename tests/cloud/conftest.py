@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -11,15 +13,27 @@ from lab.cloudlab.cloud import Cloud
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests, records
 from lab.hostlab.ceph import Ceph
-from lab.hostlab.lab import Lab, temporary
+from lab.hostlab.lab import Lab, kept, temporary
 
 
 @pytest.fixture(scope="module")
-def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """Two hosts with emulation, in this worker's network. No domain may ever run twice at once."""
-    with temporary(tmp_path_factory.mktemp("lab")) as lab:
+def lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """Two hosts in this worker's network, or as many full hosts as the module's FULL_HOSTS says.
+
+    No domain may ever run twice at once, and AppArmor may refuse nothing.
+    """
+    full = getattr(request.module, "FULL_HOSTS", 0)
+    if full and (folder := os.environ.get("HOSTLAB_DIR")):
+        hosts = kept(Path(folder), full)
+    else:
+        hosts = temporary(tmp_path_factory.mktemp("lab"), full or 2, full=bool(full))
+    with hosts as lab, pytest.MonkeyPatch.context() as patch:
+        if full:
+            patch.setattr("lab.cloudlab.cloud.WAIT_SECONDS", 600)
+            patch.setattr("lab.cloudlab.cloud.POLL_SECONDS", 1)
         yield lab
         assert not records.overlaps(lab.runs())
+        assert not lab.denials()
 
 
 @pytest.fixture(scope="module")

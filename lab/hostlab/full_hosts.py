@@ -1,0 +1,149 @@
+"""A full host: an emulated machine with Debian's kernel, systemd, libvirt and AppArmor.
+
+The manual's commands prepare it. The lab adds only what ``machine/setup`` does.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import shutil
+import tempfile
+import textwrap
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from lab.goprograms import NotBuilt
+from lab.hostlab import guests, processes
+from lab.hostlab.hosts import SOURCE, Host
+from lab.hostlab.processes import LabError, run, succeeds
+
+if TYPE_CHECKING:
+    from lab.hostlab.lab import Lab
+
+MANUAL = SOURCE.parents[1] / "docs/how-to"
+FIRST_STEPS = "add-a-host.md#Prepare it"
+PACKAGES = (
+    # what the manual asks for
+    *(
+        "openssh-server",
+        "python3",
+        "sudo",
+        "libvirt-daemon-system",
+        "qemu-system-x86",
+        "qemu-utils",
+    ),
+    *("ovmf", "swtpm-tools", "nftables", "openvswitch-switch", "lvm2", "thin-provisioning-tools"),
+    *("nfs-common", "restic", "rsync", "fence-agents", "ipmitool"),
+    # for tests
+    *("auditd", "nfs-kernel-server", "iputils-ping", "iptables", "ipset", "tcpdump", "strace"),
+    "curl",
+)
+SAN = "/dev/disk/by-id/virtio-san"
+"""A disk that all hosts of a lab share."""
+SAN_BYTES = 4 << 30
+
+_IMAGE_SOURCE = SOURCE / "machine-image"
+_BLOCK = re.compile(r"^```sh\n(.*?)^```|^\n((?: {4}[^\n]*\n)+)", re.MULTILINE | re.DOTALL)
+# Hosts reach no mirror, so a page may ask only for packages that the image has.
+_APT = 'apt() { [ "$1" = install ] && shift && dpkg-query --status "$@" >/dev/null; }\n'
+
+
+def build() -> None:
+    guests.build(_IMAGE_SOURCE, *PACKAGES)
+
+
+def commands(section: str) -> str:
+    """The code blocks below a heading of the manual, given as ``page.md#Heading``."""
+    page, _, heading = section.partition("#")
+    text = (MANUAL / page).read_text()
+    found = re.search(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text)
+    if not found or not (blocks := _BLOCK.findall(found[1])):
+        raise LabError(f"the manual has no commands in {section}")
+    return "".join(fenced or textwrap.dedent(indented) for fenced, indented in blocks)
+
+
+def follow(host: Host, section: str) -> None:
+    """Run a section of the manual as root."""
+    host.run("bash", "-ec", _APT + commands(section), user="root")
+
+
+class FullHost(Host):
+    """QEMU in a network namespace. This machine reaches its files only through SSH."""
+
+    BOOT_SECONDS = 1200
+
+    def __init__(self, lab: Lab, number: int) -> None:
+        super().__init__(lab, number)
+        self._seed = lab.shared / ".machines" / self.name
+        self._records = self._seed / "domains"
+
+    @property
+    def etc(self) -> Path:
+        return self._seed / "etc"
+
+    def path(self, path: str) -> Path:
+        raise LabError(f"{self.name} is a full host: use run, read or write for {path}")
+
+    def read(self, pattern: str) -> list[str]:
+        script = f'shopt -s nullglob; for file in {pattern}; do cat "$file"; printf "\\0"; done'
+        return self.run("bash", "-c", script, user="root").split("\0")[:-1]
+
+    def write(self, path: str, text: str, mode: int = 0o644) -> None:
+        self.run("install", "-Dm", f"{mode:o}", "/dev/stdin", path, user="root", stdin=text)
+
+    def denials(self) -> list[str]:
+        log = "".join(self.read("/var/log/audit/audit.log*"))
+        return [f"{self.name}: {it}" for it in log.split("\n") if 'apparmor="DENIED"' in it]
+
+    def ssh(self, user: str = "oneadmin") -> list[str]:
+        """Commands share a connection, because a login takes seconds."""
+        program, *rest = super().ssh(user)
+        sharing = ("-oControlMaster=auto", "-oControlPersist=300", f"-S{self._socket(user)}")
+        return [program, *sharing, "-oConnectTimeout=120", *rest]
+
+    def install(self) -> None:
+        if self._disk.exists():
+            return
+        image = guests.folder(_IMAGE_SOURCE, *PACKAGES)
+        if not image.exists():
+            raise NotBuilt("full hosts are not built: python -m lab.hostlab prepare-full")
+        with (self._lab.folder / "san.raw").open("a") as san:
+            san.truncate(SAN_BYTES)
+        key = self._lab.ssh_directory / "id_ed25519"
+        shutil.rmtree(self._seed, ignore_errors=True)
+        run(SOURCE / "machine/install", image, self._disk, self._seed, f"{self.address}/24", key)
+
+    def heal(self) -> None:
+        self._disconnect()  # the connection may be that of another network namespace
+        super().heal()
+
+    def cut(self) -> None:
+        self._disconnect()
+        super().cut()
+
+    def kill(self) -> None:
+        self._disconnect()
+        super().kill()
+
+    def _power_on(self) -> None:
+        (self._seed / "started").unlink(missing_ok=True)
+        mac = f"02:11:%d0:00:{self._lab.settings.lan:02x}:{self._number:02x}"
+        processes.start(self._pid_file, SOURCE / "machine/boot", self._disk, mac % 0, mac % 1)
+
+    def _is_ready(self) -> bool:
+        if not (self._seed / "started").exists() or not succeeds(*self.ssh("root"), "true"):
+            return False
+        if not (done := self._disk / "prepared").exists():
+            follow(self, FIRST_STEPS)
+            self.run(f"/shared/.machines/{self.name}/finish", user="root")
+            done.touch()
+        return super()._is_ready()
+
+    def _socket(self, user: str) -> Path:
+        name = hashlib.sha256(bytes(self._disk)).hexdigest()[:12]
+        return Path(tempfile.gettempdir(), f"hostlab-{name}-{user}")
+
+    def _disconnect(self) -> None:
+        for user in ("root", "oneadmin"):
+            succeeds("ssh", "-F", "none", f"-S{self._socket(user)}", "-Oexit", self.name)
