@@ -264,6 +264,16 @@ SLOW = (
         workers_per_cpu=1,
     ),
     Part(
+        "lvm",
+        (
+            "tests/cloud/test_lvm.py",
+            "tests/cloud/test_storage_contract.py::*[real-lvm",
+            "tests/cloud/test_storage_contract.py::*[real-fs_lvm",
+        ),
+        needs=("network tools", "host lab", "full hosts"),
+        workers_per_cpu=0,
+    ),
+    Part(
         "moving-in",
         (
             *_files("tests/cloud", "adopted_vms going_back inactive_zone moving_in moving_in_ceph"),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from contextlib import AbstractContextManager
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from lab.cloudlab.servers import Servers
 from lab.hostlab import guests, records
 from lab.hostlab.ceph import Ceph
 from lab.hostlab.lab import Lab, kept, temporary
+from lab.hostlab.lvm import San
 
 
 @pytest.fixture(scope="module")
@@ -23,15 +25,27 @@ def lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
     No domain may ever run twice at once, and AppArmor may refuse nothing.
     """
     full = getattr(request.module, "FULL_HOSTS", 0)
-    if full and (folder := os.environ.get("HOSTLAB_DIR")):
-        hosts = kept(Path(folder), full)
-    else:
-        hosts = temporary(tmp_path_factory.mktemp("lab"), full or 2, full=bool(full))
-    with hosts as lab, pytest.MonkeyPatch.context() as patch:
+    with _hosts(tmp_path_factory, full) as lab, pytest.MonkeyPatch.context() as patch:
         if full:
             patch.setattr("lab.cloudlab.cloud.WAIT_SECONDS", 600)
             patch.setattr("lab.cloudlab.cloud.POLL_SECONDS", 1)
         yield lab
+        assert not records.overlaps(lab.runs())
+        assert not lab.denials()
+
+
+def _hosts(folders: pytest.TempPathFactory, full: int) -> AbstractContextManager[Lab]:
+    if full and (folder := os.environ.get("HOSTLAB_DIR")):
+        return kept(Path(folder), full)
+    return temporary(folders.mktemp("lab"), full or 2, full=bool(full))
+
+
+@pytest.fixture(scope="session")
+def san(tmp_path_factory: pytest.TempPathFactory) -> Iterator[San]:
+    """Two full hosts that are prepared for LVM, for all modules of the part ``lvm``."""
+    with _hosts(tmp_path_factory, 2) as lab:
+        (shared := San(lab, group_mb=200)).start()
+        yield shared
         assert not records.overlaps(lab.runs())
         assert not lab.denials()
 

@@ -47,8 +47,13 @@ def has_links(backend: Backend) -> bool:
     return (backend.images or backend).shares_volumes
 
 
+def case(backend: Backend, *kind: str) -> Any:
+    limit = pytest.mark.timeout(getattr(storage_hosts.of(backend), "TIMEOUT_SECONDS", 240))
+    return pytest.param(backend, *kind, id="-".join((VARIANTS[backend].name, *kind)), marks=limit)
+
+
 KINDS = [
-    pytest.param(it, kind, id=f"{VARIANTS[it].name}-{kind}")
+    case(it, kind)
     for it in VARIANTS
     for kind, has in (("copy", True), ("thin", it.thin_formats), ("link", has_links(it)))
     if has
@@ -56,8 +61,7 @@ KINDS = [
 
 
 def where(is_able: Callable[[Backend], object]) -> pytest.MarkDecorator:
-    able = list(filter(is_able, VARIANTS))
-    return pytest.mark.parametrize("backend", able, ids=lambda it: VARIANTS[it].name)
+    return pytest.mark.parametrize("backend", [case(it) for it in VARIANTS if is_able(it)])
 
 
 def is_outside(backend: Backend) -> bool:

@@ -4,8 +4,10 @@ Each storage backend has a module here, named like its folders, with:
 
 SETTINGS    the attributes that its datastores need on these hosts
 Simulated   a ``SimulatedPair`` that has its storage
-VARIANTS    optionally, further settings with which its disks have other capabilities
 real        returns such a ``RealPair``, given pytest's ``request``
+
+It may also have ``VARIANTS``, settings with which its disks have other capabilities, and
+``TIMEOUT_SECONDS`` for each test.
 """
 
 from __future__ import annotations

@@ -2,17 +2,81 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 
+import pytest
+
+from lab.hostlab import guests
+from lab.hostlab.lvm import San
 from oned.resources.datastores.backends.lvm import LVM, THIN_COPIES, group_of
-from proof.orders import Subject
+from proof.orders import Subject, Vm
 from proof.sim.cloud import lvm
 from proof.sim.cloud.files import DiskImage
-from tests.cloud.storage_hosts import SHARED_ID, SimulatedPair, Variant
+from tests.cloud.storage_hosts import SHARED_ID, RealPair, SimulatedPair, Variant
 
 SETTINGS = ""
 VARIANTS = (Variant(THIN_COPIES, "fs_lvm_ssh-thin", "LVM_THIN_ENABLE=YES"),)
+TIMEOUT_SECONDS = 1800
 GROUP = group_of(SHARED_ID)
+
+_THICK = """lvcreate -qq -y -ky -K -ay -Zn -Wn -L4m -n "$1" "$0"
+dd if="$2" of="/dev/$0/$1" bs=4M iflag=fullblock conv=sync,fsync status=none
+udevadm settle; lvchange -an "$0/$1"
+"""
+_THIN = """lvcreate -qq -y -ky -an -L4m --type thin-pool --poolmetadataspare n -n "$1-pool" "$0"
+lvcreate -qq -y -ky -K -ay -V4m --thinpool "$1-pool" -n "$1" "$0"
+dd if="$2" of="/dev/$0/$1" bs=1M conv=fsync status=none
+udevadm settle; lvchange -an "$0/$1" "$0/$1-pool"
+"""
+
+
+class RealLvmPair(RealPair):
+    """Full hosts. Each test begins with an empty group."""
+
+    def __init__(self, san: San) -> None:
+        super().__init__(san.lab)
+        self.san, self.nodes = san, san.lab.hosts
+        san.add_group(GROUP)
+
+    def new_image(self) -> str:
+        return self.new_volume() if self.backend is LVM else super().new_image()
+
+    def new_volume(self) -> str:
+        return self._add(_THICK)
+
+    def new_persistent_image(self) -> str:
+        return self._add(_THIN)
+
+    def exists(self, path: str) -> bool:
+        return super().exists(path) if path[0] == "/" else path in self.san.volumes()
+
+    def writes(self, path: str) -> int:
+        if path[0] != "/":
+            return self.san.read(path, 512, 512)[0]
+        return int(self._first.run("qemu-io", "-rU", "-c", "read -v 512 1", path).split()[1], 16)
+
+    def is_thin(self, path: str) -> bool:
+        """Whether it depends on a thick image."""
+        found = self.san.volumes() if path[0] != "/" else {}
+        while path in found and found[path]["origin"]:
+            if not found[path := f"{GROUP}/{found[path]['origin']}"]["pool_lv"]:
+                return True
+        return False
+
+    async def let_guest_write(self, _vm: Vm, path: str, count: int) -> None:
+        host = self.san.holder(path)
+        async with asyncio.timeout(300):
+            while self.san.read(path, 512, 512, host)[0] != count:
+                await asyncio.sleep(1)
+
+    def fence_first(self) -> None:
+        self.san.drop_devices(self._first)
+
+    def _add(self, script: str) -> str:
+        name, image = Subject().name[:8], self._lab.share(guests.tiny())
+        self._first.run("sh", "-ec", script, GROUP, name, image, user="root")
+        return f"{GROUP}/{name}"
 
 
 class SimulatedLvmPair(SimulatedPair):
@@ -59,3 +123,7 @@ class SimulatedLvmPair(SimulatedPair):
 
 
 Simulated = SimulatedLvmPair
+
+
+def real(request: pytest.FixtureRequest) -> RealPair:
+    return RealLvmPair(request.getfixturevalue("san"))
