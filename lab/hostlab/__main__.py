@@ -7,7 +7,7 @@ import os
 import sys
 from pathlib import Path
 
-from lab.hostlab import bmc, ceph, full_hosts, guests, openvswitch, packages
+from lab.hostlab import bmc, ceph, full_hosts, guests, nfs, openvswitch, packages
 from lab.hostlab.lab import DEFAULT_FOLDER, Lab
 from lab.processes import BenchmarkError
 
@@ -17,6 +17,7 @@ VERBS = {
     "prepare-full": "build the disk of full hosts",
     "prepare-ceph": "install the packages of Ceph",
     "ceph": "start a Ceph cluster, and print the attributes for its datastores",
+    "prepare-nfs": "install an NFS server",
     "prepare-ovs": "install Open vSwitch",
     "prepare-uefi": "install UEFI firmware and swtpm, and build the guest for Secure Boot",
     "up": "start hosts; those that run are kept",
@@ -64,6 +65,8 @@ def _prepare(verb: str) -> None:
             full_hosts.build()
         case "prepare-ceph":
             packages.install(*ceph.PACKAGES)
+        case "prepare-nfs":
+            packages.install(*nfs.PACKAGES)
         case "prepare-ovs":
             packages.install(*openvswitch.PACKAGES)
         case "prepare-uefi":

@@ -10,6 +10,7 @@ import re
 import shutil
 import tempfile
 import textwrap
+from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -63,9 +64,12 @@ def commands(section: str) -> str:
     return "".join(fenced or textwrap.dedent(indented) for fenced, indented in blocks)
 
 
-def follow(host: Host, section: str) -> None:
-    """Run a section of the manual as root."""
-    host.run("bash", "-ec", _APT + commands(section), user="root")
+def follow(host: Host, section: str, names: Mapping[str, str] | None = None) -> None:
+    """Run a section of the manual as root, with these names in place of its examples."""
+    script = commands(section)
+    for example, name in (names or {}).items():
+        script = script.replace(example, name)
+    host.run("bash", "-ec", _APT + script, user="root")
 
 
 class FullHost(Host):

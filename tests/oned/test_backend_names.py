@@ -16,8 +16,8 @@ OWN = (
     "oned/resources/datastores/backends/ceph/",
 )
 EXCEPTIONS = {
-    ("oned/agent/linux/volumes.py", "ceph"): "a kernel's name for a network file system",
-    ("oned/agent/linux/volumes.py", "ceph-fuse"): "the same",
+    ("oned/agent/formats/mount_table.py", "ceph"): "a kernel's name for a network file system",
+    ("oned/agent/formats/mount_table.py", "ceph-fuse"): "the same",
     ("onezone_operator/kube/client.py", "pooled"): "of HTTP connections",
 }
 

@@ -18,7 +18,7 @@ from oned.agent.storage import directories
 from oned.agent.storage.files import internal_snapshots
 
 LOCKS_SECONDS = 330
-"""The longest wait for a dead host's locks. By default NFS keeps them for 90, CephFS for 300."""
+"""The longest wait for a dead host's locks. NFS keeps them for 90 seconds, some others for 300."""
 _POLL_SECONDS = 2
 
 
