@@ -288,6 +288,8 @@ SLOW = (
         (
             *_files("tests/cloud", "firewall routers tenant_networks vlan_kernel"),
             "tests/cloud/test_network_contract.py::*[real-",
+            "tests/cloud/test_packet_filter.py::*switch-",
+            "tests/cloud/test_switch_filter.py",
         ),
         needs=("host lab", "Open vSwitch", "Debian guest"),
         workers_per_cpu=1,

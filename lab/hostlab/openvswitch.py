@@ -15,10 +15,16 @@ database=/var/lib/openvswitch/conf.db
 [ -e $database ] || ovsdb-tool create $database
 ovsdb-server $database --remote=punix:/run/openvswitch/db.sock --pidfile --detach --log-file
 ovs-vsctl --no-wait init
-ovs-vswitchd --disable-system --pidfile --detach --log-file
 """
+_SWITCH = "ovs-vswitchd --disable-system --pidfile --detach --log-file"
 
 
 def start(host: Host) -> None:
     """Start the daemons unless they run. They end with the host."""
-    host.run("sh", "-ec", _START, user="root")
+    host.run("sh", "-ec", _START + _SWITCH, user="root")
+
+
+def restart(host: Host) -> None:
+    """Stop and start ovs-vswitchd, which forgets all flows."""
+    stop = "ovs-appctl exit; while [ -e /run/openvswitch/ovs-vswitchd.pid ]; do sleep 0.1; done"
+    host.run("sh", "-ec", f"{stop}; {_SWITCH}", user="root")

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import ctypes
+import fcntl
 import socket
+import struct
 import subprocess
 import threading
 from collections.abc import Callable
@@ -11,7 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from typing import TypeVar
 
-_CLONE_NEWNET = 0x4000_0000
+_CLONE_NEWNET, _CLONE_NEWNS = 0x4000_0000, 0x2_0000
+_SIOCETHTOOL, _ETHTOOL_STXCSUM = 0x8946, 0x17
 
 T = TypeVar("T")
 
@@ -21,15 +24,30 @@ class Station:
 
     def __init__(self, stack: ExitStack) -> None:
         self._stack, self._thread = stack, stack.enter_context(ThreadPoolExecutor(1))
-        if self._inside(lambda: ctypes.CDLL(None).unshare(_CLONE_NEWNET)):
+        if self.call(lambda: ctypes.CDLL(None).unshare(_CLONE_NEWNET)):
             raise PermissionError("a network namespace needs root")
-        self.pid = self._inside(threading.get_native_id)
+        self.pid = self.call(threading.get_native_id)
 
-    def _inside(self, work: Callable[[], T]) -> T:
+    def call(self, work: Callable[[], T]) -> T:
         return self._thread.submit(work).result()
 
-    def run(self, *command: str, stdin: str = "") -> None:
-        self._inside(lambda: subprocess.run(command, input=stdin, text=True, check=True))
+    def run(self, *command: str, stdin: str = "") -> str:
+        return self.call(lambda: subprocess.check_output(command, input=stdin, text=True))
+
+    def start(self, *command: str) -> subprocess.Popen[bytes]:
+        """Start a daemon, which is killed with the station."""
+        guarded = "setpriv", "--pdeathsig", "KILL", *command
+        process = self._stack.enter_context(self.call(lambda: subprocess.Popen(guarded)))
+        self._stack.callback(process.kill)
+        return process
+
+    def own_files(self) -> None:
+        """Give the station an empty /run, and a /sys with its own interfaces."""
+        if self.call(lambda: ctypes.CDLL(None).unshare(_CLONE_NEWNS)):
+            raise PermissionError("a mount namespace needs root")
+        self.run("mount", "--make-rprivate", "/")
+        self.run("mount", "-t", "sysfs", "none", "/sys")
+        self.run("mount", "-t", "tmpfs", "none", "/run")
 
     def ip(self, *lines: str) -> None:
         self.run("ip", "-batch", "-", stdin="\n".join(lines))
@@ -41,10 +59,14 @@ class Station:
             *(f"address add {it} dev eth0 {'nodad' if ':' in it else ''}" for it in addresses),
         )
 
+    def compute_checksums(self, name: str = "eth0") -> None:
+        """Turn their offloading off: the userspace datapath of Open vSwitch would not add them."""
+        setting = (ctypes.c_uint32 * 2)(_ETHTOOL_STXCSUM, 0)
+        request = struct.pack("16sP16x", name.encode(), ctypes.addressof(setting))
+        fcntl.ioctl(self.open(socket.AF_INET, socket.SOCK_DGRAM), _SIOCETHTOOL, request)
+
     def open(self, family: int, kind: int, protocol: int = 0) -> socket.socket:
-        return self._stack.enter_context(
-            self._inside(lambda: socket.socket(family, kind, protocol))
-        )
+        return self._stack.enter_context(self.call(lambda: socket.socket(family, kind, protocol)))
 
     def bind(self, address: str, port: int = 0, kind: int = socket.SOCK_DGRAM) -> socket.socket:
         bound = self.open(socket.AF_INET6 if ":" in address else socket.AF_INET, kind)

@@ -12,7 +12,11 @@ import pytest
 
 from lab.hostlab import openvswitch
 from lab.hostlab.processes import LabError
-from oned.agent.protocol import Nic, Order
+from oned.agent.errors import AgentError
+from oned.agent.protocol import Nic, Order, Result
+from oned.agent.protocol.links import CLOSED_VLAN, switch_port
+from oned.agent.protocol.rulesets import Enforce, Port, Ruleset
+from oned.controller.drivers.interface import Unreachable
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.network import nic_links
@@ -22,7 +26,7 @@ from tests.cloud.contract_hosts import Host, RealHost, SimulatedHost, do, send
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
 BACKENDS = [name for name in DRIVERS if name != "dummy"]
-_numbers = count()
+_numbers, _serials = count(), count()
 
 
 def on(*drivers: str) -> pytest.MarkDecorator:
@@ -42,8 +46,8 @@ class Guest(Vm):
         self.items = items | {"TARGET": self.tap, "MAC": mac}
 
     def nic(self) -> Nic:
-        """It is unfiltered, since no leader sends rules here."""
-        return work.nic(self.items) | {"is_filtered": False}
+        """No leader sends rules here, so it is filtered only if a test says so."""
+        return work.nic(self.items) | {"is_filtered": self.items.get("OVS_FILTERING") == "YES"}
 
     def order(self, action: str, seconds: int = 600, **arguments: Any) -> Order:
         if action == "boot":
@@ -98,6 +102,25 @@ class Net:
         guest = await self.prepared(**changes)
         await do(self.leader, guest.boot())
         return guest
+
+    async def enforce(self, *guests: Guest) -> Result:
+        port = Port(bridge=self.bridge, groups=[], macs=[], ips=[], is_on_switch=True)
+        ruleset = Ruleset(ports={it.tap: port for it in guests}, groups={}, networks={})
+        return await self.leader.ask(
+            Enforce(query="enforce", serial=next(_serials), ruleset=ruleset)
+        )
+
+    def is_filtered(self, tap: str) -> bool:
+        if isinstance(self.host, SimulatedHost):
+            return self.host._node.switch.port(tap) is not None
+        if self.bridge not in self.links() or switch_port(tap) not in self.ports():
+            return False
+        assert self.port(tap, "trunks") == ["[]", f"[{CLOSED_VLAN}]"]
+        return bool(
+            self.host.node.run(
+                "ovs-ofctl", "dump-flows", "--no-stats", self.bridge, f"in_port={tap}", user="root"
+            )
+        )
 
     def uplink(self, phydev: str, number: str) -> str:
         return f"{phydev}.{number}" if self.driver.uplink else phydev
@@ -212,3 +235,51 @@ async def test_evpn_and_the_hosts_own_address(net: Net) -> None:
     assert "an address of the host" in refused["message"]
     await do(net.leader, one.order("destroy"))
     assert net.ports() == {f"eth0.{net.id}"}
+
+
+@on("ovswitch", "ovswitch_vxlan")
+async def test_a_filtered_guest_is_never_on_the_switch_itself(net: Net) -> None:
+    one = await net.prepared(OVS_FILTERING="YES")
+    with pytest.raises((AgentError, Unreachable), match="Waiting for the firewall rules"):
+        await send(net.leader, boot := one.boot())
+    assert await net.enforce(one) == {"outcome": "done"}
+    await do(net.leader, boot)
+    assert net.is_filtered(one.tap)
+    assert net.port(switch_port(one.tap)) == [net.id]
+
+    await do(net.leader, one.relink(1, VLAN_ID=net.other_id))
+    assert net.is_filtered(one.tap)
+    assert net.port(switch_port(one.tap)) == [net.other_id]
+
+    await net.enforce()
+    assert net.is_filtered(one.tap)  # until an order says otherwise
+    await do(net.leader, one.relink(2, OVS_FILTERING="NO"))
+    assert not net.is_filtered(one.tap)
+    assert net.port(one.tap) == [net.other_id]
+
+    await net.enforce(one)
+    await do(net.leader, one.relink(3, OVS_FILTERING="YES"))
+    assert net.is_filtered(one.tap)
+    await do(net.leader, one.order("destroy"))
+    assert (net.bridge in net.links()) == (not net.driver.uplink)
+    await net.enforce()
+    assert not net.is_filtered(one.tap)
+
+
+@pytest.mark.parametrize("net", ["real-ovswitch"], indirect=True)
+async def test_a_host_without_the_sudo_rule_says_so_and_changes_nothing(net: Net) -> None:
+    old, new = await net.booted(), await net.prepared(OVS_FILTERING="YES")
+    node, ban = net.host.node, "/etc/sudoers.d/zz-without-ofctl"
+    node.run("tee", ban, stdin="oneadmin ALL=(root) !/usr/bin/ovs-ofctl\n", user="root")
+    try:
+        for result in (
+            await net.enforce(old, new),
+            await send(net.leader, new.boot()),
+            await send(net.leader, old.relink(1, OVS_FILTERING="YES")),
+        ):
+            assert "NOPASSWD: /usr/bin/ovs-ofctl' | sudo tee" in result["message"]
+        assert (net.host.starts(new), net.port(old.tap)) == (0, [net.id])
+        await do(net.leader, old.relink(2, OVS_FILTERING="NO"), new.order("release"))
+        assert net.ports() == {old.tap, net.first}
+    finally:
+        node.run("rm", ban, user="root")

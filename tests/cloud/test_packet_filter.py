@@ -3,83 +3,57 @@
 from __future__ import annotations
 
 import socket
+import struct
 from collections.abc import Iterator
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
 from lab.hostlab import packages
-from lab.hostlab.stations import Station, arrives, connect
-from oned.agent.formats import nftables
-from oned.agent.protocol.rulesets import Port, Ruleset
-from oned.model.calls.template_argument import TemplateArgument
-from oned.resources.secgroups import rules
+from lab.hostlab.stations import connect
+from tests.cloud.filtered_lans import (
+    ALIAS,
+    EVERYONE,
+    GUEST,
+    HOST,
+    IN,
+    OUT,
+    PATIENCE,
+    PEER,
+    STOLEN,
+    TWIN,
+    Lan,
+    Switch,
+    Vlan,
+    check,
+    datagram,
+    frame,
+    mac,
+    octets,
+    receives,
+)
 
 pytestmark = [
     pytest.mark.integration,
     pytest.mark.skipif(bool(packages.unsupported()), reason="needs what the host lab needs"),
 ]
 
-GUEST, PEER, HOST, ALIAS, STOLEN = 1, 2, 3, 4, 5
-IN, OUT = "RULE_TYPE=INBOUND, PROTOCOL=", "RULE_TYPE=OUTBOUND, PROTOCOL="
-PATIENCE = {True: 10, False: 0.15}
-"""Seconds to wait for a packet, by whether it is expected."""
+KINDS = {"bridge": Lan, "switch": Switch}
+if Path("/sys/module/8021q").exists():  # Otherwise test_full_networks runs it.
+    KINDS["vlan"] = Vlan
+V4, V6 = "192.0.2.", "fd00::"
 
 
-def mac(number: int) -> str:
-    return f"02:00:00:00:00:0{number}"
+@pytest.fixture(params=[V4, V6], ids=["v4", "v6"])
+def prefix(request: pytest.FixtureRequest) -> str:
+    return request.param
 
 
-def check(source: socket.socket, target: socket.socket, *, passes: bool, size: int = 1) -> None:
-    assert arrives(source, target, PATIENCE[passes], size) == passes
-
-
-class Lan:
-    """A bridge with a filtered guest and an unfiltered peer, in one IP version."""
-
-    def __init__(self, stack: ExitStack, prefix: str) -> None:
-        self.stack, self.prefix, self.is_v6 = stack, prefix, ":" in prefix
-        self.host = Station(stack)
-        self.host.run("sysctl", "-q", "net.ipv6.conf.default.accept_dad=0")
-        self.host.ip(*(f"link add br{it} up type bridge mcast_snooping 0" for it in "01"))
-        self.host.ip(f"address add {prefix}{HOST}/24 dev br0")
-        self.load()  # before the taps exist
-        self.guest = self.add("one-1-0", "br0", GUEST, ALIAS, STOLEN)
-        self.peer = self.add("peer", "br0", PEER)
-
-    def add(self, tap: str, bridge: str, *numbers: int) -> Station:
-        station = Station(self.stack)
-        station.plug(self.host.pid, tap, mac(numbers[0]), *(f"{self.ip(it)}/24" for it in numbers))
-        self.host.ip(f"link set {tap} master {bridge} up", f"link show {tap}")
-        station.ip("link show eth0")  # The kernel then notices the carrier at once.
-        return station
-
-    def ip(self, number: int) -> str:
-        return f"{self.prefix}{number}"
-
-    def bind(self, number: int, port: int = 0, kind: int = socket.SOCK_DGRAM) -> socket.socket:
-        station = {PEER: self.peer, HOST: self.host}.get(number, self.guest)
-        return station.bind(self.ip(number), port, kind)
-
-    def load(self, *items: str, checks_sources: bool = True) -> None:
-        """Each rule becomes a group of its own."""
-        groups = {
-            str(oid): rules.read_all(TemplateArgument.parse(f"RULE=[{text}]").accept())
-            for oid, text in enumerate(items)
-        }
-        port = Port(bridge="br0", groups=list(groups), macs=[], ips=[])
-        if checks_sources:
-            port.update({"macs": [mac(GUEST)], "ips": [self.ip(GUEST), self.ip(ALIAS)]})
-        ports = {"one-1-0": port, "one-2-0": Port(bridge="br1", groups=[], macs=[], ips=[])}
-        networks = {"7": [[self.ip(PEER)] * 2, [self.ip(0), self.ip(PEER)]], "8": []}
-        ruleset = Ruleset(ports=ports, groups=groups, networks=networks)
-        self.host.run("nft", "-f", "-", stdin=nftables.render(ruleset, {"br0": 1, "br1": 2}))
-
-
-@pytest.fixture(params=["192.0.2.", "fd00::"])
-def lan(request: pytest.FixtureRequest) -> Iterator[Lan]:
+@pytest.fixture(params=KINDS)
+def lan(request: pytest.FixtureRequest, prefix: str) -> Iterator[Lan]:
     with ExitStack() as stack:
-        yield Lan(stack, request.param)
+        yield KINDS[request.param](stack, prefix)
 
 
 @pytest.mark.parametrize("remote", [PEER, HOST])
@@ -149,12 +123,32 @@ def test_a_change_cuts_only_what_it_forbids(lan: Lan) -> None:
         check(*cut, passes=False)
 
 
-def test_a_connection_opens_nothing_on_another_bridge(lan: Lan) -> None:
-    twin, neighbour = lan.add("one-2-0", "br1", GUEST), lan.add("other", "br1", PEER)
+def test_a_connection_opens_nothing_for_another_tenant(lan: Lan) -> None:
+    twin, neighbour = lan.add(TWIN, 1, GUEST), lan.add("other", 1, PEER)
     neighbour.ip(f"neighbour add {lan.ip(GUEST)} lladdr {mac(GUEST)} dev eth0")
     lan.load(f"{OUT}ALL")
     check(lan.bind(GUEST, 1), lan.bind(PEER, 2), passes=True)
     check(neighbour.bind(lan.ip(PEER), 2), twin.bind(lan.ip(GUEST), 1), passes=False)
+    lan.ports[TWIN]["groups"] = ["0"]
+    lan.load(f"{OUT}ALL")
+    check(twin.bind(lan.ip(GUEST), 3), neighbour.bind(lan.ip(PEER), 4), passes=True)
+    check(lan.bind(PEER, 4), lan.bind(GUEST, 3), passes=False)
+
+
+@pytest.mark.parametrize("prefix", [V4], ids=["v4"])
+def test_flooded_frames_pass_the_same_rules(lan: Lan) -> None:
+    lan.load(f"{IN}UDP, RANGE=1")
+    source, target = lan.wire(lan.peer), lan.wire(lan.guest)
+    for address in (EVERYONE, "01:00:5e:00:00:01", mac(99)):
+        for port, passes in ((1, True), (2, False)):
+            text = f"to {address} {port}".encode()
+            packet = datagram(lan.ip(PEER), lan.ip(GUEST), port, text)
+            source.send(frame(address, mac(PEER), 0x0800, packet))
+            assert receives(target, text, is_expected=passes) == passes
+    for rule, passes in (("UDP", False), ("ALL", True)):
+        lan.load(f"{IN}{rule}")
+        source.send(frame(EVERYONE, mac(PEER), 0x88B5, b"not IP"))
+        assert receives(target, b"not IP", is_expected=passes) == passes
 
 
 @pytest.mark.parametrize("is_filtered", [True, False])
@@ -169,7 +163,42 @@ def test_spoofing(lan: Lan, *, is_filtered: bool) -> None:
     check(lan.bind(GUEST), lan.bind(PEER), passes=not is_filtered)
 
 
-@pytest.mark.parametrize("lan", ["fd00::"], indirect=True)
+@pytest.mark.parametrize("prefix", [V4], ids=["v4"])
+def test_a_guest_sends_only_its_own_arp_and_no_other_frames(lan: Lan) -> None:
+    def arp(hardware: int, address: str) -> bytes:
+        sender = octets(mac(hardware)) + socket.inet_aton(address)
+        return struct.pack("!HHBBH10s10x", 1, 0x0800, 6, 4, 1, sender)
+
+    lan.load(f"{OUT}ALL")
+    source, target = lan.wire(lan.guest), lan.wire(lan.peer)
+    own = datagram(lan.ip(GUEST), lan.ip(PEER), 1, b"own")
+    for kind, payload, vlans, passes in (
+        (0x0806, arp(GUEST, lan.ip(ALIAS)), (), True),
+        (0x0806, arp(GUEST, "0.0.0.0"), (), True),
+        (0x8035, arp(GUEST, lan.ip(0)), (), True),
+        (0x0806, arp(GUEST, lan.ip(STOLEN)), (), False),
+        (0x0806, arp(STOLEN, lan.ip(GUEST)), (), False),
+        (0x0800, own, (), True),
+        (0x0800, own, (0,), False),
+        (0x88B5, b"not IP", (), False),
+    ):
+        source.send(frame(EVERYONE, mac(GUEST), kind, payload, *vlans))
+        assert receives(target, payload, is_expected=passes) == passes, (kind, payload, vlans)
+
+
+@pytest.mark.parametrize("prefix", [V4], ids=["v4"])
+def test_dhcp_needs_no_rule(lan: Lan) -> None:
+    client = lan.guest.bind("0.0.0.0", 68)
+    server = lan.peer.bind("0.0.0.0", 67)
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
+    client.sendto(b"discover", ("255.255.255.255", 67))
+    assert receives(server, b"discover", is_expected=True)
+    server.sendto(b"offer", (lan.ip(GUEST), 68))
+    assert receives(client, b"offer", is_expected=True)
+
+
+@pytest.mark.parametrize("prefix", [V6], ids=["v6"])
 def test_a_guest_advertises_only_its_own_addresses(lan: Lan) -> None:
     lan.load(f"{OUT}ALL")
     source, target = (it.open(socket.AF_INET6, socket.SOCK_RAW, 58) for it in (lan.guest, lan.peer))

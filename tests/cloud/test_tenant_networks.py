@@ -135,20 +135,68 @@ def test_tenants_stay_apart(cloud: Cloud, zone: Servers) -> None:
     _attach_to_one_switch(cloud, alice, bob)
     check_isolation(alice, bob, nic=2)
     check_isolation(bob, alice, nic=2)
+    check_switch_filters(cloud, alice)
     assert alice.first.page()["boots"] == alice.second.page()["boots"] == 1
 
     cloud.clear()
     settle(lambda: tunnels(here) | tunnels(there))
+    assert not here.run("ovs-vsctl", "list", "Port", user="root")
+
+
+def check_switch_filters(cloud: Cloud, tenant: Tenant) -> None:
+    """Only with ping: the userspace datapath leaves the checksums of a guest's TCP unfinished."""
+    first, second, spoofed = tenant.first, tenant.second, "198.51.100.99"
+    network = int(cloud.info("vm", first.vm).findtext("TEMPLATE/NIC[NIC_ID='2']/NETWORK_ID", ""))
+
+    def spoofs() -> bool:
+        return succeeds(first, f"ping -c 1 -W 2 -I {spoofed} {address(second, 2)}")
+
+    def turn(value: str) -> None:
+        cloud.call("vn.update", network, f"OVS_FILTERING = {value}", 1)
+
+    def wait_for_update() -> None:
+        settle(lambda: len(cloud.info("vn", network).findall("UPDATED_VMS/ID")) != 2)
+
+    def check_rules() -> None:
+        settle(lambda: not reaches(first, second, 2) and "an allowed ping is lost")
+        assert not reaches(second, first, 2)
+        assert not spoofs()
+
+    assert succeeds(first, f"ip address add {spoofed}/32 dev eth2")
+    assert spoofs()
+    with first.leader_killed("relink", Moment.AFTER):
+        turn("YES")
+    wait_for_update()
+    assert not spoofs()
+    assert reaches(second, first, 2)
+
+    group = cloud.call("secgroup.allocate", "NAME = out RULE = [RULE_TYPE=OUTBOUND, PROTOCOL=ICMP]")
+    first.call("attachsg", 2, group)
+    first.call("detachsg", 2, 0)
+    settle(lambda: "outdated" in first.call("firewall"))
+    check_rules()
+
+    # This guest's definition still has its own VLAN, which libvirt would give to the new tap.
+    first.change("migrate", cloud.host_id(host := cloud.lab.hosts[0]), True)
+    check_rules()
+    openvswitch.restart(host)
+    check_rules()
+
+    turn("NO")
+    wait_for_update()
+    assert spoofs()
+    assert reaches(second, first, 2)
 
 
 def _attach_to_one_switch(cloud: Cloud, *tenants: Tenant) -> None:
-    """Only their VLAN tags keep these NICs apart."""
+    """Only their VLAN tags keep these NICs apart. The first network is not filtered yet."""
     for host in cloud.lab.hosts:
         openvswitch.start(host)
     for number, tenant in enumerate(tenants, 1):
         text = f"""{openvswitch.ATTRIBUTES}
             VN_MAD = ovswitch_vxlan BRIDGE = switch PHYDEV = eth0 OUTER_VLAN_ID = 6000
-            AUTOMATIC_VLAN_ID = YES AR = [TYPE = IP4, IP = 198.51.100.{number}0, SIZE = 9]"""
+            AUTOMATIC_VLAN_ID = YES AR = [TYPE = IP4, IP = 198.51.100.{number}0, SIZE = 9]
+            FILTER_IP_SPOOFING = YES OVS_FILTERING = {"NO" if number == 1 else "YES"}"""
         network = cloud.ensure("vn", f"switch{number}", text, -1)
         for guest in (tenant.first, tenant.second):
             guest.change("attachnic", f"NIC = [NETWORK_ID = {network}]")

@@ -47,6 +47,10 @@ def kill_agents(world: CloudWorld, host: Hypervisor, noticed_seconds: float = 0.
         connection.kill_agent(noticed_seconds)
 
 
+def restart_switch(_world: CloudWorld, host: Hypervisor) -> None:
+    host.switch.restart()
+
+
 def stall_agents(world: CloudWorld, host: Hypervisor) -> Stop:
     """Pause the running agents, which keep their locks."""
     loops = [connection.agent_loop for connection in world.driver.to(host)]

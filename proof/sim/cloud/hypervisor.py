@@ -16,6 +16,7 @@ from proof.sim.cloud.ceph import RbdImage
 from proof.sim.cloud.domain import Domain, attribute, target_of
 from proof.sim.cloud.files import File, FileSystem
 from proof.sim.cloud.lvm import StandIn, Volume
+from proof.sim.cloud.switch import Switch
 
 HOME = "/var/lib/one"
 DATASTORES = f"{HOME}/datastores"
@@ -104,6 +105,7 @@ class Hypervisor:
         self.halts_and_resumes = 0
         self.boots = 0
         self.ruleset: Ruleset | None = None
+        self.switch = Switch()
         self.power_switch: Callable[[], None] = self.lose_power
         self.files.make_directory(DATASTORES)
 
@@ -118,6 +120,7 @@ class Hypervisor:
         for domain in list(self.domains.values()):
             self.stop(domain)
         self.ruleset = None
+        self.switch.restart()
         self.observer.changed(DATASTORES)
 
     def interfaces(self) -> dict[str, Interface]:

@@ -70,6 +70,7 @@ OPTIONAL: dict[str, _Fault] = {
     "target-lost": _of_placement(-1, "power-lost"),
     "link-cut": _of_placement(0, "link-cut"),
     "libvirt-restarts": _of_placement(0, "libvirt-down"),
+    "switch-restarts": _of_hosts(faults.restart_switch),
     "guest-crashes": _of_hosts(faults.OF_HOSTS["guest-stops"]),
 }
 FAULTS = COMMON | OPTIONAL

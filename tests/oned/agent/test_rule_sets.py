@@ -7,9 +7,10 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from oned.agent.agent import Agent
-from oned.agent.errors import AgentError, Stale
+from oned.agent.errors import AgentError, Failed, Stale
 from oned.agent.network import firewall
 from proof.orders import Vm
+from proof.sim.cloud.facets import switch_filter
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.system import SimSystem
@@ -78,3 +79,26 @@ def test_a_bridge_keeps_its_conntrack_zone(bench):
     first = zones()["b"]
     enforce(bench, 2, "a", "b")
     assert zones()["b"] == first != zones()["a"]
+
+
+def test_a_filter_that_fails_stops_only_its_own_guests(bench, monkeypatch):
+    async def refuse(*_arguments):
+        raise Failed("no ovs-ofctl")
+
+    monkeypatch.setattr(switch_filter._Flows, "load", refuse)
+    port = {"bridge": "br0", "groups": [], "macs": [], "ips": []}
+    ports = {TAP: port, "other": port | {"bridge": "ovs0", "is_on_switch": True}}
+    ruleset = {"ports": ports, "groups": {}, "networks": {}}
+    result = bench.run(bench.agent.ask({"query": "enforce", "serial": 1, "ruleset": ruleset}))
+    assert result == {"outcome": "failed", "message": "no ovs-ofctl"}
+    assert require(bench, is_filtered=True) == {TAP}
+    with pytest.raises(Failed, match="no ovs-ofctl"):
+        bench.run(firewall.require(SimSystem(bench.host), [{"tap": "other", "is_filtered": True}]))
+
+
+def test_a_host_with_only_open_vswitch_needs_no_nftables(bench):
+    port = {"bridge": "ovs0", "groups": [], "macs": [], "ips": [], "is_on_switch": True}
+    for serial, ports in enumerate(({TAP: port}, {})):
+        ruleset = {"ports": ports, "groups": {}, "networks": {}}
+        bench.run(bench.agent.ask({"query": "enforce", "serial": serial, "ruleset": ruleset}))
+    assert bench.host.ruleset is None

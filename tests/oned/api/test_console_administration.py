@@ -99,6 +99,14 @@ async def test_a_new_tenant_can_work_within_a_quota(admin, one):
         assert (await one("group.info", gid)).TEMPLATE["VM_MANAGE_OPERATIONS"] == expected
 
 
+async def test_an_administrator_turns_filtering_on_open_vswitch_off(admin):
+    values = {"NAME": "switch", "VN_MAD": "ovswitch", "IP": "10.9.0.2", "SIZE": "9"}
+    oid = (await submit(admin, "vn-create", **values))["id"]
+    assert (await shown(admin, "network", oid))["is_filtered"]
+    await submit(admin, "vn-edit", oid, OVS_FILTERING="NO")
+    assert not (await shown(admin, "network", oid))["is_filtered"]
+
+
 async def test_a_network_is_created_edited_shared_and_deleted(admin, alice, one):
     values = {"NAME": "lan", "VN_MAD": "802.1Q", "PHYDEV": "eth0", "IP": "10.0.0.2", "SIZE": "9"}
     assert (await submit(admin, "vn-create", **values, GATEWAY="x"))["field"] == "GATEWAY"

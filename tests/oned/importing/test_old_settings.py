@@ -50,9 +50,9 @@ def test_defaults_that_apply_are_no_finding(imported, cloud):
     assert not [it for it in imported(cloud).report.findings if it.kind in ("CLUSTER", "HOST")]
 
 
-def test_open_vswitch_loses_its_filters(imported, cloud):
+def test_open_vswitch_waits_for_its_filters(imported, cloud):
     cloud.network("ovs", ip="192.0.2.1", vn_mad="ovswitch", FILTER_MAC_SPOOFING="YES")
-    assert any("spoofing" in it for it in imported(cloud).findings("note"))
+    assert any("until you turn filtering on" in it for it in imported(cloud).findings("note"))
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.guests import halts
 from oned.agent.guests.watch import DomainWatch
+from oned.agent.network.firewall import Restorer
 from oned.agent.protocol import Measure, Report, Result
 from oned.agent.storage import directories
 
@@ -35,6 +36,7 @@ class Reporter:
         self._leader = leader
         self._datastores = datastores
         self._resumer = halts.Resumer(mounts, leader, datastores)
+        self._restorer = Restorer(mounts.system)
 
     async def stream(
         self, hypervisor: str, interval_seconds: float
@@ -50,6 +52,7 @@ class Reporter:
             yield last
             while clock() < due:
                 await asyncio.sleep(min(_WATCH_SECONDS, interval_seconds))
+                self._restorer.poll()
                 await self._resumer.resume_next(last)
                 if await watch.may_have_changed():
                     report = await self._complete(host)

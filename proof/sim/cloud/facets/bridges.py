@@ -56,8 +56,14 @@ class _Bridges:
     async def add_port(self, bridge: str, name: str, _lock: Lock) -> None:
         await self._set(name, master=bridge)
 
+    async def reserve_port(self, bridge: str, tap: str, _lock: Lock) -> None:
+        await self._system.step(f"reserve {tap}")
+        self._host.switch.reserved[tap] = bridge
+
     async def remove_port(self, name: str, _lock: Lock) -> None:
-        await self._set(name, master="")
+        self._host.switch.reserved.pop(name, None)
+        if name in self._host.interfaces():
+            await self._set(name, master="")
 
     async def tag_port(self, name: str, tags: Tags, _lock: Lock) -> None:
         await self._system.step(f"tag {name}")

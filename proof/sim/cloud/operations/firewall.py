@@ -12,10 +12,21 @@ VERBS = {
 }
 
 _local = partial(Case, storages=(LOCAL,))
+
+
+def _switch(before: str, script: str) -> Case:
+    return _local(before, script, ("switch-restarts",))
+
+
 CASES = {
     "firewall-boot": _local("use-fw create poweroff-hard", "resume"),
     "firewall-hotplug": _local("use-fw create", "nic-attach"),
     "firewall-alias": _local("use-fw create", "alias-attach"),
     "firewall-attach": Case("use-fw create sg-detach", "sg-attach"),
     "firewall-migrating": _local("use-fw create", "live-migrate @send sg-detach"),
+    "switch-boot": _switch("use-ovs create poweroff-hard", "resume"),
+    "switch-hotplug": _switch("use-ovs create", "nic-attach"),
+    "switch-migrating": _switch("use-ovs create", "live-migrate @send sg-detach"),
+    "switch-filter-on": _switch("use-ovs filter-off create", "filter-on"),
+    "switch-filter-off": _switch("use-ovs create", "filter-off"),
 }

@@ -6,6 +6,9 @@ from proof.sim.cloud.declarations import LOCAL, Case
 
 UPDATES = {
     "use-fw": "VN_MAD = fw FILTER_IP_SPOOFING = YES",
+    "use-ovs": "VN_MAD = ovswitch BRIDGE = ovs0 VLAN_ID = 5 FILTER_IP_SPOOFING = YES",
+    "filter-on": "OVS_FILTERING = YES",
+    "filter-off": "OVS_FILTERING = NO",
     "use-vxlan": "VN_MAD = vxlan PHYDEV = eth0 VLAN_ID = 5 BRIDGE = onebr0",
     "change-vlan": "VLAN_ID = 6 INBOUND_AVG_BW = 9",
     "change-vlan-again": "VLAN_ID = 7",

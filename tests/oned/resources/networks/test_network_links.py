@@ -125,7 +125,7 @@ def test_a_tenant_stays_within_the_groups_rules(zone):
 
 @pytest.mark.parametrize(("recovery", "orders"), [(RETRY, ["relink"]), (SUCCESS, [])])
 def test_a_failed_update_is_listed_and_recovered(zone, recovery, orders):
-    zone.add("VN_MAD=ovswitch VLAN_ID=5")
+    zone.add("VN_MAD=ovswitch VLAN_ID=5 OVS_FILTERING=NO")
     zone.start(NIC)
     zone.update("VLAN_ID=6")
     assert zone.progress() == "1 OUTDATED"

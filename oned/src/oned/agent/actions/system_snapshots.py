@@ -46,7 +46,9 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
         saved = (await system.read(_description(work)) or b"").decode(errors="replace")
         if not saved:
             raise Failed(f"{_description(work)} is missing")
+        nics = [it for it in machine.get("nics", ()) if "tags" in it and it.get("is_filtered")]
         domain = await _definition(attempt, work)
+        domain = snapshot_xml.with_closed_taps(domain, [nic["tap"] for nic in nics])
         memory_disk = await _memory_disk(attempt, domain, name)
         xml = snapshot_xml.for_revert(saved, domain, work["memory"], memory_disk)
         times = await _times(attempt, work)

@@ -52,6 +52,9 @@ class Bridges(Protocol):
     async def add_port(self, bridge: str, name: str, lock: Lock) -> None:
         """Fails if it is a port of another bridge."""
 
+    async def reserve_port(self, bridge: str, tap: str, lock: Lock) -> None:
+        """Add a port that passes nothing, unless it exists. libvirt's tap then takes it over."""
+
     async def remove_port(self, name: str, lock: Lock) -> None: ...
 
     async def tag_port(self, name: str, tags: Tags, lock: Lock) -> None:

@@ -1,4 +1,4 @@
-"""The kernel's packet filter."""
+"""The interface of packet filters, and the kernel's own, which covers all Linux bridges."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from oned.agent.system import Facet, Lock
 
 class PacketFilter(Protocol):
     async def load(
-        self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0
+        self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0, /
     ) -> None:
         """Replace all rules atomically, unless they are loaded. They also cover future taps.
 
-        ``zones`` has the conntrack zone of each bridge. The kernel need not be asked if it had
-        the same rules at most ``max_age_seconds`` ago.
+        ``zones`` has the conntrack zone of each Linux bridge. The kernel need not be asked if it
+        had the same rules at most ``max_age_seconds`` ago.
         """
 
     def has_tap(self, name: str) -> bool: ...

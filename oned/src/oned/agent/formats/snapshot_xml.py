@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import suppress
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
+from oned.agent.protocol.links import CLOSED_VLAN
 
 _OF_THE_HOST = {
     ".": ("cputune", "numatune", "seclabel"),
@@ -81,6 +83,19 @@ def for_revert(snapshot_xml: str, domain_xml: str, memory: str, memory_disk: str
         for old, new in zip(saved.iterfind(path), present.iterfind(path)):
             old[:] = [it for it in old if it.tag not in tags] + [it for it in new if it.tag in tags]
     return ET.tostring(snapshot, encoding="unicode")
+
+
+def with_closed_taps(domain_xml: str, taps: Collection[str]) -> str:
+    """Keep libvirt from putting these taps into their VLANs, should it have to recreate them.
+
+    A guest that was started before its network was filtered has those VLANs in its definition.
+    """
+    domain = _parse(domain_xml)
+    for nic in domain.iterfind("devices/interface"):
+        if _value(nic, "target", "dev") in taps:
+            nic[:] = [it for it in nic if it.tag != "vlan"]
+            ET.SubElement(ET.SubElement(nic, "vlan", trunk="yes"), "tag", id=str(CLOSED_VLAN))
+    return ET.tostring(domain, encoding="unicode")
 
 
 def _start_with_all_vcpus(saved: ET.Element) -> None:

@@ -10,12 +10,14 @@ from pathlib import Path
 from oned.agent.errors import AgentError, Failed
 from oned.agent.facets.bridges import Bridges, Interface
 from oned.agent.linux import programs
-from oned.agent.protocol.links import Tags, Uplink
+from oned.agent.protocol.links import CLOSED_VLAN, Tags, Uplink
 from oned.agent.system import Lock
 
 _INTERFACES = Path("/sys/class/net")
 _IFF_UP = 1
 _SECONDS = 30
+_SHOWN = 200
+"""Characters of a failed command in its error."""
 _ALLOW = "echo 'oneadmin ALL=(root) NOPASSWD: {}' | sudo tee /etc/sudoers.d/oneadmin-{}"
 ALLOW_SUDO = _ALLOW.format("/usr/sbin/ip link *, /usr/bin/ip link *", "ip")
 _ALLOW_SWITCH = _ALLOW.format("/usr/bin/ovs-vsctl -t 20 -- *", "ovs")
@@ -23,6 +25,10 @@ _ALLOW_SWITCH = _ALLOW.format("/usr/bin/ovs-vsctl -t 20 -- *", "ovs")
 
 def existing() -> list[str]:
     return sorted(path.parent.name for path in _INTERFACES.glob("*/bridge"))
+
+
+def exists(name: str) -> bool:
+    return (_INTERFACES / name).exists()
 
 
 async def can_create() -> bool:
@@ -73,20 +79,24 @@ class _Bridges:
         await _link(lock, "delete", "dev", name)
 
     async def switch_ports(self, bridge: str) -> list[str]:
-        return (await _vsctl(None, "list-ports", bridge)).split()
+        return (await vsctl(None, "list-ports", bridge)).split()
 
     async def create_switch(self, name: str, options: Sequence[str], lock: Lock) -> None:
         settings = ("--", "set", "Bridge", name, *options) if options else ()
-        await _vsctl(lock, "--may-exist", "add-br", name, *settings)
+        await vsctl(lock, "--may-exist", "add-br", name, *settings)
 
     async def delete_switch(self, name: str, lock: Lock) -> None:
-        await _vsctl(lock, "--if-exists", "del-br", name)
+        await vsctl(lock, "--if-exists", "del-br", name)
 
     async def add_port(self, bridge: str, name: str, lock: Lock) -> None:
-        await _vsctl(lock, "--may-exist", "add-port", bridge, name)
+        await vsctl(lock, "--may-exist", "add-port", bridge, name)
+
+    async def reserve_port(self, bridge: str, tap: str, lock: Lock) -> None:
+        closed = f"trunks={CLOSED_VLAN}", "vlan_mode=trunk"
+        await vsctl(lock, "--may-exist", "add-port", bridge, tap, *closed)
 
     async def remove_port(self, name: str, lock: Lock) -> None:
-        await _vsctl(lock, "--if-exists", "del-port", name)
+        await vsctl(lock, "--if-exists", "del-port", name)
 
     async def tag_port(self, name: str, tags: Tags, lock: Lock) -> None:
         columns = {"tag": tags["vlan"] or "", "trunks": tags["trunks"], "cvlans": tags["inner"]}
@@ -98,7 +108,7 @@ class _Bridges:
             words.append("vlan_mode=native-untagged" if tags["trunks"] else "vlan_mode=access")
         else:
             words.append("vlan_mode=trunk")
-        await _vsctl(lock, "--if-exists", "set", "Port", name, *words)
+        await vsctl(lock, "--if-exists", "set", "Port", name, *words)
 
 
 def facet() -> Bridges:
@@ -122,7 +132,7 @@ async def _link(lock: Lock | None, *arguments: str) -> None:
     await _sudo(lock, ALLOW_SUDO, "ip", "link", *arguments)
 
 
-async def _vsctl(lock: Lock | None, *arguments: str) -> str:
+async def vsctl(lock: Lock | None, *arguments: str) -> str:
     programs.find("ovs-vsctl")
     return await _sudo(lock, _ALLOW_SWITCH, "ovs-vsctl", "-t", "20", "--", *arguments)
 
@@ -132,4 +142,4 @@ async def _sudo(lock: Lock | None, rule: str, *command: str) -> str:
         return await programs.run("sudo", "-n", *command, lock=lock, seconds=_SECONDS)
     except programs.ProgramFailed as error:
         advice = f". To allow it, run on the host: {rule}" if "sudo" in str(error) else ""
-        raise Failed(f"sudo {' '.join(command)} failed: {error}{advice}") from error
+        raise Failed(f"sudo {' '.join(command)[:_SHOWN]} failed: {error}{advice}") from error

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -12,7 +11,7 @@ from functools import cache
 from oned.agent.errors import Failed
 from oned.agent.facets.packet_filter import PacketFilter
 from oned.agent.formats import nftables
-from oned.agent.linux import programs
+from oned.agent.linux import bridges, programs
 from oned.agent.protocol.rulesets import Ruleset
 from oned.agent.system import Lock
 
@@ -54,7 +53,7 @@ class _Nftables:
         await _nft(script, lock)
 
     def has_tap(self, name: str) -> bool:
-        return os.path.exists(f"/sys/class/net/{name}")
+        return bridges.exists(name)
 
 
 def _require_setting(name: str) -> None:

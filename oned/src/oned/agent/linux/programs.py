@@ -24,6 +24,7 @@ _PACKAGES = {
     "ssh": ("openssh-client", "openssh-clients"),
     "ip": ("iproute2", "iproute"),
     "ovs-vsctl": ("openvswitch-switch", "openvswitch"),
+    "ovs-ofctl": ("openvswitch-switch", "openvswitch"),
     "nft": ("nftables", "nftables"),
     "setpriv": ("util-linux", "util-linux"),
     "prlimit": ("util-linux", "util-linux"),

@@ -8,15 +8,15 @@ from oned.agent.errors import AgentError, Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.tuning import TUNING
 from oned.agent.network import firewall
-from oned.agent.network.backend import Backend, Bridged
-from oned.agent.network.bridge import LinuxBridge, OpenVSwitch
+from oned.agent.network.backend import Backend, Bridged, Switched
+from oned.agent.network.bridge import LinuxBridge
 from oned.agent.protocol import Machine, Nic
 from oned.agent.protocol.links import Uplink
 
 BACKENDS = {
     "dummy": Backend(),
     **dict.fromkeys(("bridge", "fw", "802.1Q", "vxlan"), Bridged(LinuxBridge)),
-    **dict.fromkeys(("ovswitch", "ovswitch_vxlan"), Bridged(OpenVSwitch)),
+    **dict.fromkeys(("ovswitch", "ovswitch_vxlan"), Switched()),
 }
 """By VN_MAD."""
 
@@ -44,7 +44,7 @@ async def update(
     """Give existing taps their network's new settings."""
     for nic in nics:
         await _backend(nic).before(attempt, nic, former.get(nic["tap"]))
-        await _backend(nic).after(attempt, nic)
+        await after(attempt, [nic])
 
 
 async def limit(attempt: Attempt, machine: Machine, nics: Iterable[Nic]) -> None:

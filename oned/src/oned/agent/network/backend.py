@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 
 from oned.agent import files
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
-from oned.agent.network import uplinks
-from oned.agent.network.bridge import LinuxBridge
+from oned.agent.facets.bridges import BRIDGES
+from oned.agent.network import firewall, uplinks
+from oned.agent.network.bridge import LinuxBridge, OpenVSwitch
 from oned.agent.network.segment import Segment, directory
 from oned.agent.protocol import Nic
 from oned.agent.protocol.links import Uplink
@@ -64,3 +65,27 @@ class Bridged(Backend):
         async with files.locked(attempt.system, f"{directory(attempt)}.lock") as lock:
             await attempt.check()
             yield await Segment.load(self._kind(attempt, nic["bridge"], lock))
+
+
+class Switched(Bridged):
+    """Flows name a port by its number, so a filtered NIC gets its port before it has a tap."""
+
+    def __init__(self) -> None:
+        super().__init__(OpenVSwitch)
+
+    async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
+        await super().before(attempt, nic, former)
+        if nic.get("is_filtered"):
+            host = attempt.system.facet(BRIDGES)
+            await host.reserve_port(nic["bridge"], nic["tap"], attempt.lock)
+            await firewall.require(attempt.system, [nic])
+            async with self._segment(attempt, nic) as segment:
+                await segment.tag(nic)
+
+    async def clean(self, attempt: Attempt, nic: Nic) -> None:
+        """The filter removes the patch ports of a tap whose port is gone."""
+        if nic.get("is_filtered"):
+            await attempt.check()
+            with suppress(Failed):  # The filter also removes the port, with its rules.
+                await attempt.system.facet(BRIDGES).remove_port(nic["tap"], attempt.lock)
+        await super().clean(attempt, nic)

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.bridges import BRIDGES
+from oned.agent.protocol.links import filter_port, switch_port
 from oned.agent.system import Lock
 
 
@@ -79,7 +80,9 @@ class OpenVSwitch(LinuxBridge):
         return [it for it in await self.host.switch_ports(self.name) if await self._exists(it)]
 
     async def _exists(self, port: str) -> bool:
-        """Bonds and patch ports never have an interface."""
+        """Bonds and patch ports never have an interface. Those of a filter count with its tap."""
+        if port in (switch_port(tap := port.rpartition("+")[0]), filter_port(tap)):
+            return False
         return not port.startswith("one-") or bool(await self.host.inspect(port))
 
     async def add(self, port: str) -> None:

@@ -1,28 +1,42 @@
-"""Keeps the host's latest rule set, and lets no guest run without its rules."""
+"""Keeps the host's latest rule set, and lets no guest run without its rules.
+
+One filter covers all Linux bridges, and each bridge of Open vSwitch has its own. A filter that
+cannot be loaded stops only the guests that need it.
+"""
 
 from __future__ import annotations
 
+import asyncio
 import json
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from contextlib import suppress
 from itertools import count
 from typing import TypedDict
 
 from oned.agent import files
-from oned.agent.errors import AgentError
+from oned.agent.errors import AgentError, Failed
 from oned.agent.execution import journal
 from oned.agent.execution.leader_token import LeaderToken
-from oned.agent.facets.packet_filter import PACKET_FILTER
+from oned.agent.facets.packet_filter import PACKET_FILTER, PacketFilter
+from oned.agent.facets.switch_filter import SWITCH_FILTERS
 from oned.agent.protocol import Nic, Result, Token
-from oned.agent.protocol.rulesets import Enforce, Ruleset
-from oned.agent.system import System
+from oned.agent.protocol.rulesets import Enforce, Port, Ruleset
+from oned.agent.system import Lock, System
 
 _RECHECK_SECONDS = 2
 """Guests that boot together share one check of the kernel, so that updates do not queue up."""
 _FIRST_ZONE = 20_000
 """Open vSwitch and others count their conntrack zones from 1."""
+_LINUX = ""
+"""The name of the filter of all Linux bridges. The others have the name of their bridge."""
 
 
-class _Record(TypedDict):
+class _Filters(TypedDict, total=False):
+    filters: list[str]
+    """Those that may hold rules. A host needs the programs of no others."""
+
+
+class _Record(_Filters):
     token: Token
     serial: int
     ruleset: Ruleset
@@ -30,7 +44,7 @@ class _Record(TypedDict):
 
 
 async def enforce(system: System, leader: LeaderToken, query: Enforce) -> Result:
-    """Store a rule set and load it. If loading fails, the former rules stay in force."""
+    """Store a rule set and load it. A filter that fails to load keeps its former rules."""
     async with files.locked(system, _path(system, "lock")) as lock:
         await leader.check()
         old, ruleset = await _read(system), query["ruleset"]
@@ -40,9 +54,16 @@ async def enforce(system: System, leader: LeaderToken, query: Enforce) -> Result
             ruleset = _with_strays(system, ruleset, old["ruleset"])
         zones = _zones(ruleset, old["zones"] if old else _zones_in_use(system, query))
         new = _Record(token=leader.token, serial=query["serial"], ruleset=ruleset, zones=zones)
+        needed = set(map(_filter_name, ruleset["ports"].values()))
+        former = old.get("filters", [_LINUX]) if old else [_LINUX] * (not needed)
+        new["filters"] = sorted({*needed, *former})
         if new != old:
             await _write(system, new)
-        await system.facet(PACKET_FILTER).load(ruleset, zones, lock)
+        failures = await _load_all(system, new, new["filters"], lock)
+        if (left := sorted({*needed, *failures})) != new["filters"]:
+            await _write(system, {**new, "filters": left})
+    for name in sorted(needed & failures.keys()):
+        raise failures[name]
     return {"outcome": "done"}
 
 
@@ -61,23 +82,83 @@ async def require(system: System, nics: Sequence[Nic]) -> None:
         ports = record["ruleset"]["ports"] if record else {}
         if missing := filtered - ports.keys():
             raise AgentError(f"Waiting for the firewall rules of {min(missing)}")
-        # An unfiltered NIC may get the tap name of a filtered one that was detached.
+        # An unfiltered NIC may get the tap name of a filtered one, or have been one itself.
         reused = ({nic["tap"] for nic in nics} - filtered) & ports.keys()
-        for tap in reused:
-            del ports[tap]
-        if record and (filtered or reused):
-            await system.facet(PACKET_FILTER).load(
-                record["ruleset"], record["zones"], lock, _RECHECK_SECONDS
-            )
+        needed, tidied = {_filter_name(ports[tap]) for tap in filtered}, set()
+        for tap in sorted(reused):
+            if (name := _filter_name(ports.pop(tap))) == _LINUX:
+                needed.add(name)
+            else:  # Filtering can be turned off again on a host that cannot load flows.
+                await system.facet(SWITCH_FILTERS).release(name, tap, lock)
+                tidied.add(name)
+        if record:
+            await _load_all(system, record, tidied - needed, lock)
+            for name in sorted(needed):
+                await _load(system, record, name, lock, _RECHECK_SECONDS)
             if reused:
                 await _write(system, record)
+
+
+class Restorer:
+    """Loads the rules again when Open vSwitch has restarted, because guests are cut off till then.
+
+    If that fails, the leader's next check tries again, and reports why.
+    """
+
+    def __init__(self, system: System) -> None:
+        self._system, self._starts = system, set[str]()
+        self._task: asyncio.Task[None] | None = None
+
+    def poll(self) -> None:
+        if self._task is None or self._task.done():
+            seen, self._starts = self._starts, self._system.facet(SWITCH_FILTERS).starts()
+            if self._starts - seen:
+                self._task = asyncio.create_task(self._restore())
+
+    async def _restore(self) -> None:
+        with suppress(AgentError, OSError):
+            async with files.locked(self._system, _path(self._system, "lock")) as lock:
+                if record := await _read(self._system):
+                    names = set(record.get("filters", ())) - {_LINUX}
+                    await _load_all(self._system, record, names, lock)
+
+
+async def _load_all(
+    system: System, record: _Record, names: Collection[str], lock: Lock
+) -> dict[str, Failed]:
+    failures = {}
+    for name in sorted(names):
+        try:
+            await _load(system, record, name, lock)
+        except Failed as error:
+            failures[name] = error
+    return failures
+
+
+async def _load(
+    system: System, record: _Record, name: str, lock: Lock, max_age_seconds: float = 0
+) -> None:
+    whole = record["ruleset"]
+    ports = {tap: port for tap, port in whole["ports"].items() if _filter_name(port) == name}
+    groups = {oid: whole["groups"][oid] for port in ports.values() for oid in port["groups"]}
+    named = {rule["network"] for rules in groups.values() for rule in rules} - {""}
+    own = Ruleset(ports=ports, groups=groups, networks={it: whole["networks"][it] for it in named})
+    await _filter(system, name).load(own, record["zones"], lock, max_age_seconds)
+
+
+def _filter_name(port: Port) -> str:
+    return port["bridge"] if port.get("is_on_switch") else _LINUX
+
+
+def _filter(system: System, name: str) -> PacketFilter:
+    return system.facet(PACKET_FILTER) if name == _LINUX else system.facet(SWITCH_FILTERS).of(name)
 
 
 def _with_strays(system: System, new: Ruleset, old: Ruleset) -> Ruleset:
     """Keep the rules of guests that the zone no longer has here, as after fencing or a restore."""
     ports, groups, networks = dict(new["ports"]), dict(new["groups"]), dict(new["networks"])
     for tap, port in old["ports"].items():
-        if tap not in ports and system.facet(PACKET_FILTER).has_tap(tap):
+        if tap not in ports and _filter(system, _filter_name(port)).has_tap(tap):
             ports[tap] = port
             groups |= {it: old["groups"][it] for it in port["groups"] if it not in groups}
     named = {rule["network"] for rules in groups.values() for rule in rules}
@@ -97,9 +178,10 @@ def _zones(ruleset: Ruleset, old: dict[str, int]) -> dict[str, int]:
     """Tenants may use the same addresses. A bridge keeps its zone, and so its connections."""
     unused = count(_FIRST_ZONE)
     taken = set(old.values())
+    bridges = {it["bridge"] for it in ruleset["ports"].values() if _filter_name(it) == _LINUX}
     return {
         bridge: old[bridge] if bridge in old else next(it for it in unused if it not in taken)
-        for bridge in sorted({port["bridge"] for port in ruleset["ports"].values()})
+        for bridge in sorted(bridges)
     }
 
 

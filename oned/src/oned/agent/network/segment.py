@@ -17,7 +17,7 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.network import uplinks
 from oned.agent.network.bridge import LinuxBridge
 from oned.agent.protocol import Nic
-from oned.agent.protocol.links import ETHERNET_MTU, Link, Uplink
+from oned.agent.protocol.links import ETHERNET_MTU, Link, Uplink, switch_port
 
 
 class _Record(TypedDict):
@@ -73,12 +73,16 @@ class Segment:
 
     async def configure(self, nic: Nic) -> None:
         """Set the tags and the MTU of a tap that exists."""
-        bridge, link = self._bridge, nic["link"]
-        if "tags" in nic:
-            await bridge.host.tag_port(nic["tap"], nic["tags"], bridge.lock)
+        link = nic["link"]
+        await self.tag(nic)
         await self._set_mtu(self._links.setdefault(link["network"], link), nic["tap"])
         self._expected.discard(nic["tap"])
         await self._save()
+
+    async def tag(self, nic: Nic) -> None:
+        if "tags" in nic:
+            port = switch_port(nic["tap"]) if nic.get("is_filtered") else nic["tap"]
+            await self._bridge.host.tag_port(port, nic["tags"], self._bridge.lock)
 
     async def leave(self, tap: str) -> None:
         """Delete the bridge of a VLAN or VXLAN with its last guest."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import Literal, TypedDict
 
 ETHERNET_MTU = 1500
+CLOSED_VLAN = 4095
+"""The only VLAN of a filtered tap on Open vSwitch. 802.1Q reserves it, so no network has it."""
 
 
 class Uplink(TypedDict):
@@ -40,3 +42,13 @@ class Tags(TypedDict):
     trunks: str
     inner: str
     outer_type: str
+
+
+def switch_port(tap: str) -> str:
+    """Name the patch port that has the VLANs of a filtered tap on Open vSwitch."""
+    return f"{tap}+net"
+
+
+def filter_port(tap: str) -> str:
+    """Name the other end of ``switch_port``."""
+    return f"{tap}+vm"

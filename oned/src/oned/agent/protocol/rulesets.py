@@ -22,8 +22,19 @@ class Rule(TypedDict):
     network: str
 
 
-class Port(TypedDict):
-    """A filtered NIC. ``macs`` and ``ips`` are its allowed sources; empty without that filter."""
+class _PortOptions(TypedDict, total=False):
+    is_on_switch: bool
+    has_vlans: bool
+
+
+class Port(_PortOptions):
+    """A filtered NIC.
+
+    Attributes:
+        macs: its allowed sources, like ``ips``; empty without that filter.
+        is_on_switch: its bridge is one of Open vSwitch.
+        has_vlans: its network names VLANs that the guest tags itself.
+    """
 
     bridge: str
     groups: list[str]

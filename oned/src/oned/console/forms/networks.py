@@ -8,7 +8,8 @@ from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, declared, options_of
 from oned.console.forms.hosts import cluster_field
-from oned.resources.networks import drivers
+from oned.console.views import summaries
+from oned.resources.networks import drivers, filtering
 from oned.resources.networks.attributes import NETWORK
 from oned.template import Template, Vector, types
 
@@ -85,7 +86,16 @@ class EditNetwork(Form):
         for name in (*_OF_GUESTS, _GROUPS):
             now.set(name, network.findtext(f"TEMPLATE/{name}") or "")
         yield from _guest_fields(now)
-        if drivers.DRIVERS.get(network.findtext("VN_MAD", ""), drivers.Driver()).is_filtered:
+        driver = summaries.driver(network)
+        if filtering.is_on_switch(driver) and self.viewer.caller.is_admin:
+            yield Field(
+                drivers.OVS_FILTERING,
+                "Enforce security groups and spoofing filters",
+                types.BOOLEAN,
+                types.BOOLEAN.format(filtering.is_filtered(driver)),
+                hint="Also for running VMs. Hosts need a sudo rule for ovs-ofctl.",
+            )
+        if filtering.is_filtered(driver):
             chosen = now.get(_GROUPS).replace(",", " ").split()
             options = options_of(self.viewer, "one.secgrouppool.info", is_stored=True)
             known = {it.value for it in options}

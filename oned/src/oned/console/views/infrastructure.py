@@ -10,7 +10,7 @@ from oned.console.views.pools import POOLS
 from oned.model.access.permissions import Right
 from oned.model.calls.failures import wrong_parameter
 from oned.resources.hosts.model import Host
-from oned.resources.networks.drivers import DRIVERS, Driver
+from oned.resources.networks import filtering
 from oned.resources.networks.model import Network
 from oned.resources.networks.views import page_of_leases, sorted_leases
 from oned.template import types
@@ -48,7 +48,7 @@ class NetworkView(ObjectView):
             leases = list(parse(f"<LEASES>{text}</LEASES>"))
         return summaries.network_row(network) | {
             **sharing(network),
-            "is_filtered": DRIVERS.get(network.findtext("VN_MAD", ""), Driver()).is_filtered,
+            "is_filtered": filtering.is_filtered(summaries.driver(network)),
             "security_groups": self._groups(network.findtext("TEMPLATE/SECURITY_GROUPS") or ""),
             **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS"),
             **texts(network, gateway6="TEMPLATE/GATEWAY6", mask="TEMPLATE/NETWORK_MASK"),

@@ -15,6 +15,7 @@ from oned.resources.datastores import model as datastores
 from oned.resources.hosts import model as hosts
 from oned.resources.images import model as images
 from oned.resources.markets.model import AppState, AppType
+from oned.resources.networks.drivers import OVS_FILTERING
 from oned.template import Vector, types
 
 _VM_GROUPS = {
@@ -141,6 +142,12 @@ def app_row(app: etree._Element) -> Json:
             "group": APP_GROUPS.get(int(app.findtext("STATE", "")), "busy"),
         }
     )
+
+
+def driver(network: etree._Element) -> dict[str, str]:
+    """Return the attributes that say whether a network is filtered."""
+    own = network.findtext(f"TEMPLATE/{OVS_FILTERING}", "")
+    return {"VN_MAD": network.findtext("VN_MAD", ""), OVS_FILTERING: own}
 
 
 def network_row(network: etree._Element) -> Json:

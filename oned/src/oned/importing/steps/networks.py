@@ -10,8 +10,8 @@ from oned.importing.steps import hosts
 from oned.importing.steps.leases import Leases
 from oned.importing.workspace import Workspace
 from oned.model.common import checks
-from oned.resources.networks import attributes, links, ranges, reservations, vlan_ids
-from oned.resources.networks.drivers import OPEN_VSWITCH
+from oned.resources.networks import attributes, filtering, links, ranges, reservations, vlan_ids
+from oned.resources.networks.drivers import OVS_FILTERING
 from oned.resources.networks.model import RESERVATIONS, Network
 from oned.resources.secgroups import rules
 from oned.resources.secgroups.model import SecurityGroup
@@ -84,10 +84,18 @@ def _check(network: Network) -> None:
 
 
 def _note_lost_filters(space: Workspace, network: Network) -> None:
-    """Report lost filters: on Open vSwitch, OpenNebula filters ARP by default, and more if set."""
-    if any(it["BRIDGE_TYPE"] == OPEN_VSWITCH for it in links.by_range(network).values()):
-        problem = "On Open vSwitch, guests get no filters against ARP, MAC or IP spoofing here"
-        space.note(network, problem, "Use the driver 802.1Q or vxlan for guests that need them.")
+    """OpenNebula has no security groups on Open vSwitch, so turning them on is a decision."""
+    found = links.by_range(network).values()
+    if any(filtering.is_on_switch(it) and not filtering.is_filtered(it) for it in found):
+        problem = (
+            "On Open vSwitch, guests that start or migrate get no filters against ARP, MAC or IP"
+            " spoofing until you turn filtering on"
+        )
+        action = (
+            f"After the move, set {OVS_FILTERING} = YES with 'onevnet update --append'."
+            " That also enforces their security groups."
+        )
+        space.note(network, problem, action)
 
 
 def store(space: Workspace) -> None:

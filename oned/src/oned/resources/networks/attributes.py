@@ -37,6 +37,13 @@ class _OrOff(types.Type[str]):
         return types.is_off(text)
 
 
+class _OfNetwork(types.Type[str]):
+    """An attribute that an address range cannot override."""
+
+    def parse(self, _text: str, /) -> str:
+        raise types.BadValue("set on the whole network")
+
+
 class _Routes(types.Type[str]):
     """Static routes of a guest, as its context scripts read them."""
 
@@ -124,7 +131,7 @@ ADDRESSING: Fields = {
 """The attributes that decide what a range leases, besides TYPE, IP, MAC and SIZE."""
 
 RANGE = Schema(
-    {**_INHERITED, **drivers.IN_RANGE, **ADDRESSING},
+    {**_INHERITED, **drivers.IN_RANGE, **ADDRESSING, drivers.OVS_FILTERING: _OfNetwork()},
     guarded=_GUARDED,
     hinted=_HINTED,
     rewritten=LINK.rewritten,
@@ -143,7 +150,7 @@ RANGES = Schema(
 
 NETWORK = Schema(
     {**_INHERITED, **drivers.IN_NETWORK},
-    guarded=_GUARDED,
+    guarded=(*_GUARDED, drivers.OVS_FILTERING),
     hinted=(*_HINTED, "AUTOMATIC_VLAN_ID"),
     rewritten=LINK.rewritten,
 )

@@ -13,6 +13,8 @@ from oned.template import types
 VLAN_MAX = 4094
 VNI_MAX = 2**24 - 1
 OPEN_VSWITCH = "openvswitch"
+OVS_FILTERING = "OVS_FILTERING"
+"""Whether security groups and spoofing filters apply to a network on Open vSwitch."""
 
 
 class Driver(NamedTuple):
@@ -21,7 +23,7 @@ class Driver(NamedTuple):
     Attributes:
         uplink: the kind of device between PHYDEV and the bridge, if there is one.
         uplink_id: the attribute with that device's ID.
-        is_filtered: security groups apply.
+        is_filtered: security groups always apply. On Open vSwitch, the network decides.
     """
 
     bridge_type: str = "linux"
@@ -146,6 +148,7 @@ INHERITED: Mapping[str, types.Type[Any]] = {
     "QINQ_TYPE": types.Choice("802.1q", "802.1ad").lenient(),
     "IP_LINK_CONF": OPTIONS,
     "OVS_BRIDGE_CONF": OPTIONS,
+    OVS_FILTERING: types.BOOLEAN,
     "CONF": _Options(
         keep_empty_bridge=types.BOOLEAN,
         vlan_mtu=_MTU,

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from oned.model.common import checks
-from oned.resources.networks.drivers import DRIVERS
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OVS_FILTERING, Driver
 from oned.template import types
 
 GROUPS = "SECURITY_GROUPS"
@@ -31,7 +31,19 @@ def listed(ids: Iterable[int]) -> str:
 
 
 def is_filtered(nic: Mapping[str, str]) -> bool:
-    return "VN_MAD" in nic and DRIVERS[nic["VN_MAD"]].is_filtered
+    """Whether groups and filters apply to a NIC, or to a network's link."""
+    if is_on_switch(nic):
+        return checks.is_yes(nic, OVS_FILTERING)
+    return DRIVERS.get(nic.get("VN_MAD", ""), Driver()).is_filtered
+
+
+def is_on_switch(nic: Mapping[str, str]) -> bool:
+    return DRIVERS.get(nic.get("VN_MAD", ""), Driver()).bridge_type == OPEN_VSWITCH
+
+
+def driver_of(nic: Mapping[str, str]) -> str:
+    """Describe the driver of a NIC or a link that is not filtered, for a message."""
+    return nic["VN_MAD"] + (f" without {OVS_FILTERING} = YES" if is_on_switch(nic) else "")
 
 
 def is_wanted(values: checks.Values) -> bool:

@@ -20,7 +20,7 @@ from oned.resources.networks import (
     updates,
     vlan_ids,
 )
-from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OVS_FILTERING
 from oned.resources.networks.model import Network, check_size
 from oned.template import Template, warnings
 from oned.template.schema import InvalidAttribute
@@ -98,11 +98,12 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     network.bridge = _canonical({"BRIDGE": given.get("BRIDGE")}).get("BRIDGE", network.bridge)
     network.bridge = network.bridge or _default_bridge(call, network)
     given.set("BRIDGE", network.bridge)
+    before = by_range(former) if former else {}
+    _set_filtering(call, network, before, preset)
     check_size(network)
     links = by_range(network)
     for link in links.values():
         check(link)
-    before = by_range(former) if former else {}
     if call.has(Level.OPERATIONS) and not network.is_reservation:
         offered: list[checks.Values] = [preset, *preset.vectors("AR")] if preset else []
         shared = [link for link in links.values() if _may_share_bridge(link)]
@@ -126,6 +127,26 @@ def _set_driver(network: Network) -> None:
     network.bridge_type = wanted
     given.set("BRIDGE_TYPE", wanted)
     given.set("PHYDEV", network.phydev)
+
+
+def _set_filtering(
+    call: Call, network: Network, before: Mapping[int, Link], preset: Template | None
+) -> None:
+    """Filter a network that is new to Open vSwitch. Any other changes only if an admin says so."""
+    given = network.template
+    usual = before[_WHOLE].get(OVS_FILTERING, "") if before else ""
+    if not usual and call.has(Level.SAFEGUARDS):
+        links = by_range(network).values()
+        is_new = not any(map(filtering.is_on_switch, before.values()))
+        usual = "YES" if is_new and any(map(filtering.is_on_switch, links)) else ""
+    if not given.get(OVS_FILTERING) and usual:
+        given.set(OVS_FILTERING, usual)
+    is_on = checks.is_yes(given, OVS_FILTERING)
+    if is_on:
+        call.require(Level.SAFEGUARDS, f"{OVS_FILTERING} = YES")
+    allowed = checks.is_yes(preset or Template(), OVS_FILTERING, default=usual == "YES")
+    if is_on != allowed and not call.caller.is_admin:
+        raise unauthorized(call.caller.uid, f"Only group oneadmin may set {OVS_FILTERING}")
 
 
 def _check_level(call: Call, network: Network) -> None:
@@ -200,10 +221,12 @@ def _warn(network: Network, links: Mapping[int, Link]) -> None:
         filtering.is_wanted(it.attributes) for it in network.ranges
     ):
         unused.update(
-            f"Driver {link['VN_MAD']} applies no security groups or spoofing filters."
+            f"Driver {filtering.driver_of(link)} applies no security groups or spoofing filters."
             for link in links.values()
             if not filtering.is_filtered(link)
         )
+    if template.get(OVS_FILTERING) and not any(map(filtering.is_on_switch, links.values())):
+        unused.add(f"{OVS_FILTERING} has no effect without Open vSwitch.")
     checks.refresh_warnings(attributes.NETWORK, template)
     items = sorted({item for each in network.ranges for item in each.attributes.items()})
     doubts = (f"AR: {it}" for key, text in items for it in attributes.RANGE.warnings({key: text}))

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, MutableMapping
+from collections.abc import Callable, Iterable, MutableMapping
 from dataclasses import dataclass
+from functools import cached_property
+from ipaddress import ip_address
+from itertools import starmap
 from typing import TypeVar, cast
 
 from oned.agent.protocol.rulesets import Rule
@@ -35,6 +38,13 @@ class Group:
     text: str
     weight: int
 
+    @cached_property
+    def flows(self) -> int:
+        """At most so many are needed on Open vSwitch, besides those of its networks."""
+        spans = (span for rule in self.rules for span in rule["spans"])
+        bounds = (rule["addresses"] for rule in self.rules if rule["addresses"])
+        return 2 * len(self.rules) + sum(starmap(_prefixes, spans)) + _address_prefixes(bounds)
+
 
 @dataclass(frozen=True, eq=False)
 class Addresses:
@@ -43,6 +53,11 @@ class Addresses:
     ranges: list[list[str]]
     text: str
     weight: int
+
+    @cached_property
+    def flows(self) -> int:
+        """At most so many match its addresses on Open vSwitch."""
+        return _address_prefixes(self.ranges)
 
 
 T = TypeVar("T", Group, Addresses)
@@ -116,6 +131,17 @@ def _addresses(body: str) -> Addresses:
     text = json.dumps(found)
     text = text if len(found) <= _LISTED_MAX else _digest(text)
     return Addresses(found, text, _CHAINS + max(len(found), len(body) // _TEXT))
+
+
+def _address_prefixes(ranges: Iterable[list[str]]) -> int:
+    return sum(_prefixes(int(ip_address(first)), int(ip_address(last))) for first, last in ranges)
+
+
+def _prefixes(first: int, last: int) -> int:
+    """Count the prefixes of a range: they grow up to its roundest number, and then shrink."""
+    free = (first ^ (end := last + 1)).bit_length() - 1
+    roundest = end >> free << free
+    return (roundest - first).bit_count() + (end - roundest).bit_count()
 
 
 def _digest(text: str) -> str:

@@ -63,9 +63,21 @@ def _needs(compiler: Compiler, vms: Vms, admitted: set[int]) -> Iterator[_Need |
                 addresses = yield from compiler.network(network_id)
                 yield _Need(addresses, addresses.weight)
             yield 16 * (1 + len(group.network_ids))
+        yield from _flows(compiler, [it for it in ports.values() if it.get("is_on_switch")])
         admitted.add(vm)
+
+
+def _flows(compiler: Compiler, ports: list[Port]) -> Iterator[_Need | int | None]:
+    """Each bridge of Open vSwitch has its own copy of a group, which matches only prefixes."""
+    for bridge, oid in sorted({(it["bridge"], oid) for it in ports for oid in it["groups"]}):
+        group = yield from compiler.group(int(oid))
+        weight = group.flows
+        for network_id in group.network_ids:
+            weight += 2 * (yield from compiler.network(network_id)).flows  # in and out
+        yield _Need(f"{bridge} {oid}", weight)
+        yield 16 * (1 + len(group.network_ids))
 
 
 def closed(port: Port) -> Port:
     """Return a port that passes nothing but ARP and the like, and keeps its spoofing filters."""
-    return Port(bridge=port["bridge"], groups=[], macs=port["macs"][:1], ips=port["ips"][:1])
+    return {**port, "groups": [], "macs": port["macs"][:1], "ips": port["ips"][:1]}

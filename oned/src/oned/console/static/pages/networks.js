@@ -43,7 +43,7 @@ export const network = {
       heading(main.name, { parent: ["networks", "Networks"] }, main.may_manage && [button("Edit", "vn-edit"), ownerButtons("vn", main, "networks")]),
       factsCard(facts({
         ...ownerFacts(main), Driver: main.driver, Bridge: main.bridge, VLAN: main.vlan, Mask: main.mask, Gateway: main.gateway, "IPv6 gateway": main.gateway6, DNS: main.dns,
-        "Security groups": groups.length > 0 && (main.is_filtered ? groups : "Not enforced by this driver"),
+        "Security groups": groups.length > 0 && (main.is_filtered ? groups : "Not enforced on this network"),
       })),
       card("Address ranges",
         main.may_manage && button("Add range", "vn-add-range", { style: "small.corner" }),

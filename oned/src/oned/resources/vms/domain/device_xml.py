@@ -9,7 +9,8 @@ from lxml import etree
 from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Disk, Machine
-from oned.resources.networks import bandwidth
+from oned.agent.protocol.links import CLOSED_VLAN
+from oned.resources.networks import bandwidth, filtering
 from oned.resources.settings.vm_settings import io_limits
 from oned.resources.vms import bus_addresses
 from oned.resources.vms.bus_addresses import Address, Layout
@@ -102,7 +103,9 @@ def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
     add(node, "source", bridge=nic["BRIDGE"])
     if tags := nic_links.tags(nic):
         add(node, "virtualport", type="openvswitch")
-        if tag := nic_links.first_tag(tags):
+        if filtering.is_filtered(nic):  # Its VLANs belong to the port behind the filter.
+            add(add(node, "vlan", trunk="yes"), "tag", id=CLOSED_VLAN)
+        elif tag := nic_links.first_tag(tags):
             add(add(node, "vlan"), "tag", id=tag)
     add(node, "mac", address=nic["MAC"])
     add(node, "target", dev=nic["TARGET"])

@@ -130,6 +130,6 @@ def _status(call: Call, vm: Vm) -> str:
 
 def _nic(nic: Mapping[str, str], status: str) -> str:
     if "VN_MAD" in nic and not filtering.is_filtered(nic):
-        status = f"not filtered: driver {nic['VN_MAD']}"
+        status = f"not filtered: driver {filtering.driver_of(nic)}"
     fields = {key: nic.get(key, "") for key in ("NIC_ID", "NETWORK", *filtering.FIELDS)}
     return xml.record("NIC", fields | {"STATUS": status})

@@ -11,7 +11,7 @@ from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.calls.call import Call
 from oned.model.common import checks
 from oned.resources.networks import bandwidth, drivers, links, updates
-from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS, OVS_FILTERING
 from oned.resources.networks.model import Network
 from oned.template import types
 
@@ -75,6 +75,7 @@ def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[s
         return checks.given({**nic, "VLAN_ID": link.get("VLAN_ID", "")})
     own, limits = nic.get(OWN_LIMITS, ""), _limits(link, defaults)
     found = dict(nic) | {key: it for key, it in limits.items() if _direction(key) not in own}
+    found[OVS_FILTERING] = link.get(OVS_FILTERING, "")
     if link["BRIDGE"] == nic["BRIDGE"]:
         found |= {key: link.get(key, "") for key in (*links.LIVE, VERSION)}
     return checks.given(found)

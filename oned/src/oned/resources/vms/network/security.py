@@ -14,7 +14,7 @@ from oned.model.calls.failures import action_error
 from oned.model.common import checks
 from oned.model.pools import objects
 from oned.model.tables.levels import Level
-from oned.resources.networks import filtering
+from oned.resources.networks import drivers, filtering
 from oned.resources.networks.filtering import FILTERS, GROUPS, GROUPS_MAX, IP_FILTER, MAC_FILTER
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import SLAAC
@@ -100,11 +100,12 @@ def ports(vm: Vm) -> str:
 
 
 def _port(vm: Vm, nic: Items) -> Port:
-    # A lease on another bridge gives no right to the same address on this one.
+    # A lease on another bridge or VLAN gives no right to the same address on this one.
+    place = ("BRIDGE", "VLAN_ID") if filtering.is_on_switch(nic) else ("BRIDGE",)
     aliases = [
         alias
         for alias in vm.spec.vectors("NIC_ALIAS")
-        if (alias["PARENT_ID"], alias["BRIDGE"]) == (nic["NIC_ID"], nic["BRIDGE"])
+        if alias["PARENT_ID"] == nic["NIC_ID"] and all(alias.get(it) == nic.get(it) for it in place)
     ]
 
     def own(*keys: str) -> Iterator[str]:
@@ -113,12 +114,15 @@ def _port(vm: Vm, nic: Items) -> Port:
             yield from filter(None, (nic.get(f"VROUTER_{key}") for key in keys))
 
     ips = {*own(*IP_KEYS), _link_local(nic["MAC"])}
-    return Port(
+    port = Port(
         bridge=nic["BRIDGE"],
         groups=list(map(str, sorted(filtering.group_ids(nic)))),
         macs=sorted(set(own("MAC"))) if checks.is_yes(nic, MAC_FILTER) else [],
         ips=sorted(ips) if checks.is_yes(nic, IP_FILTER) else [],
     )
+    if filtering.is_on_switch(nic):
+        port["is_on_switch"], port["has_vlans"] = True, any(map(nic.get, drivers.VLAN_LISTS))
+    return port
 
 
 def _leased(nic: Items) -> Items:

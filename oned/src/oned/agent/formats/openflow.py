@@ -1,0 +1,234 @@
+"""Renders the rule set of one Open vSwitch bridge as flows, with the meaning of ``nftables``.
+
+The switch's NORMAL action outputs without consulting any table, so it must never see a filtered
+tap. A pair of patch ports takes the tap's place, and the flows connect the tap to that pair:
+
+    guest ── tap ── these flows ── <tap>+vm ── <tap>+net ── NORMAL, and the flows of others
+
+Tags, learning and flooding thus stay the switch's work, and every frame passes the rules. Each tap
+has a number: it is its OpenFlow port and its conntrack zone, and the next one is ``<tap>+vm``.
+A packet that no flow passes on is dropped.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from ipaddress import IPv4Address, IPv6Address, ip_address
+from itertools import count
+
+from oned.agent.errors import Failed
+from oned.agent.protocol.links import CLOSED_VLAN
+from oned.agent.protocol.rulesets import Port, Rule, Ruleset
+
+_TRACK, _MACS, _ARP_MACS, _CLAIMS, _SOURCES = range(240, 245)
+_STATE, _SERVICES, _RULES, _VERDICT, _DELIVER = range(245, 250)
+
+_NUMBER, _WAY, _EXIT, _GROUP, _SERVICE, _ALLOWED = (f"reg{it}" for it in range(6))
+"""Registers. A service is a protocol number and, in the low 16 bits, a port or an ICMP type."""
+_OUT, _IN = 1, 2
+"""The directions. A connection's mark has the bit of each one in which a rule has allowed it."""
+
+_ZONE = f"zone={_NUMBER}[0..15]"
+_FAMILIES = ("ip", "ipv6")
+_PROTOCOLS = {
+    # families, protocol number, and the fields of a packet and of its connection that spans match
+    "TCP": (_FAMILIES, 6, "tcp_dst[]", "ct_tp_dst[]"),
+    "UDP": (_FAMILIES, 17, "udp_dst[]", "ct_tp_dst[]"),
+    "ICMP": (("ip",), 1, "icmp_type[]", "ct_tp_src[0..7]"),
+    "ICMPV6": (("ipv6",), 58, "icmpv6_type[]", "ct_tp_src[0..7]"),
+    "IPSEC": (_FAMILIES, 50, "", ""),
+}
+_QUERY, _REPORTS = 130, (131, 143)
+_ROUTER_SOLICIT, _ROUTER_ADVERT, _SOLICIT, _ADVERT, _REDIRECT = range(133, 138)
+_DISCOVER = "udp,nw_dst=255.255.255.255,udp_src=68,udp_dst=67"
+_VXLAN_PORTS = (4789, 8472)
+_GROUP_MACS = "01:00:00:00:00:00/01:00:00:00:00:00"
+
+_Flow = tuple[int, int, str, str]
+"""Table, priority, match and actions."""
+
+
+def render(ruleset: Ruleset, numbers: Mapping[str, int], host_macs: Iterable[str]) -> list[str]:
+    """Return the flows of the taps in ``numbers``. No two have the same match.
+
+    ``host_macs`` are the addresses at which the host itself listens on its switches.
+    """
+    ports = {number: ruleset["ports"][tap] for tap, number in sorted(numbers.items())}
+    if not ports:
+        return []
+    flows = [*_pipeline(), *_sources(), *_always(), *_services(), *_tunnels(sorted(host_macs))]
+    for number, port in ports.items():
+        flows += _port(number, port)
+    conjunctions = count(1)
+    for oid in sorted({oid for port in ports.values() for oid in port["groups"]}):
+        flows += _group(ruleset, oid, conjunctions)
+    merged: dict[str, dict[str, None]] = {}
+    for table, priority, match, actions in flows:
+        merged.setdefault(f"table={table},priority={priority},{match}", {})[actions] = None
+    return [f"{head},actions={','.join(actions)}" for head, actions in merged.items()]
+
+
+def _to(table: int) -> str:
+    return f"resubmit(,{table})"
+
+
+def _set(register: str, value: int) -> str:
+    return f"set_field:{value:d}->{register}"
+
+
+def _icmp6(*types: int, also: str = "") -> list[str]:
+    return [f"icmp6,icmpv6_type={it}{also}" for it in types]
+
+
+def _pipeline() -> Iterator[_Flow]:
+    """Tracking comes first, so that all checks see the packet that its fragments make up."""
+    yield 0, 65534, f"dl_vlan={CLOSED_VLAN}", "drop"
+    yield from ((_TRACK, 1, it, f"ct({_ZONE},table={_MACS})") for it in _FAMILIES)
+    yield _TRACK, 0, "", _to(_MACS)
+    yield _MACS, 2, f"{_WAY}={_IN}", _to(_STATE)
+    yield _STATE, 3, "ct_state=+trk+rel-inv", _to(_DELIVER)
+    for way, opposite in ((_OUT, _IN), (_IN, _OUT)):
+        reply = f"ct_state=+trk+rpl-rel-inv,ct_mark={opposite}/{opposite}"
+        yield _STATE, 3, f"{_WAY}={way},{reply}", _to(_DELIVER)
+        first = f"{_ALLOWED}=1,{_WAY}={way},ct_state=+trk-rpl-inv,ct_mark=0/{way}"
+        commit = f"ct(commit,{_ZONE},exec(set_field:{way}/{way}->ct_mark)),{_to(_DELIVER)}"
+        yield from ((_VERDICT, 1, f"{it},{first}", commit) for it in _FAMILIES)
+    yield _VERDICT, 0, f"{_ALLOWED}=1", _to(_DELIVER)
+    yield _DELIVER, 0, "", f"output:{_EXIT}[0..15]"
+
+
+def _sources() -> Iterator[_Flow]:
+    """The part of the spoofing filters that is the same for all ports."""
+    yield _ARP_MACS, 1, "arp", "drop"
+    yield _ARP_MACS, 0, "", _to(_CLAIMS)
+    yield from ((_CLAIMS, 1, it, "drop") for it in _icmp6(_ROUTER_ADVERT, _ADVERT, _REDIRECT))
+    yield _CLAIMS, 0, "", _to(_SOURCES)
+    unaddressed = _icmp6(_ROUTER_SOLICIT, _SOLICIT, *_REPORTS, also=",ipv6_src=::")
+    for match in (f"{_DISCOVER},nw_src=0.0.0.0", "arp,arp_op=1,arp_spa=0.0.0.0", *unaddressed):
+        yield _SOURCES, 0, match, _to(_STATE)
+    yield _SOURCES, 0, "rarp", _to(_STATE)  # QEMU announces a migrated guest with it.
+
+
+def _always() -> Iterator[_Flow]:
+    inbound = [
+        *("arp", "udp,udp_src=67,udp_dst=68", "udp6,ipv6_dst=fe80::/64,udp_src=547,udp_dst=546"),
+        *_icmp6(_SOLICIT, _ADVERT, _ROUTER_ADVERT, _REDIRECT, _QUERY),
+    ]
+    outbound = [
+        *("arp", "rarp", _DISCOVER, "udp6,ipv6_dst=ff02::1:2,udp_src=546,udp_dst=547"),
+        *_icmp6(_SOLICIT, _ADVERT, _ROUTER_SOLICIT, also=",nw_ttl=255"),
+        *_icmp6(*_REPORTS, also=",nw_ttl=1"),
+    ]
+    for way, matches in ((_IN, inbound), (_OUT, outbound)):
+        for match in matches:
+            yield _STATE, 2, f"{_WAY}={way},{match}", f"{_set(_ALLOWED, 1)},{_to(_VERDICT)}"
+
+
+def _services() -> Iterator[_Flow]:
+    """The userspace datapath tracks fragments together, but then passes each on by itself.
+
+    The first one decides, and only its connection has the port.
+    """
+    for family in _FAMILIES:
+        yield _SERVICES, 0, f"{family},ip_frag=later,ct_state=+trk-inv", _set(_ALLOWED, 1)
+    for families, number, own, tracked in _PROTOCOLS.values():
+        whole = f"ip_frag=no,nw_proto={number}"
+        fragment = f"ip_frag=first,ct_state=+trk-inv,ct_nw_proto={number}"
+        bits = "0..7" if "icmp" in own else "0..15"
+        for match, field in ((whole, own), (fragment, tracked)):
+            actions = _set(_SERVICE, number << 16) + f",move:{field}->{_SERVICE}[{bits}]" * bool(
+                own
+            )
+            yield from ((_SERVICES, 0, f"{it},{match}", actions) for it in families)
+
+
+def _tunnels(host_macs: list[str]) -> Iterator[_Flow]:
+    """Leave no way into other tenants' VXLANs. A host also takes frames for a group address."""
+    for mac in (*map(_mac, host_macs), _GROUP_MACS) if host_macs else ():
+        for match in (f"{udp},udp_dst={it}" for udp in ("udp", "udp6") for it in _VXLAN_PORTS):
+            yield _STATE, 4, f"{_WAY}={_OUT},dl_dst={mac},{match}", "drop"
+
+
+def _port(number: int, port: Port) -> Iterator[_Flow]:
+    for way, entry, leaves_by in ((_OUT, number, number + 1), (_IN, number + 1, number)):
+        registers = f"{_set(_NUMBER, number)},{_set(_WAY, way)},{_set(_EXIT, leaves_by)}"
+        yield 0, 65535, f"in_port={entry}", f"{registers},{_to(_TRACK)}"
+    own = f"{_NUMBER}={number}"
+    groups = (f"{_set(_GROUP, int(oid))},{_to(_RULES)}" for oid in port["groups"])
+    yield _STATE, 1, own, ",".join((_to(_SERVICES), *groups, _to(_VERDICT)))
+
+    for mac in map(_mac, port["macs"]):
+        yield _MACS, 1, f"{own},dl_src={mac}", _to(_ARP_MACS)
+        yield _ARP_MACS, 2, f"{own},arp,arp_sha={mac}", _to(_CLAIMS)
+    if not port["macs"]:
+        yield _MACS, 1, own, _to(_CLAIMS)
+
+    if not port["ips"]:
+        yield _CLAIMS, 3, own, _to(_STATE)
+    elif not port.get("has_vlans"):
+        yield _CLAIMS, 3, f"{own},vlan_tci=0x1000/0x1000", "drop"
+    for ip in map(ip_address, port["ips"]):
+        if isinstance(ip, IPv4Address):
+            yield _SOURCES, 1, f"{own},ip,nw_src={ip}", _to(_STATE)
+            yield _SOURCES, 1, f"{own},arp,arp_spa={ip}", _to(_STATE)
+        else:
+            yield _SOURCES, 1, f"{own},ipv6,ipv6_src={ip}", _to(_STATE)
+            yield _CLAIMS, 2, f"{own},icmp6,icmpv6_type={_ADVERT},nd_target={ip}", _to(_SOURCES)
+
+
+def _group(ruleset: Ruleset, oid: str, conjunctions: Iterator[int]) -> Iterator[_Flow]:
+    """A conjunction needs a flow for each service and each prefix, not for each pair."""
+    by_remote: dict[tuple[bool, str, tuple[str, ...]], list[Rule]] = {}
+    for rule in ruleset["groups"][oid]:
+        key = rule["is_inbound"], rule["network"], tuple(rule["addresses"])
+        by_remote.setdefault(key, []).append(rule)
+    allow = _set(_ALLOWED, 1)
+    for (is_inbound, network, bounds), rules in by_remote.items():
+        own = f"{_GROUP}={int(oid)},{_WAY}={_IN if is_inbound else _OUT}"
+        services = [match for rule in rules for match in _service_matches(rule)]
+        ranges = ruleset["networks"][network] if network else [list(bounds)] * bool(bounds)
+        remotes = [it for each in ranges for it in _remotes(each, "src" if is_inbound else "dst")]
+        if not network and not bounds:
+            yield from ((_RULES, 1, f"{own},{it}", allow) for it in services)
+        elif "" in services:
+            yield from ((_RULES, 1, f"{own},{it}", allow) for it in remotes)
+        else:
+            yield _RULES, 0, f"conj_id={(number := next(conjunctions))}", allow
+            for clause, matches in enumerate((services, remotes), 1):
+                for match in matches:
+                    yield _RULES, 0, f"{own},{match}", f"conjunction({number},{clause}/2)"
+
+
+def _service_matches(rule: Rule) -> Iterator[str]:
+    if rule["protocol"] == "ALL":
+        yield ""
+        return
+    base = _PROTOCOLS[rule["protocol"]][1] << 16
+    for first, last in rule["spans"] or [[0, 0xFFFF]]:
+        for start, free in _blocks(base | first, base | last):
+            yield f"{_SERVICE}={start:#x}/{0xFFFF_FFFF >> free << free:#x}"
+
+
+def _remotes(bounds: list[str], side: str) -> Iterator[str]:
+    first, last = map(ip_address, bounds)
+    for start, free in _blocks(int(first), int(last)):
+        if isinstance(first, IPv4Address):
+            yield f"ip,nw_{side}={IPv4Address(start)}/{32 - free}"
+        else:
+            yield f"ipv6,ipv6_{side}={IPv6Address(start)}/{128 - free}"
+
+
+def _blocks(first: int, last: int) -> Iterator[tuple[int, int]]:
+    """Split a range into aligned blocks, each as its start and its number of free bits."""
+    while first <= last:
+        size = 1 << (last - first + 1).bit_length() - 1
+        size = min(size, first & -first or size)
+        yield first, size.bit_length() - 1
+        first += size
+
+
+def _mac(text: str) -> str:
+    if not re.fullmatch(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}", text.lower()):
+        raise Failed(f"{text!r} is not a MAC address")
+    return text.lower()
