@@ -62,7 +62,7 @@ EXCEPTIONS = {
         r"API_TLS.*|ARCHIVE.*|DB/BACKEND|.*LISTEN_ADDRESS|DEFAULT_VDC_.*",
         ".*",
     ),
-    "In oned.conf, a bad value": ("oned.conf", "CONSOLE.*|ONEGATE_PORT", ".*"),
+    "In oned.conf, a bad value": ("oned.conf", "CONSOLE.*|ONEGATE_PORT|STANDBY.*", ".*"),
     "XML with attributes": ("document.allocate", "<T>.*", "written"),
 }
 """By the start of its row in the manual: patterns for the call, the attribute and the form."""

@@ -117,8 +117,8 @@ class FederationSettings:
     server_id: int | Literal["AUTO"] = single("SERVER_ID", kinds.ServerNumber(), kinds.SOLO)
     master_oned: str = single("MASTER_ONED", kinds.Endpoint(required=False), "")
     listen_address: str = single("LISTEN_ADDRESS", kinds.OptionalHost(), "")
-    port: int = single("PORT", kinds.PORT, FEDERATION_PORT)
-    addresses: tuple[str, ...] = single("ADDRESSES", kinds.HostPorts(), ())
+    port: int = lenient("PORT", kinds.PORT, FEDERATION_PORT)
+    addresses: tuple[str, ...] = lenient("ADDRESSES", kinds.HostPorts(), ())
 
     @property
     def solo(self) -> bool:
