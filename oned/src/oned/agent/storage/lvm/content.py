@@ -40,7 +40,9 @@ class LvmContent:
                 raise Failed(f"{lvs.path} is not thin, so it cannot have snapshots")
             # A restored zone gives out IDs again.
             if not attempt.noted("vacated"):
-                if name in await lvs.read():
+                if (left := (await lvs.read()).get(name)) and lvs.is_known(left):
+                    await self._remove(name)
+                elif left:
                     async with lvs.locked() as (group, _):
                         await group.rename(name, f"{name}{ASIDE}{attempt.unique_name()}")
                 await attempt.note("vacated", True)
@@ -66,7 +68,10 @@ class LvmContent:
         async with self._active() as volume:
             await self._clean_up()
             if not disk_types.is_file(image):
-                if not await allocation.is_published(target := Lvs(self._attempt, image)):
+                # Another host can have begun this export only if it was fenced since.
+                target = Lvs(self._attempt, image)
+                await holding.evict(target, lambda it: not target.is_owned(it))
+                if not await allocation.is_published(target):
                     await self._to_volume(volume, snapshot, target)
                 await images.seal(target)
             elif await system.exists(image["path"], image["host"]):
@@ -152,7 +157,7 @@ class LvmContent:
                 await allocation.reserve(lvs, group, found, volume.pool, volume.size_mb)
                 if self._guest:
                     await stack.enter_async_context(self._guest.quiesced())
-                await group.create_snapshot(name, lvs.name, "", [lvs.owner])
+                await group.create_snapshot(name, lvs.name, "", lvs.new_tags)
 
     async def _remove(self, name: str) -> None:
         if name in await self._lvs.read():

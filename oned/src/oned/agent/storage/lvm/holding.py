@@ -6,7 +6,7 @@ corrupted. A host sets the tag before it activates anything, and removes it afte
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
 
 from oned.agent.errors import Failed
@@ -60,6 +60,21 @@ async def discard(lvs: Lvs, found: Found, held: Lv) -> None:
         await _remove_stand_ins(lvs, active)
         await lvs.group.discard(held.name)
         found.update({it.name: it._replace(is_active=False, is_open=False) for it in active})
+
+
+async def evict(lvs: Lvs, is_anothers: Callable[[Lv], bool]) -> None:
+    """Remove a fenced host's tags, also from a pool or a copy that it has left unfinished."""
+
+    def held_elsewhere(found: Found) -> set[Lv]:
+        if (volume := lvs.current(found)) and is_anothers(volume):
+            return set()
+        own = *lvs.family(found), *lvs.partials(found), *filter(None, [found.get(lvs.pool)])
+        return {unit(found, it) for it in own if is_elsewhere(lvs, found, it)}
+
+    if held_elsewhere(await lvs.read()):
+        async with lvs.locked() as (group, found):
+            for held in sorted(held_elsewhere(found)):
+                await group.retag(held.name, [], tags.named(held, tags.HOST))
 
 
 async def release(lvs: Lvs, group: Group, found: Found, volumes: Iterable[Lv]) -> None:

@@ -73,6 +73,13 @@ class Lvs:
     def is_owned(self, volume: Lv | None) -> bool:
         return volume is not None and self.owner in volume.tags
 
+    def is_known(self, volume: Lv) -> bool:
+        """Whether this VM has created or used it since the zone was last restored.
+
+        If the zone does not list such a volume, a fenced host or a failed deletion has left it.
+        """
+        return self.is_owned(volume) and bool(tags.named(volume, tags.epochs(self.attempt)))
+
     def require_no_other_owner(self, volume: Lv) -> None:
         """For an image that is changed in place. One that was registered by SOURCE has no owner."""
         if (owner := tags.value(volume, tags.zone(self.attempt))) and not self.is_owned(volume):

@@ -54,8 +54,13 @@ class LvmVolume(Volume):
         self._lvs.require_no_other_owner(self._require(await self._lvs.read()))
 
     async def set_aside(self) -> None:
-        if not self._is_link and self._lvs.current(found := await self._lvs.read()):
-            await allocation.set_aside(self._lvs, found)
+        lvs = self._lvs
+        if self._is_link or not (volume := lvs.current(found := await lvs.read())):
+            return
+        if lvs.is_known(volume):
+            await allocation.delete(lvs)
+        else:
+            await allocation.set_aside(lvs, found)
 
     async def save(self, image: Location) -> None:
         await (await self.open(None)).save(image, self._disk.get("source_format", "raw"))
@@ -123,20 +128,7 @@ class LvmVolume(Volume):
             await self._unlink()
 
     async def evict(self) -> None:
-        """Remove the fenced host's tags, also from a pool or a copy that it has left unfinished."""
-        lvs = self._lvs
-
-        def held_elsewhere(found: Found) -> set[Lv]:
-            volume = lvs.current(found)
-            if volume and self._is_anothers(volume):
-                return set()
-            own = *lvs.family(found), *lvs.partials(found), *filter(None, [found.get(lvs.pool)])
-            return {holding.unit(found, it) for it in own if holding.is_elsewhere(lvs, found, it)}
-
-        if held_elsewhere(await lvs.read()):
-            async with lvs.locked() as (group, found):
-                for held in sorted(held_elsewhere(found)):
-                    await group.retag(held.name, [], tags.named(held, tags.HOST))
+        await holding.evict(self._lvs, self._is_anothers)
 
     async def adopt(self) -> None:
         is_shared = self._is_link and bool(self._disk.get("is_cdrom"))
@@ -205,4 +197,5 @@ class LvmVolume(Volume):
 
     async def _unlink(self) -> None:
         if await directories.is_owned(self._attempt, self._machine["directory"]):
+            await self._attempt.check()
             await self._attempt.system.remove(self._link)
