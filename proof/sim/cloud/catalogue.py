@@ -7,6 +7,7 @@ from typing import Any
 from proof.discovery import modules_of
 from proof.sim.cloud.declarations import CEPH, LOCAL, Case, Verb
 from proof.sim.cloud.operations.ceph import ON_CEPH
+from proof.sim.cloud.operations.lvm import ON_LVM
 
 
 def _collect(name: str) -> dict[str, Any]:
@@ -16,11 +17,13 @@ def _collect(name: str) -> dict[str, Any]:
     return dict(items)
 
 
+_ALSO = {CEPH: ON_CEPH, **ON_LVM}
+
 VERBS: dict[str, Verb] = _collect("VERBS")
 FAILURE_STATES: dict[str, tuple[str, ...]] = _collect("FAILURE_STATES")
 CASES: dict[str, tuple[Case, str]] = {
     name if storage == LOCAL else f"{name}:{storage}": (case, storage)
     for name, case in _collect("CASES").items()
-    for storage in ((*case.storages, CEPH) if name in ON_CEPH else case.storages)
+    for storage in (*case.storages, *(it for it, names in _ALSO.items() if name in names))
 }
 """Each case with its storage, by names such as ``resume`` and ``resume:shared``."""

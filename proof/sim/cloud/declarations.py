@@ -11,6 +11,8 @@ BOOT_FAILURES = tuple(f"BOOT{it}_FAILURE" for it in ("", "_MIGRATE", "_UNDEPLOY"
 
 LOCAL, SHARED = STORAGES = ("local", "shared")
 CEPH = "ceph"
+THICK, THIN, LVM = ON_SAN = ("lvm-thick", "lvm-thin", "lvm")
+"""The first two have the TM_MAD fs_lvm_ssh."""
 OS_IMAGE, PERSISTENT_IMAGE = 0, 1
 
 

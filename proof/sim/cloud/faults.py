@@ -6,11 +6,12 @@ import random
 from collections.abc import Callable
 
 from proof.sim import faults
+from proof.sim.cloud import lvm
 from proof.sim.cloud.declarations import BOOT_FAILURES
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.hypervisor import HOME, Hypervisor
 from proof.sim.cloud.storage import STORAGE_HOST
-from proof.sim.cloud.world import CloudWorld
+from proof.sim.cloud.world import HYPERVISORS, CloudWorld
 from proof.sim.trial import Begin, Stop, Trial
 
 HostFault = Callable[[CloudWorld, Hypervisor], Stop | None]
@@ -125,6 +126,18 @@ def _foreign_directory(world: CloudWorld, host: Hypervisor) -> None:
         world.judge.storage.add_foreign_directory(host, len(world.judge.tables.vms))
 
 
+def _former_holder(world: CloudWorld, host: Hypervisor) -> None:
+    """Let a command from before the zone's restore continue to change a volume group."""
+    if host.name == HYPERVISORS[-1]:
+        group, commands = "vg-one-0", lvm.san_of(host.files).commands
+        lock, command = f"{HOME}/journal/locks/group.{group}", (group, host.name, host.boots)
+        host.files.put(f"{lock}.ticket", f"{world.former_token['history']} 1".encode())
+        host.locks[lock] = {command}
+        commands.append(command)
+        world.outside.call_later(1, commands.remove, command)
+        world.outside.call_later(1, host.release_locks, command)
+
+
 def _hang(world: CloudWorld, host: Hypervisor) -> None:
     for connection in world.driver.to(host):
         connection.fall_silent()
@@ -189,7 +202,11 @@ OF_HOSTS: dict[str, HostFault] = {
     "doubled-messages": _route("double", 0.7),
     "lost-messages": _route("loss", 0.3),
 }
-IN_SCRIPTS = OF_HOSTS | {"guest-pauses": _guest_pauses}
+IN_SCRIPTS = OF_HOSTS | {
+    "guest-pauses": _guest_pauses,
+    "slow-lvm": _health("lvm_seconds", 0.3),
+    "former-holder": _former_holder,
+}
 _OF_SERVERS = (
     *("crash", "kill", "stop", "pause", "power-cut"),
     *("isolate", "one-way", "transfer", "slow-disk", "full-disk", "clock-step"),

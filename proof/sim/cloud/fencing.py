@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 
 from proof.sim.cloud import faults
-from proof.sim.cloud.declarations import SHARED
+from proof.sim.cloud.declarations import ON_SAN, SHARED
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.cloud.users import until
@@ -136,9 +136,8 @@ def fence(trial: CloudTrial, index: int) -> None:
     vm = judge.tables.vms[0]
     is_excused = vm.has_failed or vm.state in ("POWEROFF", "SUSPENDED")
     is_explained = "Not enough" in vm.xml.findtext("USER_TEMPLATE/SCHED_MESSAGE", "")
-    if (
-        world.storage == SHARED
-        and vm.host == host.name
-        and not (host.is_up or is_excused or is_explained)
-    ):
+    # On LVM, a stored VM's files are not shared: it resumes only on the host that fetches them.
+    has_files = judge.tables.stored(vm) or vm.state in ("PROLOG_RESUME", "BOOT_STOPPED")
+    can_move = world.storage == SHARED or (world.storage in ON_SAN and not has_files)
+    if can_move and vm.host == host.name and not (host.is_up or is_excused or is_explained):
         world.rules.broken("a fenced host's VMs start elsewhere", str(vm))

@@ -16,9 +16,10 @@ from typing_extensions import override
 from oned import fsck
 from oned.agent.protocol import Order, Result, Token
 from proof.discovery import modules_of
-from proof.sim.cloud import ceph
+from proof.sim.cloud import ceph, lvm
 from proof.sim.cloud.catalogue import FAILURE_STATES
 from proof.sim.cloud.checks import accounts, domains, firewall
+from proof.sim.cloud.checks import lvm as lvm_checks
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.hypervisor import DATASTORES, USED_MEMORY_KB, Hypervisor, Observer
@@ -215,7 +216,9 @@ class Judge(Observer):
 
     @override
     def changed(self, path: str) -> None:
-        if path.startswith((DATASTORES, ceph.ROOT)):
+        if path == lvm.ROOT:
+            self.require(lvm_checks.after_entry(self._evidence))
+        if path.startswith((DATASTORES, ceph.ROOT, lvm.ROOT)):
             self.require(self.storage.check(self.tables))
 
     @override

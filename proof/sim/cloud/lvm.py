@@ -174,3 +174,7 @@ def show_to_guest(files: FileSystem, device: Volume | StandIn, size_mb: int) -> 
 def expose(files: FileSystem, volume: Volume, size_mb: int) -> None:
     if earlier := [it for it in volume.earlier if it < size_mb]:
         san_of(files).violations.append((NO_EARLIER_DATA, f"{volume.name} at {min(earlier)} MB"))
+
+
+def snapshot_name(volume: str, snapshot_id: str) -> str:
+    return f"{volume}{'' if '/lv-one-' in volume else '_one'}_s{snapshot_id}"

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import count
 
-from proof.sim.cloud import ceph
+from proof.sim.cloud import volumes
 from proof.sim.cloud.checks.snapshots import path_of, read
 from proof.sim.cloud.files import Content, DiskImage
 from proof.sim.cloud.hypervisor import DATASTORES
@@ -56,7 +56,8 @@ class Markers:
         return {place: it for place, content in self._contents() if (it := _marker(content))}
 
     def _write(self, host: str, path: str) -> None:
-        file = self._world.hosts[host].files.open(ceph.path_of(path))
+        files = self._world.hosts[host].files
+        file = files.open(volumes.path_of(files, path))
         assert isinstance(file.content, DiskImage)
         writes = (*file.content.writes, next(self._numbers))
         file.content = file.synced = replace(file.content, writes=writes)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from proof.sim import faults
 from proof.sim.cloud.catalogue import VERBS
-from proof.sim.cloud.declarations import CEPH, LOCAL, OS_IMAGE, STORAGES
+from proof.sim.cloud.declarations import CEPH, ON_SAN, OS_IMAGE, STORAGES
 from proof.sim.cloud.faults import KINDS
 from proof.sim.cloud.tables import Vm
 from proof.sim.cloud.trial import CloudTrial, run_cloud
@@ -22,7 +22,7 @@ RECOVER_EVERY = 3
 
 _TERMINATE = ("terminate", "terminate-hard")
 RECOVERIES = [name for name in VERBS if name.startswith("recover-")]
-_STORAGES = (*STORAGES * 3, LOCAL, CEPH)
+_STORAGES = [it for variant in ON_SAN for it in (*STORAGES * 3, variant, CEPH)]
 _ACTIONS = [name for name, verb in VERBS.items() if verb.states]
 OPERATIONS = (
     *("create", "create-on-hold", *_ACTIONS, *RECOVERIES),

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from proof.sim.cloud.declarations import CEPH, STORAGES
+from proof.sim.cloud.declarations import CEPH, STORAGES, THIN
 from proof.sim.cloud.evidence import Findings
 from proof.sim.cloud.markers import Markers, Place
 from proof.sim.cloud.series_steps import STEPS, Firewalls, Steps
@@ -20,7 +20,7 @@ LENGTH = 40
 MARKER_RULE = "no marker changes outside its target"
 FIREWALL_RULE = "no firewall widens"
 
-_STORAGES = (*STORAGES, CEPH)
+_STORAGES = (*STORAGES, CEPH, THIN)
 
 
 def simulate(

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from itertools import count
 from posixpath import dirname
 
-from proof.sim.cloud import ceph
+from proof.sim.cloud import ceph, lvm, volumes
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.evidence import Findings
 from proof.sim.cloud.files import Content, Directory, DiskImage, File
@@ -26,7 +26,8 @@ from proof.sim.cloud.tables import (
 
 STORAGE_HOST = "storage"
 FINAL_NAME = re.compile(
-    rf"{DATASTORES}/\d+/(\d+|\d+/disk\.\d+|image-[^.]+|stored/[\d-]+/disk\.\d+)|{ceph.ROOT}/[^.]+"
+    rf"{DATASTORES}/\d+/(\d+|\d+/disk\.\d+|image-[^.]+|stored/[\d-]+/disk\.\d+)"
+    rf"|({ceph.ROOT}|{lvm.ROOT})/[^.]+"
 )
 """Of a VM's directory, a disk or an image."""
 
@@ -103,7 +104,8 @@ class Storage:
 
     def _synced(self, host: str, path: str) -> Content | None:
         """What is there now and after a power failure. Either version of a replaced file may be."""
-        files, path = self._hosts[host].files, ceph.path_of(path)
+        files = self._hosts[host].files
+        path = volumes.path_of(files, path)
         return files.read(path, synced=True) if files.find(path) else None
 
     def _directories(self, tables: Tables, host: Hypervisor, oid: int) -> Findings:
@@ -125,7 +127,8 @@ class Storage:
         for name in self._hosts[STORAGE_HOST].files.names(f"{_IMAGES}stored"):
             if not name.startswith("."):
                 vm = tables.vms[int(name.partition("-")[0])]
-                is_placed = any(it.directory.endswith(name) for it in tables.placements[vm.oid])
+                own = name.partition(".")[0]  # A volume's staged copy is beside the directory.
+                is_placed = any(it.directory.endswith(own) for it in tables.placements[vm.oid])
                 if not is_placed and not self._requests[vm.name].is_overruled:
                     yield "no disk is without its VM", f"the storage host has {name}"
 
@@ -170,8 +173,8 @@ class Storage:
 
     def _copies(self, tables: Tables, vm: Vm, disk: dict[str, str]) -> list[Content | None]:
         """A live migration hands the guest over before the tables can know."""
-        if "RBD_NAME" in disk:
-            return [self._synced(STORAGE_HOST, disk["RBD_NAME"])]
+        if name := volumes.name_of(disk):
+            return [self._synced(STORAGE_HOST, name)]
         stored = tables.stored(vm)
         if (vm.host or stored) and is_in_place(disk):
             image = tables.images[int(disk["IMAGE_ID"])]

@@ -13,6 +13,8 @@ TAKEOVER_SECONDS = 0.1
 """For a new leader to connect to hosts, and to send their orders."""
 OUTAGE_SECONDS = 0.5
 """Long enough for the other host to notice."""
+HANG_SECONDS = 3.0
+"""Long enough for the leader to ask a silent host again, and for another host to do its work."""
 
 _Fault = Callable[[CloudTrial], None]
 
@@ -55,6 +57,15 @@ def _of_placement(index: int, name: str) -> _Fault:
     return begin
 
 
+def _cut_off_source(trial: CloudTrial) -> None:
+    """Cut the VM's host off from the zone, while an LVM command that it begins now hangs."""
+    world = trial.world
+    for placement in world.judge.tables.placements[0][:1]:
+        (host := world.hosts[placement.host]).health.lvm_seconds = HANG_SECONDS
+        faults.OF_HOSTS["host-cut-off"](world, host)
+        world.run(HANG_SECONDS)
+
+
 COMMON: dict[str, _Fault] = {
     "leader-killed": _of_leader(lambda trial: trial.leader().crash(power_lost=True)),
     "leader-cut-off": _of_leader(lambda trial: trial.isolate(trial.leader())),
@@ -69,6 +80,7 @@ OPTIONAL: dict[str, _Fault] = {
     "source-lost": _of_placement(0, "power-lost"),
     "target-lost": _of_placement(-1, "power-lost"),
     "link-cut": _of_placement(0, "link-cut"),
+    "source-cut-off": _cut_off_source,
     "libvirt-restarts": _of_placement(0, "libvirt-down"),
     "switch-restarts": _of_hosts(faults.restart_switch),
     "guest-crashes": _of_hosts(faults.OF_HOSTS["guest-stops"]),

@@ -149,6 +149,10 @@ class Tables:
         for name, body in reference.rows("SELECT name, body FROM open_orders ORDER BY 1"):
             row = json.loads(str(body))
             self.orders[str(name)] = row["target"][1], row["order"]
+        self.group_locks: dict[str, list[object]] = {
+            str(name): json.loads(str(body))[1]
+            for name, body in reference.rows("SELECT name, body FROM volume_group_locks")
+        }
         self.steps = {
             vm: Step(str(kind), str(step))
             for vm, kind, step in reference.rows("SELECT vm, kind, step FROM operations")

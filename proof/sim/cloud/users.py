@@ -12,7 +12,7 @@ from proof.linearizability import Outcome
 from proof.sim.clients import SimCaller
 from proof.sim.cloud import uploads
 from proof.sim.cloud.catalogue import VERBS
-from proof.sim.cloud.declarations import CEPH, LOCAL, OS_IMAGE
+from proof.sim.cloud.declarations import CEPH, LOCAL, LVM, OS_IMAGE, THICK, THIN
 from proof.sim.cloud.operations.backups import VAULT
 from proof.sim.cloud.storage import STORAGE_HOST
 from proof.sim.cloud.tables import IMAGE_DATASTORE, SYSTEM_DATASTORES, Vm
@@ -21,6 +21,11 @@ from proof.sim.world import SESSION
 
 POLL_SECONDS = 0.02
 _VAULT = f"NAME=vault TYPE=BACKUP_DS DS_MAD=rsync RSYNC_USER=oneadmin RSYNC_HOST={STORAGE_HOST}"
+_DRIVERS = {
+    CEPH: "ceph CEPH_USER = libvirt",
+    THICK: "fs_lvm_ssh",
+    THIN: "fs_lvm_ssh LVM_THIN_ENABLE = YES",
+}
 _NETWORK = (
     'NAME = "net"\nVN_MAD = "bridge"\nBRIDGE = "br0"\n'
     'AR = [ TYPE = "IP4", IP = "10.0.0.1", SIZE = 4 ]'
@@ -72,10 +77,11 @@ class Users:
         return self._judge.tables.datastores[oid].findtext("FREE_MB") != "0"
 
     async def _add_datastores(self) -> None:
-        driver = f"TM_MAD = {self._world.storage}\n"
+        storage = self._world.storage
+        driver = f"TM_MAD = {_DRIVERS.get(storage, storage)}\n"
         images = f"BRIDGE_LIST = {STORAGE_HOST}\n"
-        if self._world.storage == CEPH:
-            driver, images = f"{driver}CEPH_USER = libvirt\n", f"{images}DS_MAD = ceph"
+        if storage in (CEPH, LVM):
+            images += f"DS_MAD = {storage}"
         await self._must("one.datastore.update", IMAGE_DATASTORE, driver + images, 1)
         # A shared datastore is measured at once only if a host is monitored.
         await until(

@@ -16,8 +16,8 @@ from oned.node import Node, Observers, Settings
 from oned.raft.timing import Options
 from oned.raft.types import Member
 from oned.resources.catalogue import LATEST
-from proof.sim.cloud import ceph
-from proof.sim.cloud.declarations import CEPH, SHARED
+from proof.sim.cloud import ceph, lvm
+from proof.sim.cloud.declarations import CEPH, ON_SAN, SHARED
 from proof.sim.cloud.driver import SimDriver
 from proof.sim.cloud.files import Directory, DiskImage
 from proof.sim.cloud.hypervisor import DATASTORES, Hypervisor
@@ -72,7 +72,7 @@ class CloudWorld(World):
     Attributes:
         former_token: of its last leader before that.
         reinstalled: the hosts that have lost their journal.
-        storage: the TM_MAD of all its datastores.
+        storage: the kind of all its datastores.
     """
 
     machine_type = FrontEnd
@@ -97,6 +97,9 @@ class CloudWorld(World):
                 self.hosts[name].files.mount(f"{DATASTORES}/{oid}", export)
         if storage == CEPH:
             ceph.connect(host.files for host in self.hosts.values())
+        if storage in ON_SAN:
+            groups = (f"vg-one-{oid}" for oid in (IMAGE_DATASTORE, *SYSTEM_DATASTORES))
+            lvm.connect((host.files for host in self.hosts.values()), groups)
         self.hosts[STORAGE_HOST].files.put(UPLOAD, DiskImage("qcow2", size_mb=16))
 
     @override

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from proof.sim.cloud import ceph
+from proof.sim.cloud import volumes
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.facets.backups import joined
 from proof.sim.cloud.files import DiskImage
@@ -41,8 +41,9 @@ def at_rest(evidence: Evidence) -> Findings:
         if requests.calls[-1:] == ["restore"] and not requests.may_abort and vm.disks:
             disk, image = vm.disks[0], tables.images.get(newest(vm))
             path = f"{DATASTORES}/{vm.datastore}/{vm.oid}/disk.{disk['DISK_ID']}"
-            path = disk.get("RBD_NAME") or (disk["SOURCE"] if is_in_place(disk) else path)
-            found = evidence.hosts[vm.host].files.read(ceph.path_of(path), synced=True)
+            path = volumes.name_of(disk) or (disk["SOURCE"] if is_in_place(disk) else path)
+            files = evidence.hosts[vm.host].files
+            found = files.read(volumes.path_of(files, path), synced=True)
             chain = [] if image is None else _chain(evidence, image, int(disk["DISK_ID"]))
             if chain and not (
                 isinstance(found, DiskImage) and found.writes == joined(chain).writes

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from proof.sim.cloud import ceph
+from proof.sim.cloud import ceph, lvm, volumes
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.files import DiskImage, FileSystem
 from proof.sim.cloud.hypervisor import DATASTORES
@@ -82,16 +82,18 @@ def _directory(vm: Vm) -> str:
 
 
 def path_of(vm: Vm, disk: dict[str, str]) -> str:
-    if "RBD_NAME" in disk:
-        return disk["RBD_NAME"]
+    if name := volumes.name_of(disk):
+        return name
     return disk["SOURCE"] if is_in_place(disk) else f"{_directory(vm)}/disk.{disk['DISK_ID']}"
 
 
 def read(files: FileSystem, path: str) -> DiskImage | None:
-    """Read a file or an RBD image. For both, ``.snap/ID`` names a snapshot."""
+    """Read a file or a volume. For both, ``.snap/ID`` names a snapshot."""
     volume, _, snapshot = path.partition(".snap/")
-    if snapshot and isinstance(image := files.find(ceph.path_of(volume)), ceph.RbdImage):
+    if snapshot and volumes.is_logical(volume):
+        content = files.read(f"{lvm.ROOT}/{lvm.snapshot_name(volume, snapshot)}")
+    elif snapshot and isinstance(image := files.find(ceph.path_of(volume)), ceph.RbdImage):
         content = image.snapshots.get(snapshot)
     else:
-        content = files.read(ceph.path_of(path), synced=True)
+        content = files.read(volumes.path_of(files, path), synced=True)
     return content if isinstance(content, DiskImage) and content.complete else None

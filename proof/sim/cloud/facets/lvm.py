@@ -122,8 +122,6 @@ class _Devices:
         """Activate a volume. One that is active keeps its size."""
         if volume.pool:
             self._map(volume.pool)
-        if volume.external_origin:
-            self._map(volume.external_origin)
         if volume.kind == "pool":
             self._require_alone(volume)
         self._sizes.setdefault(volume, volume.size_mb)
@@ -136,10 +134,10 @@ class _Devices:
                 self._san.violations.append((lvm.ONE_POOL, seen))
 
     def _unmap(self, volume: Volume) -> None:
-        """Deactivate a volume. A pool or an external origin stays while a thin volume uses it."""
+        """Deactivate a volume. A pool stays while a thin volume uses it."""
         if self._is_open(volume):
             raise Failed(f"Logical volume {self._group}/{volume.name} in use.")
-        if not any(volume in (it.pool, it.external_origin) for it in self._sizes):
+        if not any(it.pool is volume for it in self._sizes):
             self._sizes.pop(volume, None)
             self._drop_nodes(volume)
 

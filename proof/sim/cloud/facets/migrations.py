@@ -116,7 +116,8 @@ class _Migrations:
                 host.observer.failed()
                 del domain.mirrors[device]
             else:
-                source = host.files.open(attribute(domain.device(device), "source", "file"))
+                path = attribute(domain.device(device), "source", "file")
+                source = host.files.open(path) if path else domain.disks[device]
                 mirror.file.content, mirror.is_in_sync = source.content, True
 
         def start() -> None:
