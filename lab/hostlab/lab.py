@@ -104,7 +104,7 @@ class Lab:
         """Give all hosts the same directory for a new datastore; returns its path here."""
         directory = self.shared / f"datastore-{datastore}"
         for host in self.hosts:
-            host.run("mkdir", "-p", f"/shared/{directory.name}")
+            host.run("mkdir", "-p", f"/shared/{directory.name}", DATASTORES)
             host.run("ln", "-sfT", f"/shared/{directory.name}", f"{DATASTORES}/{datastore}")
         return directory
 
