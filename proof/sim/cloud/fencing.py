@@ -133,6 +133,9 @@ def fence(trial: CloudTrial, index: int) -> None:
         world.run(QUIET_SECONDS)
         if judge.tables is before and all(it == host.name for it, _ in before.orders.values()):
             break
+    for group, holders in judge.tables.group_locks.items():
+        if host.name in holders and not host.is_up:
+            world.rules.broken("a fenced host holds no lock", group)
     vm = judge.tables.vms[0]
     is_excused = vm.has_failed or vm.state in ("POWEROFF", "SUSPENDED")
     is_explained = "Not enough" in vm.xml.findtext("USER_TEMPLATE/SCHED_MESSAGE", "")

@@ -68,7 +68,7 @@ class StandIn(File):
         if self.volume:
             self.volume.content = self.volume.synced = content
 
-    content = synced = property(_read, _write)  # type: ignore[assignment]
+    content = synced = property(_read, _write)
 
 
 @dataclass(slots=True, eq=False)

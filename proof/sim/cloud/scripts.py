@@ -73,6 +73,8 @@ async def _call(trial: CloudTrial, word: str) -> None:  # noqa: PLR0912  # one f
             await users.create(resize_mode="HOTPLUG")
         case "fill-host":
             await users.create(cpu=3, as_admin=True)
+        case "create-large":
+            await users.create(cpu=3, extra='SCHED_DS_REQUIREMENTS = "ID = 0"\n')
         case "create-pinned" | "create-with-pci":
             await users.create_pinned("PCI = [ CLASS = 0200 ]\n" if "pci" in word else "")
         case "add-group":

@@ -149,8 +149,8 @@ class Tables:
         for name, body in reference.rows("SELECT name, body FROM open_orders ORDER BY 1"):
             row = json.loads(str(body))
             self.orders[str(name)] = row["target"][1], row["order"]
-        self.group_locks: dict[str, list[object]] = {
-            str(name): json.loads(str(body))[1]
+        self.group_locks: dict[str, list[str]] = {
+            str(name): [host for host, _ in json.loads(str(body))[1]]
             for name, body in reference.rows("SELECT name, body FROM volume_group_locks")
         }
         self.steps = {

@@ -3,13 +3,13 @@
 from proof.sim.cloud.declarations import LVM, THICK, THIN, Case
 
 _CUT = ("source-cut-off",)
-_TWO_HOSTS = "fill-host fill-host"
-"""Two VMs that do not fit on one host."""
+_TWO_HOSTS = "create-large create-large"
+"""Two VMs that do not fit on one host, and have their volumes in one group."""
 
 CASES = {
     "two-hosts": Case("slow-lvm", _TWO_HOSTS, _CUT, (THICK,)),
     "two-hosts-cancelled": Case(
-        "slow-lvm", f"{_TWO_HOSTS} 0.3s recover-delete @release", _CUT, (THICK,)
+        "slow-lvm", f"{_TWO_HOSTS} 0.3s recover-delete @release", _CUT, (LVM,)
     ),
     "holder-before-restore": Case("", "former-holder create @prepare", (), (THICK,)),
 }
