@@ -264,6 +264,12 @@ SLOW = (
         workers_per_cpu=1,
     ),
     Part(
+        "lvm-guests",
+        _files("tests/cloud", "lvm_guests lvm_moving_in"),
+        needs=("network tools", "host lab", "full hosts"),
+        workers_per_cpu=0,
+    ),
+    Part(
         "lvm",
         (
             "tests/cloud/test_lvm.py",

@@ -19,6 +19,7 @@ from lab.cloudlab import servers
 from lab.cloudlab.cloud import Cloud
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
+from lab.hostlab.lab import Host
 from lab.results import ROOT
 from oned.cli.server.local_zone import LocalZone
 from oned.model.vm_states import State
@@ -60,7 +61,8 @@ class Administrator:
         script = re.sub(r"(.*) # until: (.*)", r"repeat '\2' \1", script)
         script = script.replace("-o oneadmin -g oneadmin ", "")
         script = script.replace(" /var/lib/one/.one/", f" {self.folder}/zone/")
-        prelude = PRELUDE.format(options=shlex.join(self.old.front_end.ssh()[1:-1]))
+        options = Host.ssh(self.old.front_end)[1:-1]  # A full host's own are only for one user.
+        prelude = PRELUDE.format(options=shlex.join(options))
         done = subprocess.run(
             ["bash", "-euo", "pipefail", "-c", prelude + script],
             cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL,
