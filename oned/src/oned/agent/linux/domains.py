@@ -18,6 +18,7 @@ from contextlib import suppress
 from glob import glob
 from typing import NamedTuple
 
+from oned.agent import patience
 from oned.agent.errors import Failed, Stalled, Unavailable
 from oned.agent.execution.mounts import Mounts
 from oned.agent.formats import mount_table
@@ -25,7 +26,7 @@ from oned.agent.linux import files, libvirt, volumes
 from oned.agent.protocol.path_rules import is_within
 
 LIST_SECONDS = 5.0
-"""A list of domains that takes longer is blocked. A report waits for it, and must not be late."""
+"""A list of domains that takes longer is blocked. This is half of TIMEOUTS/LIBVIRT."""
 
 
 class _Process(NamedTuple):
@@ -45,7 +46,7 @@ class Domains:
         if not (await self._hanging() or self._blocked):
             listing = asyncio.ensure_future(libvirt.domains(is_patient=True))
             listing.add_done_callback(self._forget)
-            await asyncio.wait([listing], timeout=LIST_SECONDS)
+            await asyncio.wait([listing], timeout=LIST_SECONDS * patience.FACTORS["libvirt"])
             if listing.done():
                 return listing.result()
             self._blocked.add(listing)
