@@ -99,7 +99,7 @@ spec:
                 type: string
                 description: 'Disabled: it gets no new VMs. Offline: it is not monitored either.'
           status:
-            description: Observed state of the object.
+            description: Observed state of the host.
             type: object
             properties:
               observedGeneration:
@@ -197,6 +197,29 @@ spec:
                     observedGeneration:
                       description: Generation of the spec that this describes.
                       type: integer
+              findings:
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+                description: What onehost check has found. The zone checks again after changes that concern
+                  the host.
+                items:
+                  description: Something that will not work on a host.
+                  required:
+                  - severity
+                  - text
+                  type: object
+                  properties:
+                    severity:
+                      description: With an ERROR, the host runs no VMs.
+                      enum:
+                      - ERROR
+                      - WARNING
+                      type: string
+                    text:
+                      description: What is wrong, and how to fix it.
+                      maxLength: 4000
+                      type: string
             default:
               observedGeneration: 0
         required:

@@ -25,6 +25,7 @@ PREPARATIONS = {
     "host lab": "-m lab.hostlab prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
     "full hosts": "-m lab.hostlab prepare-full",
+    "NFS server": "-m lab.hostlab prepare-nfs",
     "Ceph": "-m lab.hostlab prepare-ceph",
     "Open vSwitch": "-m lab.hostlab prepare-ovs",
     "UEFI guest": "-m lab.hostlab prepare-uefi",
@@ -277,6 +278,18 @@ SLOW = (
             "tests/cloud/test_storage_contract.py::*[real-fs_lvm",
         ),
         needs=("network tools", "host lab", "full hosts"),
+        workers_per_cpu=0,
+    ),
+    Part(
+        "host-check",
+        _files("tests/cloud", "host_check"),
+        needs=("network tools", "host lab", "Open vSwitch"),
+        workers_per_cpu=0,
+    ),
+    Part(
+        "full-host-check",
+        _files("tests/cloud", "full_host_check"),
+        needs=("network tools", "host lab", "full hosts", "NFS server"),
         workers_per_cpu=0,
     ),
     Part(

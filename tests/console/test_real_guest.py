@@ -89,3 +89,16 @@ def test_a_host_that_fails_says_why_and_is_fenced(zone, lab, visit):  # noqa: F8
     admin.confirm("Confirm fencing")
     admin.sees("Fenced")
     admin.go("zone", "1 host is out of service")
+
+
+def test_a_check_shows_a_finding_until_it_is_fixed(zone, lab, visit):  # noqa: F811
+    zone.heal()
+    cloud, host = Cloud(zone.client(), lab), lab.hosts[1]
+    admin = visit(*console_of(cloud.client))
+    admin.go(f"hosts/{cloud.host_id(host)}", "Virtual machines")
+    fix = "sudo ip link set dev eth1 mtu 1500"
+    for mtu, count in (("1400", 1), ("1500", 0)):
+        host.run("sudo", "ip", "link", "set", "dev", "eth1", "mtu", mtu)
+        admin.page.get_by_role("button", name="Check", exact=True).click()
+        expect(admin.page.get_by_text(fix, exact=True)).to_have_count(count, timeout=25_000)
+        admin.sees("Accepted")

@@ -78,9 +78,9 @@ MUTANTS = (
         (
             Edit(
                 "oned.resources.hosts.reports",
-                '    _put(host, "WARNING"',
+                "    findings.show(host",
                 '    _put(host, "USED_MEMORY", str(report["used_memory_kb"]))\n'
-                '    _put(host, "WARNING"',
+                "    findings.show(host",
             ),
         ),
         runs=CLOUD,

@@ -220,7 +220,7 @@ class SimSystem:
     async def check_storage(self, datastores: str) -> Storage:
         return Storage(await self.space(datastores), [], [])
 
-    async def describe(self, hypervisor: str) -> Report:
+    async def describe(self, hypervisor: str, *, is_first: bool) -> Report:  # noqa: ARG002
         return Report(
             total_cpu=100 * CORES,
             used_cpu=self.host.chance.randrange(100 * CORES),

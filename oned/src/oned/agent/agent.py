@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import TypeVar, cast
 
+from oned.agent import checking
 from oned.agent.actions import declared, guest_commands
 from oned.agent.backups import transfer
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
@@ -107,6 +108,8 @@ class Agent:
                 return {"outcome": "done", "details": found}
             if query["query"] == "backup":
                 return await transfer.describe(self._system, query)
+            if query["query"] == "check":
+                return await checking.check(self._mounts, query)
             if query["query"] == "stat":
                 return await images.stat(self._mounts, query["origin"])
             return await measure(self._mounts, query)

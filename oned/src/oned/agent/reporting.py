@@ -41,11 +41,11 @@ class Reporter:
     async def stream(
         self, hypervisor: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
-        watch = DomainWatch(self._system)
+        watch, is_first = DomainWatch(self._system), True
         while True:
             await self._leader.check()
             due = clock() + interval_seconds
-            host = await self._describe(hypervisor)
+            host, is_first = await self._describe(hypervisor, is_first=is_first), False
             await watch.may_have_changed()
             last = await self._complete(host)
             host.pop("usage", None)
@@ -61,8 +61,8 @@ class Reporter:
                 if last["problems"] or last["warnings"] != host["warnings"]:
                     due = min(due, clock() + _RECHECK_SECONDS)
 
-    async def _describe(self, hypervisor: str) -> Report:
-        report = await self._system.describe(hypervisor)
+    async def _describe(self, hypervisor: str, *, is_first: bool) -> Report:
+        report = await self._system.describe(hypervisor, is_first=is_first)
         try:
             report["space"], problems, warnings = await self._mounts.read(
                 self._system.check_storage, self._datastores, SPACE_SECONDS

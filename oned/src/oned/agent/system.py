@@ -163,5 +163,8 @@ class System(Protocol):
 
     async def check_storage(self, datastores: str) -> Storage: ...
 
-    async def describe(self, hypervisor: str) -> Report:
-        """A new report. The agent fills in its ``space``, ``domains`` and ``directories``."""
+    async def describe(self, hypervisor: str, *, is_first: bool) -> Report:
+        """A new report. The agent fills in its ``space``, ``domains`` and ``directories``.
+
+        The first of a stream repeats the costly checks that have passed before.
+        """

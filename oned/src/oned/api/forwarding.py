@@ -38,7 +38,13 @@ TIMEOUT_SECONDS = 10.0
 """Timeout of a whole forwarded call, as in OpenNebula."""
 
 SLOW_METHODS = frozenset(
-    {"one.image.allocate", "one.image.clone", "one.zone.activate", "one.zone.promote"}
+    {
+        "one.host.check",
+        "one.image.allocate",
+        "one.image.clone",
+        "one.zone.activate",
+        "one.zone.promote",
+    }
 )
 SLOW_TIMEOUT_SECONDS = 90.0
 """These methods wait for a host: the leader's own timeout must end first, and give the reason."""

@@ -5,9 +5,19 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 from functools import partial
+from typing import cast
 
 from oned.agent.protocol import Query, Result, Token
-from oned.controller import activator, firewalls, markets, network_updater, planner, retention
+from oned.constants import LEVEL
+from oned.controller import (
+    activator,
+    checker,
+    firewalls,
+    markets,
+    network_updater,
+    planner,
+    retention,
+)
 from oned.controller.backups import BackupQueue
 from oned.controller.data_migrations import DataMigrator
 from oned.controller.drivers.interface import Driver
@@ -33,6 +43,7 @@ from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
 from oned.resources.backups.job_runs import schedules as job_schedules
+from oned.resources.checks.methods import CHECK_HOST, Request
 from oned.resources.datastores import Datastore
 from oned.resources.hooks.queue import QUEUE
 from oned.resources.hosts import fences
@@ -72,6 +83,7 @@ FOLLOWED = frozenset(
         QUEUE.name,
         *network_updater.TABLES,
         *firewalls.TABLES,
+        *checker.TABLES,
     }
 )
 """The tables whose changes ``Controller.changed`` must get."""
@@ -80,7 +92,9 @@ FOLLOWED = frozenset(
 class _Leadership:
     """The loops of one term."""
 
-    def __init__(self, changes: Changes, links: Links, tasks: Tasks, execute: Execute) -> None:
+    def __init__(
+        self, changes: Changes, links: Links, tasks: Tasks, execute: Execute, *, checks_hosts: bool
+    ) -> None:
         self._database = changes.services.database
         self._tasks = tasks
         self._offers = Offers()
@@ -89,6 +103,9 @@ class _Leadership:
         self._planner = planner.Planner(changes, self._offers, tasks)
         self.host_fencer = HostFencer(changes, self._offers, tasks)
         self._monitor = Monitor(changes, links, tasks, self.host_fencer)
+        self.checker = checker.Checker(
+            changes, links, tasks, self._monitor, is_automatic=checks_hosts
+        )
         self._data_migrator = DataMigrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._retain = partial(retention.run, changes)
@@ -133,6 +150,7 @@ class _Leadership:
         self._tasks.start("VMs of backup jobs", self._backups.move_vms)
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
+        self.checker.load()
         self._commands.load()
         self._locks.load()
         self._hooks.load()
@@ -142,6 +160,8 @@ class _Leadership:
 
     def changed(self, change: RowChange) -> None:  # noqa: C901, PLR0912  # one for each table
         after = change.after or {}
+        if change.table in checker.TABLES:
+            self.checker.row_changed(change)
         if change.table == _VMS:
             self._networks.vm_changed(int(change.key or 0))
             self._backups.zone_changed()
@@ -183,7 +203,7 @@ class _Leadership:
         elif change.table == _IMAGES:
             if (row := change.before or after) and not (change.before and after):
                 self._monitor.measure_again(Image.parse(str(row["body"])).datastore_id)
-        else:
+        elif change.table in (orders.TABLE, _HOSTS, _DATASTORES):
             self._follow(change.table, change.key, str(after.get("body", "")))
 
     def role_changed(self) -> None:
@@ -203,6 +223,7 @@ class _Leadership:
             oid, host = int(key or 0), Host.parse(body) if body else None
             self._monitor.follow_host(oid, host)
             self.host_fencer.follow_host(oid, host)
+            self.checker.follow_host(oid, host)
             self._offers.put_host(oid, host)
         else:
             oid, datastore = int(key or 0), Datastore.parse(body) if body else None
@@ -212,7 +233,10 @@ class _Leadership:
 
 
 class Controller:
-    """Runs the loops while this server leads. Call ``leading``, ``following`` and ``changed``."""
+    """Runs the loops while this server leads. Call ``leading``, ``following`` and ``changed``.
+
+    Without ``checks_hosts``, a host is checked only on request.
+    """
 
     def __init__(
         self,
@@ -223,7 +247,9 @@ class Controller:
         probe: activator.Probe = activator.no_probe,
         *,
         endpoint: str = "",
+        checks_hosts: bool = False,
     ) -> None:
+        self._checks_hosts = checks_hosts
         self._shell, self._probe, self._endpoint = shell, probe, endpoint
         self._changes = changes
         self._services = changes.services
@@ -260,6 +286,8 @@ class Controller:
                     self._leadership.changed(change)
                 elif change.key == membership.NAME:
                     self._leadership.role_changed()
+                elif change.key == LEVEL:
+                    self._leadership.checker.level_changed()
         elif self._term is not None:
             # The zone's level may have been raised, or the zone activated.
             self._tasks.start("begin", self._begin)
@@ -298,7 +326,9 @@ class Controller:
         if self._endpoint and zone_history.was_rebuilt(token["history"]):
             token["endpoint"] = self._endpoint
         links = Links(self._drivers, token, self._tasks)
-        self._leadership = _Leadership(self._changes, links, self._tasks, self._execute)
+        self._leadership = _Leadership(
+            self._changes, links, self._tasks, self._execute, checks_hosts=self._checks_hosts
+        )
         self._tasks.start("load", self._leadership.load)
 
     def _end(self) -> None:
@@ -321,4 +351,6 @@ class Controller:
             return await activator.survey(self._shell, query, self._probe)
         if self._leadership is None:
             raise NotLeader("this server does not lead")
+        if query["query"] == CHECK_HOST:
+            return await self._leadership.checker.answer(cast("Request", query))
         return await self._leadership.links.ask(target, query, uid)

@@ -66,6 +66,7 @@ class Links:
         self._pauses: dict[Target, float] = {}
         self._failures: dict[Target, type[Unreachable]] = {}
         self._queries = Slots(per_user=QUERIES_PER_USER)
+        self.is_closed = False
 
     @asynccontextmanager
     async def to(self, target: Target) -> AsyncIterator[Connection]:
@@ -119,7 +120,17 @@ class Links:
         """How the last attempt to connect failed; None if it succeeded."""
         return self._failures.get(target)
 
+    async def try_login(self, target: Target) -> None:
+        """Open and close a further connection, or raise ``Unreachable``."""
+        (await self._drivers[target.driver].connect(target.host, self._token)).close()
+
+    def disconnect(self, target: Target) -> None:
+        """Close the connection to a host, if there is one. Its users connect again."""
+        if (link := self._links.get(target)) and link.connection:
+            self._drop(target, link)
+
     def close(self) -> None:
+        self.is_closed = True
         for target, link in list(self._links.items()):
             self._drop(target, link)
 

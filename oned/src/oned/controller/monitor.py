@@ -65,6 +65,7 @@ class Monitor:
         """Hosts none of whose VMs is shown as halted, so that their bodies need no search."""
         self._settling: set[int] = set()
         """VMs whose last order may be newer than their host's report."""
+        self._refreshing: dict[int, asyncio.Event] = {}
 
     def follow_host(self, oid: int, host: Host | None) -> None:
         """Handle a changed or deleted host. A host in INIT is asked for a report immediately."""
@@ -80,6 +81,21 @@ class Monitor:
         if host and host.state != OFFLINE:
             self._watched[oid], self._ids[host.name] = (host.name, host.vm_mad), oid
             self._tasks.start(("host", oid), partial(self._watch, host))
+        else:
+            self._end_refresh(oid)
+
+    async def refresh(self, oid: int, *, reconnects: bool) -> None:
+        """Wait until a new report of a host is stored, or the reason why there is none."""
+        host = self._changes.read(lambda call: Host.load(call.reader, oid))
+        if host and oid in self._watched:
+            if reconnects and host.target:
+                self._links.disconnect(host.target)
+            self._tasks.start(("host", oid), partial(self._watch, host))
+            await self._refreshing.setdefault(oid, asyncio.Event()).wait()
+
+    def _end_refresh(self, oid: int) -> None:
+        if waiting := self._refreshing.pop(oid, None):
+            waiting.set()
 
     def follow_datastore(self, oid: int, datastore: Datastore | None) -> None:
         """Handle a changed or deleted datastore.
@@ -149,6 +165,7 @@ class Monitor:
                     await self._changes.decide(inventory.record, host.oid, found)
                 await self._zombies.follow(host.oid, target, report)
                 await self._changes.decide(reports.record, host.oid, report)
+                self._end_refresh(host.oid)
                 if addresses := report.get("addresses"):
                     await self._changes.decide(records.record_addresses, host.oid, addresses)
                 await self._compare(host.oid, 0)
@@ -168,6 +185,7 @@ class Monitor:
     async def _lose(self, oid: int, reason: str, after_seconds: float) -> None:
         await asyncio.sleep(after_seconds)
         await self._changes.decide(reports.record_error, oid, reason)
+        self._end_refresh(oid)
         for vm_id in self._changes.read(monitoring.suspects, oid, None):
             await self._changes.decide(monitoring.compare, vm_id, oid, None)
 

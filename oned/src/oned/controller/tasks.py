@@ -40,6 +40,11 @@ class Tasks:
         self._unfinished.add(task)
         task.add_done_callback(lambda _: self._forget(key, task))
 
+    async def wait_for(self, work: Callable[[], Awaitable[None]]) -> None:
+        """Run ``work`` as a task, and return when it has ended or was cancelled."""
+        self.start(key := (work.__name__, object()), work)
+        await asyncio.wait([self._current[key]])
+
     def cancel(self, key: Hashable) -> None:
         if task := self._current.pop(key, None):
             task.cancel()

@@ -23,6 +23,7 @@ vrouters    the methods of virtual routers
 hooks       commands that run after a call or a change of state
 usage       monitoring, accounting and showback
 reactions   what follows across resources when a host answers, fails or changes its cluster
+checks      what a host lacks for the networks, datastores and other hosts of its cluster
 zone        the zone's servers and database, and its activation after an import or restore
 compat      data migrations from the formats of lower zone levels
 """

@@ -260,6 +260,7 @@ def _build_controller(
         ssh.run_script,
         original_probe.ask,
         endpoint=environment.server_endpoint,
+        checks_hosts=True,
     )
     controller.Metrics(
         metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values

@@ -12,7 +12,7 @@ import yaml
 from pydantic import BaseModel
 
 from onezone_operator import naming
-from onezone_operator.models.fixture import AnyFixture, FixtureStatus
+from onezone_operator.models.fixture import AnyFixture
 from onezone_operator.models.fixture_kinds import FIXTURES
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.models.onezonebackup import (
@@ -182,7 +182,7 @@ def _define_fixture(model: type[AnyFixture]) -> Definition:
         short_name="",
         about=model,
         spec=cast("type[BaseModel]", model.model_fields["spec"].annotation),
-        status=FixtureStatus,
+        status=cast("type[BaseModel]", model.model_fields["status"].annotation),
         columns=(
             ("Zone", "string", ".spec.zoneRef.name", 0),
             ("ID", "integer", ".status.id", 0),

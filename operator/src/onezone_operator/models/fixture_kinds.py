@@ -12,11 +12,14 @@ from onezone_operator.models.fixture import (
     Attributes,
     Fixture,
     FixtureSpec,
+    FixtureStatus,
     OwnedSpec,
     Reference,
     References,
     immutable,
 )
+
+FINDINGS_MAX, FINDING_MAX = 256, 4000
 
 _Address = Annotated[str, Field(min_length=1, max_length=45)]
 _Limit = Annotated[int, Field(ge=-2)] | None
@@ -40,8 +43,29 @@ class HostSpec(FixtureSpec):
     """Disabled: it gets no new VMs. Offline: it is not monitored either."""
 
 
+class Finding(Model):
+    """Something that will not work on a host."""
+
+    severity: Literal["ERROR", "WARNING"]
+    """With an ERROR, the host runs no VMs."""
+
+    text: Annotated[str, Field(max_length=FINDING_MAX)]
+    """What is wrong, and how to fix it."""
+
+
+class HostStatus(FixtureStatus):
+    """Observed state of the host."""
+
+    findings: (
+        Annotated[list[Finding], Field(max_length=FINDINGS_MAX, json_schema_extra=ATOMIC)] | None
+    ) = None
+    """What onehost check has found. The zone checks again after changes that concern the host."""
+
+
 class OneHost(Fixture[HostSpec]):
     """A hypervisor of a zone."""
+
+    status: HostStatus = Field(default_factory=HostStatus)
 
 
 class MemberSpec(OwnedSpec):

@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from oned.agent.errors import AgentError, Failed
+from oned.agent.errors import Failed
 from oned.agent.facets.bridges import Bridges, Interface
 from oned.agent.linux import programs
 from oned.agent.protocol.links import CLOSED_VLAN, Tags, Uplink
@@ -31,12 +31,18 @@ def exists(name: str) -> bool:
     return (_INTERFACES / name).exists()
 
 
-async def can_create() -> bool:
+async def require_links() -> None:
+    await _link(None, "show", "dev", "lo")
+
+
+async def require_switch() -> None:
     try:
-        await _link(None, "show", "dev", "lo")
-    except AgentError:
-        return False
-    return True
+        await vsctl(None, "list-br")
+    except Failed as error:
+        if "database connection failed" not in str(error):
+            raise
+        start = "sudo systemctl start openvswitch-switch"
+        raise Failed(f"Open vSwitch does not run. Run on the host: {start}") from error
 
 
 class _Bridges:

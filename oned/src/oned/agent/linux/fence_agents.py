@@ -3,38 +3,76 @@
 from __future__ import annotations
 
 import re
+import shlex
 
 from oned.agent.errors import Failed
 from oned.agent.facets.fence_agents import FenceAgents
 from oned.agent.linux import programs
+from oned.agent.protocol.checks import FenceDevice
 from oned.agent.system import Lock
 
 _LOG_TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+ ")
+_STATUS_SECONDS = 30
+_IS_OFF = 2
+"""The exit status with which an agent answers that the power is off."""
 
 
 class _FenceAgents:
     async def power_off(
         self, agent: str, options: dict[str, str], seconds: int, lock: Lock
     ) -> None:
-        try:
-            path = programs.find(agent)
-        except Failed:
-            command = programs.install_command("fence-agents ipmitool", "fence-agents-all")
-            raise Failed(f"{agent} is not installed. Run on each host: {command}") from None
-        # Agents strip one pair of quotes, which keeps a value's own quotes and blanks.
-        lines = [f'{name}="{value}"\n' for name, value in options.items() if value]
-        try:
-            await programs.run(
-                *("timeout", "--signal=KILL", str(seconds), "env", "PYTHONWARNINGS=ignore", path),
-                text="".join(lines) + "action=off\n",
-                lock=lock,
-                outlives_agent=True,
-            )
-        except programs.ProgramFailed as error:
-            message = _LOG_TIME.sub("", str(error)) if error.status > 0 else "It did not finish"
-            for secret in filter(None, map(options.get, ("password", "ip"))):
-                message = message.replace(secret, "***")
-            raise Failed(f"{agent}: {message}") from None
+        await _run(agent, options, "off", seconds, lock)
+
+
+async def is_powered_on(device: FenceDevice) -> bool:
+    try:
+        await _run(device["agent"], device["options"], "status", _STATUS_SECONDS, None)
+    except programs.ProgramFailed as error:
+        if error.status == _IS_OFF:
+            return False
+        raise
+    return True
+
+
+def find(agent: str) -> str:
+    if not re.fullmatch(r"fence_\w+", agent):
+        raise Failed("FENCE_AGENT is not the name of a fence agent")
+    try:
+        return programs.find(agent)
+    except Failed:
+        command = programs.install_command("fence-agents ipmitool", "fence-agents-all")
+        raise Failed(f"{agent} is not installed. Run on each host: {command}") from None
+
+
+async def _run(
+    agent: str, options: dict[str, str], action: str, seconds: int, lock: Lock | None
+) -> None:
+    """With a lock, the program outlives the agent."""
+    # Agents strip one pair of quotes, which keeps a value's own quotes and blanks.
+    lines = [f'{name}="{value}"\n' for name, value in options.items() if value]
+    try:
+        await programs.run(
+            *("timeout", "--signal=KILL", str(seconds), "env", "PYTHONWARNINGS=ignore"),
+            find(agent),
+            text=f"{''.join(lines)}action={action}\n",
+            lock=lock,
+            outlives_agent=lock is not None,
+        )
+    except programs.ProgramFailed as error:
+        message = censored(str(error), options) if error.status > 0 else "It did not finish"
+        raise programs.ProgramFailed(f"{agent}: {message}", error.status) from None
+
+
+def censored(message: str, options: dict[str, str]) -> str:
+    """Remove the secrets from an error, whose blanks are collapsed and whose start may be cut."""
+    for secret in filter(None, map(options.get, ("password", "ip"))):
+        words = " ".join(secret.split())
+        if len(message) >= programs.MESSAGE_CHARACTERS:
+            ends = (words[at:] for at in range(len(words)) if message.startswith(words[at:]))
+            message = message.removeprefix(next(ends, ""))
+        for form in filter(None, (shlex.quote(words), repr(words), words)):
+            message = message.replace(form, "***")
+    return _LOG_TIME.sub("", message)
 
 
 def facet() -> FenceAgents:

@@ -38,8 +38,7 @@ class _Nftables:
         if not ruleset["ports"]:
             await _nft(nftables.REMOVE, lock)
             return
-        for name in ("bridge-nf-call-iptables", "bridge-nf-call-ip6tables"):
-            _require_setting(name)
+        _require_settings()
         script = nftables.render(ruleset, zones)
         digest = hashlib.sha256(script.encode()).hexdigest()
         with suppress(Failed):  # There are no tables yet.
@@ -56,6 +55,16 @@ class _Nftables:
         return bridges.exists(name)
 
 
+async def require() -> None:
+    await _nft("list tables\n", None)
+    _require_settings()
+
+
+def _require_settings() -> None:
+    for name in ("bridge-nf-call-iptables", "bridge-nf-call-ip6tables"):
+        _require_setting(name)
+
+
 def _require_setting(name: str) -> None:
     with suppress(FileNotFoundError), open(f"/proc/sys/net/bridge/{name}") as setting:
         if setting.read().strip() == "1":
@@ -66,7 +75,7 @@ def _require_setting(name: str) -> None:
     )
 
 
-async def _nft(script: str, lock: Lock) -> str:
+async def _nft(script: str, lock: Lock | None) -> str:
     command = "sudo", "-n", programs.find("nft"), "-f", "-"
     try:
         return await programs.run(*command, text=script, lock=lock, seconds=_SECONDS)

@@ -1,4 +1,4 @@
-"""What a host is, and what it lacks to run VMs."""
+"""The facts of a report: what a host is, and what ``findings.readiness`` judges."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from contextlib import suppress
 from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.findings import readiness
 from oned.agent.formats import mount_table
 from oned.agent.linux import (
     bridges,
@@ -25,9 +26,6 @@ from oned.agent.protocol import Report, Space
 from oned.agent.protocol.inventory import DEVICES_MAX
 from oned.agent.system import Storage
 
-_FULL_MB = 64
-_LOW_MB = 1024
-
 
 class Probes:
     """Remembers the costly checks once they pass, and the CPU times of the last report."""
@@ -35,11 +33,12 @@ class Probes:
     def __init__(self, meter: Meter) -> None:
         self._domain_types: set[str] = set()
         self._machine_types: dict[str, str] = {}
-        self._can_create_bridges = False
         self._ticks = (0, 0)
         self._meter = meter
 
-    async def describe(self, hypervisor: str) -> Report:
+    async def describe(self, hypervisor: str, *, is_first: bool) -> Report:
+        if is_first:
+            self._domain_types = set()
         memory, cpu, machine = _fields("/proc/meminfo"), _fields("/proc/cpuinfo"), os.uname()
         total_kb, free_kb = (int(memory[key].split()[0]) for key in ("MemTotal", "MemAvailable"))
         total_cpu = 100 * (os.cpu_count() or 1)
@@ -65,11 +64,10 @@ class Probes:
             usage=await self._meter.read(),
         )
         try:
-            await self._check_emulator(report, hypervisor)
+            await self._check_emulator(report, hypervisor, cpu.get("flags", ""))
         except Unavailable as error:
             report["problems"].append(str(error))
         _check_programs(report)
-        await self._check_bridges(report)
         await _identify(report)
         await _add_inventory(report)
         return report
@@ -83,34 +81,20 @@ class Probes:
         elapsed = total - last_total
         return (elapsed - max(idle - last_idle, 0)) / elapsed if elapsed > 0 else 0
 
-    async def _check_emulator(self, report: Report, hypervisor: str) -> None:
+    async def _check_emulator(self, report: Report, hypervisor: str, flags: str) -> None:
         if hypervisor not in self._domain_types:
             self._domain_types = await libvirt.domain_types()
-        if not self._domain_types:
-            install = programs.install_command("qemu-system", "qemu-kvm")
-            report["problems"].append(f"libvirt finds no QEMU. Run on the host: {install}")
-        elif hypervisor not in self._domain_types:
-            module = (
-                "kvm_amd" if "svm" in _fields("/proc/cpuinfo").get("flags", "") else "kvm_intel"
-            )
-            report["problems"].append(
-                "KVM is not available. Enable virtualization in the firmware and run on the host:"
-                f" sudo modprobe {module}. Or delete the host and register it for emulation:"
-                " onehost create NAME -i qemu -v qemu"
-            )
+        found = readiness.Virtualization(
+            domain_types=self._domain_types,
+            cpu_flags=flags.split(),
+            is_kvm_closed=_is_closed("/dev/kvm"),
+            install_qemu=programs.install_command("qemu-system", "qemu-kvm"),
+        )
+        if problems := readiness.virtualization(hypervisor, found):
+            report["problems"] += problems
         else:
             self._machine_types = self._machine_types or await machine_types.attributes(hypervisor)
             report["attributes"].update(self._machine_types)
-
-    async def _check_bridges(self, report: Report) -> None:
-        if self._can_create_bridges or bridges.existing():
-            return
-        self._can_create_bridges = await bridges.can_create()
-        if not self._can_create_bridges:
-            report["warnings"].append(
-                "There is no bridge and oneadmin may not create one, so VMs cannot have a NIC."
-                f" Run on the host: {bridges.ALLOW_SUDO}"
-            )
 
 
 async def check_storage(datastores: str) -> Storage:
@@ -134,19 +118,17 @@ def _check_programs(report: Report) -> None:
 
 def _check_datastores(directory: str, storage: Storage) -> None:
     if not os.access(files.nearest_existing(directory), os.W_OK | os.X_OK):
-        storage.problems.append(
-            f"oneadmin cannot write to {directory}."
-            f" Run on the host: sudo install -d -o oneadmin -g oneadmin {directory}"
-        )
-    # The text has the threshold and not the free space: each new text is a write to the zone's log.
-    for threshold, findings in ((_FULL_MB, storage.problems), (_LOW_MB, storage.warnings)):
-        if storage.space["free_mb"] < threshold:
-            findings.append(
-                f"{directory} has less than {threshold} MB free."
-                f" To see what uses the space, run on the host: du -xh -d2 {directory}"
-            )
-            break
+        storage.problems.append(readiness.unwritable(directory))
+    free_mb = storage.space["free_mb"]
+    if full := readiness.space(directory, free_mb, readiness.FULL_MB):
+        storage.problems.extend(full)
+    else:
+        storage.warnings.extend(readiness.space(directory, free_mb, readiness.LOW_MB))
     storage.warnings.extend(mount_table.warnings(volumes.read_mount_table(), _places(directory)))
+
+
+def _is_closed(device: str) -> bool:
+    return os.path.exists(device) and not os.access(device, os.R_OK | os.W_OK)
 
 
 def _places(datastores: str) -> list[str]:

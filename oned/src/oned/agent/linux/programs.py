@@ -14,7 +14,7 @@ from typing import IO, NamedTuple
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.system import Lock
 
-_MESSAGE_CHARACTERS = 1000
+MESSAGE_CHARACTERS = 1000
 _PACKAGES = {
     # program: its package in Debian, and in RHEL
     "virsh": ("libvirt-daemon-system", "libvirt"),
@@ -25,6 +25,8 @@ _PACKAGES = {
     "ip": ("iproute2", "iproute"),
     "ovs-vsctl": ("openvswitch-switch", "openvswitch"),
     "ovs-ofctl": ("openvswitch-switch", "openvswitch"),
+    "rbd": ("ceph-common", "ceph-common"),
+    "thin_check": ("thin-provisioning-tools", "device-mapper-persistent-data"),
     "nft": ("nftables", "nftables"),
     "setpriv": ("util-linux", "util-linux"),
     "prlimit": ("util-linux", "util-linux"),
@@ -127,7 +129,7 @@ async def run(
                 os.killpg(process.pid, signal.SIGKILL)
         output, errors = await ending
     if status := process.returncode:
-        message = " ".join(errors.decode(errors="replace").split())[-_MESSAGE_CHARACTERS:]
+        message = " ".join(errors.decode(errors="replace").split())[-MESSAGE_CHARACTERS:]
         raise ProgramFailed(message or f"{program} ended with status {status}", status)
     return (output or b"").decode(errors="replace")
 

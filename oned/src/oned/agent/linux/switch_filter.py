@@ -102,17 +102,23 @@ class _Flows:
 
     async def _ofctl(self, lock: Lock, verb: str, *arguments: str, text: str = "") -> str:
         options = "--no-names", f"--timeout={_SECONDS - 5}", "--protocols=OpenFlow13,OpenFlow14"
-        command = programs.find("ovs-ofctl"), *options, verb, self._bridge, *arguments
-        try:
-            return await programs.run(
-                "sudo", "-n", *command, text=text, lock=lock, seconds=_SECONDS
-            )
-        except programs.ProgramFailed as error:
-            advice = f". To allow it, run on the host: {ALLOW_SUDO}" if "sudo" in str(error) else ""
-            raise Failed(f"sudo ovs-ofctl {verb} failed: {error}{advice}") from error
+        return await _sudo(lock, verb, *options, verb, self._bridge, *arguments, text=text)
 
     def has_tap(self, name: str) -> bool:
         return bridges.exists(name)
+
+
+async def require() -> None:
+    await _sudo(None, "--version", "--version")
+
+
+async def _sudo(lock: Lock | None, verb: str, *arguments: str, text: str = "") -> str:
+    command = "sudo", "-n", programs.find("ovs-ofctl"), *arguments
+    try:
+        return await programs.run(*command, text=text, lock=lock, seconds=_SECONDS)
+    except programs.ProgramFailed as error:
+        advice = f". To allow it, run on the host: {ALLOW_SUDO}" if "sudo" in str(error) else ""
+        raise Failed(f"sudo ovs-ofctl {verb} failed: {error}{advice}") from error
 
 
 async def _is_switch(name: str) -> bool:

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 
-from oned.agent.errors import AgentError, Failed
+from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.tuning import TUNING
+from oned.agent.findings import networks
 from oned.agent.network import firewall
 from oned.agent.network.backend import Backend, Bridged, Switched
 from oned.agent.network.bridge import LinuxBridge
+from oned.agent.network.diagnosis import Survey
 from oned.agent.protocol import Machine, Nic
+from oned.agent.protocol.checks import NetworkNeed
 from oned.agent.protocol.links import Uplink
+from oned.agent.system import System
 
 BACKENDS = {
     "dummy": Backend(),
@@ -62,6 +67,21 @@ async def restore_limits(attempt: Attempt, machine: Machine) -> None:
         await limit(attempt, machine, machine.get("nics", ()))
     except Failed as error:
         await attempt.say(f"{machine['domain']} keeps its former bandwidth limits: {error}")
+
+
+async def diagnose(system: System, needs: Iterable[NetworkNeed]) -> list[str]:
+    """Check the host for networks. Those with the same fault share one finding."""
+    survey = Survey(system)
+    affected: dict[str, dict[int, None]] = {}
+    for need in needs:
+        try:
+            faults = await BACKENDS[need["backend"]].diagnose(survey, need)
+        except (Failed, Unavailable) as error:
+            faults = [str(error)]
+        for fault in faults:
+            affected.setdefault(fault, {})[need["id"]] = None
+        await asyncio.sleep(0)  # Most facts are read without a pause, and pings need an answer.
+    return [f"{networks.named(list(ids))}: {fault}" for fault, ids in affected.items()]
 
 
 def _backend(nic: Nic) -> Backend:

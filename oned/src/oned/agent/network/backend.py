@@ -9,10 +9,13 @@ from oned.agent import files
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.bridges import BRIDGES
+from oned.agent.findings import networks
 from oned.agent.network import firewall, uplinks
 from oned.agent.network.bridge import LinuxBridge, OpenVSwitch
+from oned.agent.network.diagnosis import Survey
 from oned.agent.network.segment import Segment, directory
 from oned.agent.protocol import Nic
+from oned.agent.protocol.checks import NetworkNeed
 from oned.agent.protocol.links import Uplink
 
 
@@ -30,6 +33,10 @@ class Backend:
 
     async def clean(self, attempt: Attempt, nic: Nic) -> None:
         """Remove what only this NIC needed. Its tap is gone."""
+
+    async def diagnose(self, survey: Survey, need: NetworkNeed) -> list[str]:
+        """Return why this host cannot connect a network's NICs. Change nothing."""
+        return list(networks.existing_bridge(need, await survey.interfaces(need)))
 
 
 class Bridged(Backend):
@@ -57,6 +64,18 @@ class Bridged(Backend):
                     await segment.leave(nic["tap"])
             except Failed as error:  # A leftover bridge must not keep a VM from stopping.
                 await attempt.say(f"{nic['bridge']} was not cleaned up: {error}")
+
+    async def diagnose(self, survey: Survey, need: NetworkNeed) -> list[str]:
+        is_switch = self._kind.IS_SWITCH
+        if is_switch and (findings := await survey.tools(["ovs-vsctl"])):
+            return findings
+        found = await survey.interfaces(need, is_switch=is_switch)
+        tools = ["ip"] * networks.changes_links(need, found, is_switch=is_switch)
+        tools += [self._kind.FILTER] * need["is_filtered"]
+        return [
+            *networks.managed_bridge(need, found, is_switch=is_switch),
+            *await survey.tools(tools),
+        ]
 
     @asynccontextmanager
     async def _segment(self, attempt: Attempt, nic: Nic) -> AsyncIterator[Segment]:

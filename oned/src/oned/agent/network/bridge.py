@@ -14,6 +14,10 @@ from oned.agent.system import Lock
 class LinuxBridge:
     """Each method inspects first. Programs inherit ``lock``."""
 
+    IS_SWITCH = False
+    FILTER = "nft"
+    """The program that applies security groups."""
+
     def __init__(self, attempt: Attempt, name: str, lock: Lock) -> None:
         self.attempt, self.name, self.lock = attempt, name, lock
         self.host = attempt.system.facet(BRIDGES)
@@ -61,6 +65,9 @@ class LinuxBridge:
 
 class OpenVSwitch(LinuxBridge):
     """Its database outlasts a reboot, so a port may have no interface."""
+
+    IS_SWITCH = True
+    FILTER = "ovs-ofctl"
 
     async def create(self, options: Sequence[str], /) -> None:
         if (found := await self.host.inspect(self.name)) and found.kind == "bridge":

@@ -5,9 +5,7 @@ from __future__ import annotations
 from oned.agent.errors import Failed
 from oned.agent.network.bridge import LinuxBridge
 from oned.agent.protocol import Nic
-from oned.agent.protocol.links import ETHERNET_MTU, Link, Uplink
-
-_VXLAN_HEADERS = 50
+from oned.agent.protocol.links import ETHERNET_MTU, VXLAN_HEADERS, Link, Uplink
 
 
 def plain(nic: Nic) -> Link:
@@ -27,7 +25,7 @@ async def usable_mtu(bridge: LinuxBridge, uplink: Uplink | None, wanted: int) ->
     """Clients send Ethernet's MTU without being asked, so only a larger one has to fit."""
     if uplink is None or not (phydev := await bridge.host.inspect(uplink["phydev"])):
         return wanted
-    overhead = _VXLAN_HEADERS if uplink["kind"] == "vxlan" else 0
+    overhead = VXLAN_HEADERS if uplink["kind"] == "vxlan" else 0
     if wanted > max(phydev.mtu - overhead, ETHERNET_MTU):
         raise Failed(
             f"MTU {wanted} needs an MTU of {wanted + overhead} on PHYDEV {uplink['phydev']},"

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
+from oned.agent.protocol.checks import Check
 from oned.agent.protocol.footprints import Footprints
 from oned.agent.protocol.group_locks import Inquiry
 from oned.agent.protocol.inventory import Inventory
@@ -362,7 +363,7 @@ class CommandStatus(TypedDict):
     pid: int
 
 
-Query = Union[Stat, Measure, CommandStatus, Describe, Enforce, Inquiry, Footprints]
+Query = Union[Stat, Measure, CommandStatus, Describe, Enforce, Inquiry, Footprints, Check]
 """Safe to repeat, and in no journal. Only ``Enforce`` and ``Inquiry`` change anything."""
 
 

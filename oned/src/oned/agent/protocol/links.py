@@ -7,6 +7,7 @@ from typing import Literal, TypedDict
 ETHERNET_MTU = 1500
 CLOSED_VLAN = 4095
 """The only VLAN of a filtered tap on Open vSwitch. 802.1Q reserves it, so no network has it."""
+VXLAN_HEADERS = 50
 
 
 class Uplink(TypedDict):

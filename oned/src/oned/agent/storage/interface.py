@@ -15,6 +15,7 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import Mounts
 from oned.agent.facets.backups import DiskFile
 from oned.agent.protocol import Disk, Location, Machine, Measure, Result, Work
+from oned.agent.protocol.checks import Stamp
 from oned.agent.storage.content import Content
 from oned.agent.storage.guest import Guest
 
@@ -185,6 +186,18 @@ class Backend(ABC):
 
     @abstractmethod
     async def measure(self, mounts: Mounts, query: Measure) -> Result: ...
+
+    async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
+        """Return why this host cannot use a datastore's volumes, or raise it. Change nothing.
+
+        Each finding is as in ``oned.agent.protocol.checks``.
+        """
+        await self.measure(mounts, place)
+        return []
+
+    async def stamp(self, mounts: Mounts, place: Measure) -> Stamp | None:  # noqa: ARG002
+        """Identify a datastore's storage, so that the leader can tell whether hosts share it."""
+        return None
 
     @abstractmethod
     async def import_image(self, attempt: Attempt, work: Work) -> Result:

@@ -52,6 +52,13 @@ class Disable(Form):
         return ApiCall("one.host.status", self.id, _DISABLE)
 
 
+class Check(Form):
+    NAME, TITLE = "host-check", "Check"
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.host.check", self.id)
+
+
 class Flush(Disable):
     NAME, TITLE = "host-flush", "Flush"
     WARNING = "This disables the host, and lets the scheduler move its VMs to other hosts."

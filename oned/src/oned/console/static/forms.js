@@ -40,7 +40,7 @@ export async function submit(target, waiting = () => {}) {
   for (;;) {
     const elapsed = Date.now() - started;
     const attempt = !mayBeDone ? "first" : elapsed < RESEND_MS ? "repeat" : "inquiry";
-    const answer = await request("POST", "submit", { ...filled(target), key, level, attempt }, ANSWER_MS);
+    const answer = await request("POST", "submit", { ...filled(target), key, level, attempt }, target.answerMs ?? ANSWER_MS);
     if (answer.ok && !answer.error) return answer;
     const canRetry = answer.can_retry || isUnreachable(answer);
     if (!canRetry) return { ...answer, ok: false, is_unknown: answer.is_unknown || (mayBeDone && !answer.ok) };
@@ -171,7 +171,7 @@ const opening = new Set();
 
 /**
  * Show a form in a dialog; one with nothing to ask or to tell is carried out at once. The target is
- * { form, id, item, values }. Resolves to the answer, or to null if the dialog is closed first.
+ * { form, id, item, values, answerMs }. Resolves to the answer, or to null if the dialog is closed first.
  */
 export async function openForm(target, { subject, done, prepare } = {}) {
   const key = JSON.stringify(target);

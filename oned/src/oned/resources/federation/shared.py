@@ -108,7 +108,8 @@ LOCAL = frozenset(
     db_versioning federation_app_progress federation_cleanups federation_invitations
     federation_log federation_lost_writes
     firewall_errors firewall_generations firewall_ports group_quotas group_vlans guest_commands
-    hook_log hook_queue host_addresses host_bookings host_boots host_fences host_inventories
+    hook_log hook_queue host_addresses host_bookings host_boots host_fences host_findings
+    host_inventories
     host_leftovers lease_cursors lease_gaps leases migration_routes network_sweeps network_updates
     network_versions open_orders operations placements plan_actions quota_usage resched_marks
     reservations scheduled_actions secgroup_vms shared_leases showback_imported showback_months

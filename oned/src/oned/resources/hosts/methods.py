@@ -15,7 +15,7 @@ from oned.model.common import verbs
 from oned.model.common.resource import Resource
 from oned.resources import clusters
 from oned.resources.clusters import DEFAULT, Cluster
-from oned.resources.hosts import fences, inventory, inventory_xml, records, reports
+from oned.resources.hosts import fences, findings, inventory, inventory_xml, records, reports
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
 from oned.resources.settings import dedication_settings, ha_settings, host_settings
 from oned.resources.settings.vm_settings import defaults
@@ -61,6 +61,8 @@ def _cascade(draft: Draft, host: Host) -> None:
         for table in (fences.FENCES, records.LEFTOVERS, records.BOOTS, records.ADDRESSES):
             draft.clear(table, host.oid)
         draft.clear(inventory.INVENTORIES, host.oid)
+    if draft.call.has(findings.FINDINGS.level):
+        draft.clear(findings.FINDINGS, host.oid)
 
 
 def _updated(call: Call, host: Host, old: Template) -> None:

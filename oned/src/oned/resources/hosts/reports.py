@@ -10,7 +10,7 @@ from oned.model.calls.draft import save
 from oned.model.pools import xml
 from oned.model.samples import HostSample, NodeSample
 from oned.resources.clusters import Cluster
-from oned.resources.hosts import fences
+from oned.resources.hosts import fences, findings
 from oned.resources.hosts.inventory import NODES_MAX
 from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
 
@@ -40,7 +40,7 @@ def record(call: Call, oid: int, report: Report) -> None:
             _put(host, name, value)
     if host.template.get("HYPERVISOR") == "kvm" and "KVM_MACHINES" not in host.template:
         host.template.set("KVM_MACHINES", "")  # Sunstone's forms crash if one host lacks it.
-    _put(host, "WARNING", "\n".join(report["warnings"]))
+    findings.show(host, findings.load(call, oid), report["warnings"])
     _list_strays(host, report)
     _write(call, host, before, "\n".join(report["problems"]))
 

@@ -5,11 +5,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import ClassVar
 
 from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import Mounts
+from oned.agent.facets.health import HEALTH
 from oned.agent.protocol import Disk, Location, Machine, Measure, Result, Work
 from oned.agent.protocol.disk_types.ceph import cluster_of, vm_of_volume
 from oned.agent.storage.ceph import adoption, backups, blocklist, images
@@ -48,6 +50,17 @@ class CephBackend(Backend):
             unknown = (it for it in names if ".aside-" in it or vm_of_volume(it) not in known)
             result["orphans"] = sorted(unknown)[:ORPHANS_MAX]
         return result
+
+    async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
+        health, cluster = mounts.system.facet(HEALTH), cluster_of(place)
+        await health.require_qemu_protocol("rbd")
+        await health.require_program("rbd")
+        await mounts.system.facet(CEPH)(cluster).space(place["directory"])
+        if health.has_apparmor() and not re.fullmatch(
+            r"(/etc/ceph/[^/]*\.conf)?", cluster["config"]
+        ):
+            return ["AppArmor lets guests read only /etc/ceph/*.conf. Move CEPH_CONF there"]
+        return []
 
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
         await adoption.claim(attempt, work["image"])

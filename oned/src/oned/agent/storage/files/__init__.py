@@ -13,6 +13,7 @@ from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.facets.backups import BACKUPS
+from oned.agent.facets.health import HEALTH
 from oned.agent.protocol import (
     Create,
     Disk,
@@ -24,6 +25,7 @@ from oned.agent.protocol import (
     Result,
     Work,
 )
+from oned.agent.protocol.checks import Stamp
 from oned.agent.storage import directories, disks
 from oned.agent.storage.content import Content
 from oned.agent.storage.files import images
@@ -54,6 +56,10 @@ class FileBackend(Backend):
             unknown = set(filter(directories.is_vm, names)) - set(map(str, query["vms"]))
             result["orphans"] = sorted(unknown)[:ORPHANS_MAX]
         return result
+
+    async def stamp(self, mounts: Mounts, place: Measure) -> Stamp:
+        health = mounts.system.facet(HEALTH)
+        return await mounts.read(health.stamp, place["directory"], SPACE_SECONDS)
 
     async def import_image(self, attempt: Attempt, work: Work) -> Result:
         return await images.import_file(attempt, cast("Import", work))

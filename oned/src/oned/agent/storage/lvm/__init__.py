@@ -8,15 +8,17 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from typing import ClassVar
+from zlib import crc32
 
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import Mounts
 from oned.agent.protocol import Disk, Location, Machine, Measure, Result, Work
+from oned.agent.protocol.checks import Stamp
 from oned.agent.protocol.disk_types.lvm import vm_of_volume
 from oned.agent.storage.files.local import LocalStore
 from oned.agent.storage.interface import ORPHANS_MAX, Backend, Store
-from oned.agent.storage.lvm import activation, adoption, images
+from oned.agent.storage.lvm import activation, adoption, diagnosis, images
 from oned.agent.storage.lvm.content import LvmContent
 from oned.agent.storage.lvm.facet import LVM
 from oned.agent.storage.lvm.lvs import ASIDE, Lvs
@@ -50,6 +52,16 @@ class LvmBackend(Backend):
             unknown = (it for it in names if ASIDE in it or vm_of_volume(it) not in known)
             result["orphans"] = sorted(unknown)[:ORPHANS_MAX]
         return result
+
+    async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
+        inspector, group = mounts.system.facet(diagnosis.LVM_FACTS), place["directory"]
+        await inspector.require_tools()
+        facts = await inspector.facts(group)
+        return list(diagnosis.findings(group, facts, is_optional="fallback" in place))
+
+    async def stamp(self, mounts: Mounts, place: Measure) -> Stamp | None:
+        uuid = await mounts.system.facet(diagnosis.LVM_FACTS).uuid(place["directory"])
+        return Stamp(number=crc32(uuid.encode()) + 1, is_mounted=True) if uuid else None
 
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
         await adoption.image(Lvs(attempt, work["image"]))

@@ -9,6 +9,7 @@ from oned.cli.declare.parameters import Argument, Flag, Option
 from oned.cli.declare.program import CLUSTER
 from oned.cli.declare.values import number
 from oned.cli.programs.onehost import PROGRAM, STATE
+from oned.cli.programs.onehost.check import check
 from oned.cli.programs.onehost.monitoring import monitoring
 from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs
@@ -38,6 +39,7 @@ _IN_CLUSTER = CLUSTER._replace(description="Only the hosts of this cluster")
 
 onehost = build(PROGRAM)
 onehost.add_command(monitoring)
+onehost.add_command(check)
 
 
 @onehost.command("create")

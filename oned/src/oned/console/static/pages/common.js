@@ -29,7 +29,7 @@ export const deleteButton = (noun, it, parent) =>
   formButton("Delete", { form: `${noun}-delete`, id: it.id }, { subject: it.name, style: "risky", done: () => go(parent) });
 
 /** Makes the buttons for the forms of one object. */
-export const buttonFor = (it) => (label, form, { item, ...options } = {}) => formButton(label, { form, id: it.id, item }, { subject: it.name, ...options });
+export const buttonFor = (it) => (label, form, { item, answerMs, ...options } = {}) => formButton(label, { form, id: it.id, item, answerMs }, { subject: it.name, ...options });
 
 export const ownerButtons = (noun, it, parent) =>
   [buttonFor(it)("Rename", `${noun}-rename`), buttonFor(it)("Share", `${noun}-share`), deleteButton(noun, it, parent)];

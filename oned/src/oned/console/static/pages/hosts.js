@@ -7,6 +7,9 @@ import { badge, by, callout, command, facts, heading, inline, link, listCard, me
 import { addButton, buttonFor, deleteButton, listPage } from "./common.js";
 import { vmColumns } from "./vms.js";
 
+/** Longer than the server's own limit for a check. */
+const CHECK_MS = 100000;
+
 const cpu = (it) => it.cpu > 0 && meter(it.cpu_booked, it.cpu, `${count(it.cpu_booked / 100)} of ${count(it.cpu / 100)} cores`);
 const memory = (it) => it.memory_kb > 0 && meter(it.memory_booked_kb, it.memory_kb, `${bytes(it.memory_booked_kb * KB)} of ${bytes(it.memory_kb * KB)}`);
 const states = (it) => [state(it), it.fence && [" ", badge("warn", words(it.fence))]];
@@ -55,7 +58,7 @@ function buttons(it) {
   const button = buttonFor(it);
   const isOff = ["disabled", "offline"].includes(it.group);
   return [
-    it.group === "error" && button("Check again", "host-enable"),
+    it.group !== "offline" && button("Check", "host-check", { answerMs: CHECK_MS }),
     isOff ? button("Enable", "host-enable") : button("Disable", "host-disable"),
     it.vms > 0 && it.group !== "offline" && button("Flush", "host-flush"),
     (it.error || it.group === "offline") && it.fence !== "FENCED" && button("Confirm fencing", "host-fenced", { style: "risky" }),
@@ -65,12 +68,12 @@ function buttons(it) {
 
 /** Each line has the command that fixes it: in backticks, or after "Run on the host:". */
 const findings = (text) => text.split("\n").map((line) => {
-  const [, finding = line, fix] = line.match(/^(.*\bRun\b[^:`]*:) ([^`]+)$/) ?? [];
+  const [, finding = line, fix] = line.match(/^(.*\b[Rr]un (?:on|as)\b[^:`]*:) ([^`]+)$/) ?? [];
   return [h("p.text", inline(finding)), fix && command(fix)];
 });
 
 const troubles = (it) => [
-  it.error && callout("bad", "This host cannot run VMs", findings(it.error), h("p", "After the fix, check it again: ", h("code", `onehost forceupdate ${it.id}`))),
+  it.error && callout("bad", "This host cannot run VMs", findings(it.error), h("p", "After the fix, check it again: ", h("code", `onehost check ${it.id}`))),
   it.fence_error && callout("bad", "Fencing has not succeeded", h("p.text", it.fence_error), h("p", link("runbook?name=OneZoneFencingFailing", "Runbook"))),
   it.warning && callout("warn", "Warnings", findings(it.warning)),
   it.zombies && callout("warn", "Domains of VMs that should not be on this host", h("p.text", it.zombies)),

@@ -1,0 +1,143 @@
+"""Answers the query ``check``: gathers facts side by side, and has ``findings`` judge them.
+
+Each part has a deadline, so a hanging mount or an unreachable peer delays only its own finding.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Iterable
+from typing import cast
+
+from oned.agent import network, storage
+from oned.agent.errors import Failed, Stalled, Unavailable
+from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
+from oned.agent.facets.health import HEALTH
+from oned.agent.findings import setup
+from oned.agent.findings.storage import directory as judge_directory
+from oned.agent.protocol import Measure, Result
+from oned.agent.protocol.checks import Check, Checked, DatastoreNeed, FenceDevice, Visit
+
+PART_SECONDS = 35
+"""Shorter than the leader waits for a query, so that the other findings arrive."""
+FINDINGS_MAX = 100
+_NO_FENCING = "It cannot fence other hosts: "
+_STORAGE_PROGRAMS = ("qemu-img", "tar")
+"""The report of a hypervisor names these itself."""
+
+
+async def check(mounts: Mounts, query: Check) -> Result:
+    return {"outcome": "done", "details": dict(await _Checking(mounts, query).run())}
+
+
+class _Checking:
+    def __init__(self, mounts: Mounts, query: Check) -> None:
+        self._mounts, self._query, self._system = mounts, query, mounts.system
+        self._health = mounts.system.facet(HEALTH)
+        self._migration_ports = setup.MIGRATION_PORTS
+        now = self._system.now()
+        self._found = Checked(
+            findings=[], skipped=[], began=now, ended=now, has_new_groups=False, stamps={}, ports=[]
+        )
+
+    async def run(self) -> Checked:
+        query, found, health = self._query, self._found, self._health
+        account = await health.account()
+        found["has_new_groups"] = bool(account.next_groups - account.groups)
+        parts: list[tuple[str, Awaitable[Iterable[str] | None]]] = [
+            ("", self._setup()),
+            *(
+                (f"Datastore {it['id']}: ", self._datastore(it))
+                for it in query.get("datastores", ())
+            ),
+            *(
+                (f"{why}: ", health.require_login(it))
+                for it, why in query.get("logins", {}).items()
+            ),
+            *(
+                (_NO_FENCING, health.require_fence_agent(it))
+                for it in query.get("fence_agents", ())
+            ),
+        ]
+        if "visit" in query:
+            parts.append(("", self._visit(query["visit"])))
+        if "fence" in query:
+            parts.append(("", self._power(query["fence"])))
+        parts.append(("", network.diagnose(self._system, query.get("networks", ()))))
+        *lists, _ = await asyncio.gather(
+            *(_findings(*it) for it in parts), self._stamp_all(query.get("stamps", ()))
+        )
+        found["findings"] = [line for each in lists for line in each or ()][:FINDINGS_MAX]
+        if "listen" in query:
+            first, last = self._migration_ports, self._migration_ports[::-1]
+            found["ports"] = health.listen([first, last] if query["listen"] == "all" else [last])
+        elif query.get("close"):
+            health.listen([])
+        found["ended"] = self._system.now()
+        return found
+
+    async def _setup(self) -> list[str]:
+        role, findings = self._query.get("role"), list[str]()
+        if role:
+            versions = {it: await self._health.version(it) for it in setup.PROGRAMS}
+            findings += setup.programs(versions)
+        if role == "storage":
+            for program in _STORAGE_PROGRAMS:
+                findings += await _findings("", self._health.require_program(program))
+        if role == "storage" or not (role or "visit" in self._query):
+            return findings
+        facts = await self._health.setup()
+        self._migration_ports = setup.migration_ports(facts.qemu_conf)
+        if facts.libvirt:
+            self._found["identity"] = setup.identity(facts.hostname, facts.libvirt)
+        if role:
+            findings += setup.hypervisor(facts, role, self._query["location"])
+            self._found["skipped"] += setup.skipped(facts)
+        return findings
+
+    async def _datastore(self, need: DatastoreNeed) -> list[str]:
+        findings = []
+        for program in need["programs"]:
+            findings += await _findings("", self._health.require_program(program))
+        if path := need["directory"]:
+            space = await self._mounts.space(path)
+            facts = await self._mounts.read(self._health.directory, path, SPACE_SECONDS)
+            findings += judge_directory(path, facts, space["free_mb"])
+        if place := cast("Measure | None", need["place"]):
+            try:
+                findings += await storage.backend(place).diagnose(self._mounts, place)
+            except Failed as error:
+                findings.insert(0, str(error))
+        return findings
+
+    async def _stamp_all(self, places: Iterable[object]) -> None:
+        async def stamp(place: Measure) -> None:
+            if found := await storage.backend(place).stamp(self._mounts, place):
+                self._found["stamps"][place["directory"]] = found
+
+        # Errors are dropped: the check of the datastore names them.
+        await asyncio.gather(*(_findings("", stamp(cast("Measure", it))) for it in places))
+
+    async def _visit(self, visit: Visit) -> None:
+        host, ports = visit["host"], visit["ports"]
+        reached = await asyncio.gather(*(self._health.can_connect(host, it) for it in ports))
+        self._found["ports"] = [port for port, is_open in zip(ports, reached) if not is_open]
+
+    async def _power(self, device: FenceDevice) -> None:
+        self._found["is_on"] = await self._health.is_powered_on(device)
+
+
+async def _findings(prefix: str, part: Awaitable[Iterable[str] | None]) -> list[str]:
+    """Run one part. An error is a finding too."""
+    task = asyncio.ensure_future(part)
+    try:
+        await asyncio.wait([task], timeout=PART_SECONDS)
+        if not task.done():
+            return [f"{prefix}A check did not finish within {PART_SECONDS} seconds"]
+        return [prefix + it for it in task.result() or ()]
+    except Stalled as error:  # In the report's words, so that it is listed once.
+        return [str(error)]
+    except (Failed, Unavailable) as error:
+        return [f"{prefix}{error}"]
+    finally:
+        task.cancel()

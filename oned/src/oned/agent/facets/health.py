@@ -1,0 +1,98 @@
+"""The facts that a check of the host gathers. Nothing here changes the host."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, Protocol
+
+from oned.agent.protocol.checks import FenceDevice, Stamp
+from oned.agent.system import Facet
+
+
+class Account(NamedTuple):
+    """The agent's user. ``next_groups`` are those that its next login gets."""
+
+    name: str
+    group: str
+    uid: int
+    gid: int
+    groups: frozenset[str]
+    next_groups: frozenset[str]
+
+
+class Libvirt(NamedTuple):
+    """The output of ``virsh capabilities`` and ``virsh version --daemon``, and its systemd unit."""
+
+    capabilities: str
+    versions: str
+    unit: str
+
+
+class Setup(NamedTuple):
+    """How the host is installed.
+
+    Attributes:
+        libvirt: None if it does not answer.
+        qemu_conf: its text; None if the agent may not read it.
+        guest_rules: the files of AppArmor rules for all guests, by path.
+    """
+
+    account: Account
+    hostname: str
+    libvirt: Libvirt | None
+    qemu_conf: str | None
+    has_apparmor: bool
+    guest_rules: Mapping[str, str]
+
+
+class Directory(NamedTuple):
+    """A directory, or its nearest parent if it is missing.
+
+    Attributes:
+        read_only_mount: its mount point, if that is mounted read-only.
+        closed: the directories on NFS on the way to it that others may not enter.
+    """
+
+    is_writable: bool
+    read_only_mount: str
+    closed: Sequence[str]
+
+
+class Health(Protocol):
+    """A method that is named ``require`` raises ``Failed`` or ``Unavailable`` with the fix."""
+
+    async def account(self) -> Account: ...
+
+    async def setup(self) -> Setup: ...
+
+    async def version(self, program: str) -> str:
+        """The first line of its ``--version``; empty if it is not installed."""
+
+    def has_apparmor(self) -> bool: ...
+
+    async def directory(self, path: str) -> Directory: ...
+
+    async def stamp(self, path: str) -> Stamp: ...
+
+    async def require_program(self, program: str) -> None: ...
+
+    async def require_tool(self, program: str) -> None:
+        """Run a network tool as root, with a command that only reads."""
+
+    async def require_qemu_protocol(self, protocol: str) -> None: ...
+
+    async def require_login(self, host: str) -> None:
+        """Log in to another host. For this host itself, do nothing."""
+
+    async def require_fence_agent(self, agent: str) -> None: ...
+
+    async def is_powered_on(self, device: FenceDevice) -> bool:
+        """Ask a fence device for its status."""
+
+    def listen(self, candidates: Sequence[range]) -> list[int]:
+        """Close the ports of the last call, and listen on the first free one of each range."""
+
+    async def can_connect(self, host: str, port: int) -> bool: ...
+
+
+HEALTH = Facet[Health]("health")

@@ -1,0 +1,114 @@
+"""Judges whether a host can connect the NICs of a network."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from oned.agent.facets.bridges import Interface
+from oned.agent.protocol.checks import NetworkNeed
+from oned.agent.protocol.links import ETHERNET_MTU, VXLAN_HEADERS, Uplink
+
+_SWITCH = "ovs-system"
+"""The master of all ports of Open vSwitch."""
+_NAMED_MAX = 5
+_LIST = "To see the interfaces, run on the host: ip link"
+
+
+class Interfaces(NamedTuple):
+    """The interfaces that a network names, each None if it is missing.
+
+    Attributes:
+        ports: the bridge's ports that lead to other hosts, by name.
+        addressed: those of ``uplink`` and ``phydev`` that have an address of the host.
+    """
+
+    bridge: Interface | None
+    phydev: Interface | None
+    uplink: Interface | None
+    ports: Mapping[str, Interface]
+    addressed: frozenset[str]
+
+
+def named(ids: Sequence[int]) -> str:
+    listed, more = ", ".join(map(str, ids[:_NAMED_MAX])), len(ids) - _NAMED_MAX
+    return f"Network{'s' * (len(ids) > 1)} {listed}" + f" and {more} more" * (more > 0)
+
+
+def existing_bridge(need: NetworkNeed, found: Interfaces) -> Iterator[str]:
+    """For a driver that leaves the bridge to the administrator."""
+    if found.bridge is None:
+        yield f"bridge {need['bridge']} is missing. Create it in the host's own configuration"
+    elif found.bridge.kind == "bridge" and not found.bridge.is_up:
+        name = need["bridge"]
+        yield f"bridge {name} is down. Run on the host: sudo ip link set dev {name} up"
+    else:
+        yield from _bridge_mtu(need, found)
+
+
+def managed_bridge(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> Iterator[str]:
+    """For a driver that creates what is missing."""
+    name, uplink = need["bridge"], need["uplink"]
+    if found.bridge and (found.bridge.kind == "bridge") == is_switch:
+        kind = "an Open vSwitch bridge" if is_switch else "a Linux bridge"
+        yield f"{name} is not {kind}. Set another BRIDGE with `onevnet update`"
+    elif uplink and (uplink["kind"] or uplink["name"] not in found.ports):
+        yield from _uplink(need, uplink, found)
+    elif found.bridge:
+        yield from _bridge_mtu(need, found)
+    elif need["is_named"]:
+        yield (
+            f"bridge {name} is missing, and would be created with no connection to other hosts."
+            " Create it in the host's own configuration, or set PHYDEV with `onevnet update`"
+        )
+
+
+def changes_links(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> bool:
+    """Whether a boot runs ``ip link``. The bridge of a VLAN is deleted with its last guest."""
+    uplink, bridge = need["uplink"], found.bridge
+    if (uplink and uplink["kind"]) or need["mtu"] > max(bridge.mtu if bridge else 0, ETHERNET_MTU):
+        return True
+    is_new_port = uplink is not None and uplink["name"] not in found.ports
+    if is_switch:
+        return is_new_port and found.phydev is not None and not found.phydev.is_up
+    return is_new_port or bridge is None or not bridge.is_up
+
+
+def _uplink(need: NetworkNeed, uplink: Uplink, found: Interfaces) -> Iterator[str]:
+    name, phydev, device = uplink["name"], uplink["phydev"], found.uplink
+    if found.phydev is None:
+        yield f"PHYDEV {phydev} is missing. {_LIST}"
+        return
+    if device and uplink["kind"] not in ("", device.kind):
+        yield f"{name} exists, and is not a {uplink['kind']} device. {_LIST}"
+    elif device and name not in found.ports:
+        # A bridge that was left behind gives up a VLAN's device.
+        if device.master and not (uplink["kind"] and device.master.startswith(("onebr", _SWITCH))):
+            yield f"{name} is in another bridge than {need['bridge']}. {_LIST}"
+        elif name in found.addressed:
+            yield (
+                f"{name} has an address of the host, which bridge {need['bridge']} would cut off."
+                " Move the address to that bridge in the host's own configuration"
+            )
+    if uplink["is_routed"] and phydev not in found.addressed:
+        yield f"PHYDEV {phydev} has no IP address, which VXLAN_TEP = local_ip needs"
+    yield from _mtu(need, phydev, found.phydev, VXLAN_HEADERS if uplink["kind"] == "vxlan" else 0)
+
+
+def _bridge_mtu(need: NetworkNeed, found: Interfaces) -> Iterator[str]:
+    """The agent raises a bridge's MTU only for a network with large frames, and never a port's."""
+    if of_ports := [it for name, port in found.ports.items() for it in _mtu(need, name, port, 0)]:
+        yield from of_ports
+    elif found.bridge and (need["mtu"] <= ETHERNET_MTU or need["backend"] == "dummy"):
+        yield from _mtu(need, need["bridge"], found.bridge, 0)
+
+
+def _mtu(need: NetworkNeed, name: str, device: Interface, overhead: int) -> Iterator[str]:
+    largest = max(need["guest_mtu"], need["mtu"] if need["mtu"] > ETHERNET_MTU else 0)
+    if (wanted := largest + overhead) > device.mtu:
+        setting = "MTU" if need["mtu"] > ETHERNET_MTU else "GUEST_MTU"
+        yield (
+            f"{name} has an MTU of {device.mtu}, but packets of {largest} bytes need {wanted}."
+            f" Set the network's {setting} to {device.mtu - overhead}, or raise the MTU on the"
+            f" switch and here. Run on the host: sudo ip link set dev {name} mtu {wanted}"
+        )

@@ -1,0 +1,167 @@
+"""Judges how a host is installed: versions, groups, qemu.conf and confinement."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from xml.etree import ElementTree as ET
+
+from oned.agent.facets.health import Account, Libvirt, Setup
+from oned.agent.protocol.checks import Identity
+
+QEMU_CONF = "/etc/libvirt/qemu.conf"
+LIBVIRT_MIN = (7, 0)
+UTIL_LINUX_MIN = (2, 33)
+MIGRATION_PORTS = range(49152, 49216)
+"""libvirt's default."""
+
+PROGRAMS = {"setpriv": "util-linux", "tar": "GNU tar", "cp": "GNU coreutils"}
+"""A program of each package whose version or origin matters."""
+
+_SETTING = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(\w+))""", re.MULTILINE)
+
+
+def programs(versions: Mapping[str, str]) -> Iterator[str]:
+    """Judge the first lines of ``--version``, by the keys of ``PROGRAMS``."""
+    if (found := _version(r"util-linux ", versions["setpriv"])) and found < UTIL_LINUX_MIN:
+        yield _too_old("util-linux", found, UTIL_LINUX_MIN)
+    for program in ("tar", "cp"):
+        if versions[program] and PROGRAMS[program] not in versions[program]:
+            yield f"{program} is not from {PROGRAMS[program]}, so copies may fail. Install that"
+
+
+def hypervisor(setup: Setup, role: str, location: str) -> Iterator[str]:
+    """Judge a host that runs VMs. ``role`` is its VM_MAD."""
+    yield from _groups(setup.account, role)
+    if setup.libvirt:
+        if (found := _version("daemon: ", setup.libvirt.versions)) and found < LIBVIRT_MIN:
+            yield _too_old("libvirt", found, LIBVIRT_MIN)
+        yield from _ownership(setup, setup.libvirt)
+        yield from _confinement(setup, setup.libvirt, location)
+
+
+def skipped(setup: Setup) -> Iterator[str]:
+    """Say what ``hypervisor`` cannot judge."""
+    if setup.libvirt is None:
+        yield "versions, qemu.conf and confinement, because libvirt does not answer"
+    elif setup.qemu_conf is None:
+        yield (
+            f"dynamic_ownership, because {setup.account.name} cannot read {QEMU_CONF}. Run on the"
+            f" host: sudo chgrp {setup.account.group} {QEMU_CONF} && sudo chmod 640 {QEMU_CONF}"
+        )
+    if setup.libvirt and _model(setup.libvirt) == "selinux":
+        yield "SELinux, with which OneZone was never run"
+
+
+def identity(hostname: str, libvirt: Libvirt) -> Identity:
+    return Identity(
+        uuid=_host(libvirt).findtext("uuid", ""),
+        hostname=hostname,
+        qemu=list(_version("hypervisor: QEMU ", libvirt.versions)),
+        confinement=_model(libvirt),
+    )
+
+
+def migration_ports(qemu_conf: str | None) -> range:
+    given = settings(qemu_conf or "")
+    first, last = (given.get(f"migration_port_{it}", "") for it in ("min", "max"))
+    return range(
+        int(first) if first.isdecimal() else MIGRATION_PORTS.start,
+        int(last) + 1 if last.isdecimal() else MIGRATION_PORTS.stop,
+    )
+
+
+def settings(qemu_conf: str) -> dict[str, str]:
+    """Read the plain values. As for libvirt, the first of a repeated setting counts."""
+    return {name: "".join(forms) for name, *forms in reversed(_SETTING.findall(qemu_conf))}
+
+
+def _groups(account: Account, role: str) -> Iterator[str]:
+    """A host may grant the access in another way, so only a group that was taken away counts."""
+    for group in ("libvirt", "kvm") if role == "kvm" else ("libvirt",):
+        if group in account.groups - account.next_groups:
+            yield (
+                f"{account.name} is no longer in the group {group}, so VMs will fail after its next"
+                f" login. Run on the host: sudo usermod -aG {group} {account.name}"
+            )
+
+
+def _ownership(setup: Setup, libvirt: Libvirt) -> Iterator[str]:
+    account, restart = setup.account, f"sudo systemctl restart {libvirt.unit}"
+    wanted = {
+        "user": (f'"{account.name}"', account.name, f"+{account.uid}"),
+        "group": (f'"{account.group}"', account.group, f"+{account.gid}"),
+        "dynamic_ownership": ("0",),
+    }
+    lines = {name: f"{name} = {forms[0]}" for name, forms in wanted.items()}
+    label = _host(libvirt).findtext("secmodel[model='dac']/baselabel")
+    is_other_user = label not in (None, f"+{account.uid}:+{account.gid}")
+    if setup.qemu_conf is None:
+        wrong = list(wanted) if is_other_user else []
+    else:
+        given = settings(setup.qemu_conf)
+        wrong = [name for name, forms in wanted.items() if given.get(name) not in forms]
+    if wrong:
+        added = " ".join(f"'{lines[it]}'" for it in wrong)
+        yield (
+            f"{QEMU_CONF} needs {', '.join(lines[it] for it in wrong)}. Otherwise QEMU and"
+            f" {account.name} cannot open each other's files. Run on the host:"
+            f" sudo sed -i -E '/^\\s*({'|'.join(wrong)})\\s*=/d' {QEMU_CONF}"
+            f" && printf '\\n%s' {added} '' | sudo tee -a {QEMU_CONF} && {restart}"
+        )
+    elif is_other_user:
+        yield (
+            f"libvirt has not read the user and group in {QEMU_CONF}, so guests cannot open their"
+            f" disks. Run on the host: {restart}"
+        )
+
+
+def _confinement(setup: Setup, libvirt: Libvirt, location: str) -> Iterator[str]:
+    if not setup.has_apparmor:
+        return
+    if _model(libvirt) != "apparmor":
+        yield (
+            "AppArmor does not confine guests, so one that escapes from QEMU reaches all others."
+            f" Run on the host: sudo sed -i -E '/^\\s*security_driver\\s*=/d' {QEMU_CONF}"
+            f" && sudo systemctl restart apparmor {libvirt.unit}"
+        )
+        return
+    for path, text in setup.guest_rules.items():
+        for number, line in enumerate(text.splitlines(), 1):
+            if effect := _effect(line, location):
+                yield (
+                    f"The AppArmor rule in line {number} of {path} {effect}. Only VMs that"
+                    " OpenNebula started need a rule there, until they are adopted."
+                    f" Run on the host: sudo sed -i '{number}s/^/# /' {path}"
+                )
+
+
+def _effect(rule: str, location: str) -> str:
+    """What an AppArmor rule for all guests does to the datastores; empty if nothing."""
+    words = rule.partition("#")[0].replace('"', "").split()
+    tree, stars, rest = next((it for it in words if it.startswith("/")), "").partition("**")
+    is_above = f"{location}/".startswith(tree)
+    is_datastore = re.fullmatch(rf"{re.escape(location)}/[\d*]+/", tree)
+    if not stars or rest not in ("", ",") or not (is_above or is_datastore):
+        return ""
+    return "keeps guests from their disks" if "deny" in words else "opens all disks to each guest"
+
+
+def _host(libvirt: Libvirt) -> ET.Element:
+    found = ET.fromstring(libvirt.capabilities).find("host")  # noqa: S314 (written by libvirt)
+    return ET.Element("host") if found is None else found
+
+
+def _model(libvirt: Libvirt) -> str:
+    models = (it.text or "" for it in _host(libvirt).iterfind("secmodel/model"))
+    return next((it for it in models if it not in ("dac", "none")), "")
+
+
+def _version(before: str, text: str) -> tuple[int, ...]:
+    found = re.search(rf"{before}(\d+)\.(\d+)", text)
+    return tuple(map(int, found.groups())) if found else ()
+
+
+def _too_old(name: str, found: tuple[int, ...], least: tuple[int, ...]) -> str:
+    has, needs = (".".join(map(str, it)) for it in (found, least))
+    return f"{name} {has} is too old. Upgrade it to {needs} or later"

@@ -1,0 +1,203 @@
+"""Reads the facts for a check of the host."""
+
+from __future__ import annotations
+
+import asyncio
+import grp
+import os
+import pwd
+import socket
+import stat
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from functools import cache
+from glob import glob
+from pathlib import Path
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.execution.mounts import SHARED_MARKER
+from oned.agent.facets.health import Account, Directory, Health, Libvirt, Setup
+from oned.agent.findings.setup import QEMU_CONF
+from oned.agent.formats import mount_table
+from oned.agent.linux import (
+    bridges,
+    fence_agents,
+    files,
+    libvirt,
+    packet_filter,
+    programs,
+    remote,
+    switch_filter,
+    volumes,
+)
+from oned.agent.protocol.checks import LISTEN_SECONDS, Stamp
+
+_SECONDS = 30
+_CONNECT_SECONDS = 5
+_GUEST_RULES = (
+    "/etc/apparmor.d/abstractions/libvirt-qemu",
+    "/etc/apparmor.d/abstractions/libvirt-qemu.d/*",
+    "/etc/apparmor.d/local/abstractions/libvirt-qemu",
+    "/etc/apparmor.d/libvirt/TEMPLATE.qemu",
+)
+_TOOLS = {
+    "ip": bridges.require_links,
+    "ovs-vsctl": bridges.require_switch,
+    "ovs-ofctl": switch_filter.require,
+    "nft": packet_filter.require,
+}
+
+
+class _Health:
+    def __init__(self) -> None:
+        self._listeners: list[socket.socket] = []
+
+    async def account(self) -> Account:
+        return await asyncio.to_thread(_account)
+
+    async def setup(self) -> Setup:
+        found = None
+        with suppress(Unavailable):  # The report says why.
+            answers = libvirt.query("capabilities"), libvirt.query("version", "--daemon")
+            found = Libvirt(*await asyncio.gather(*answers), libvirt.daemon_unit())
+        paths = sorted(path for pattern in _GUEST_RULES for path in glob(pattern))
+        return Setup(
+            account=await self.account(),
+            hostname=socket.gethostname(),
+            libvirt=found,
+            qemu_conf=_text(QEMU_CONF),
+            has_apparmor=self.has_apparmor(),
+            guest_rules={it: _text(it) or "" for it in paths},
+        )
+
+    async def version(self, program: str) -> str:
+        if not programs.is_installed(program):
+            return ""
+        try:  # Without setpriv, which may be the program that is too old.
+            output = await programs.run(program, "--version", outlives_agent=True)
+        except programs.ProgramFailed as error:
+            output = str(error)
+        return output.partition("\n")[0]
+
+    def has_apparmor(self) -> bool:
+        return os.path.isdir("/sys/kernel/security/apparmor")
+
+    async def directory(self, path: str) -> Directory:
+        return await files.in_thread(inspect_directory, path)
+
+    async def stamp(self, path: str) -> Stamp:
+        is_mounted = await files.exists(f"{path}/{SHARED_MARKER}")
+        is_mounted = is_mounted or await volumes.facet().is_mounted(path)
+        return Stamp(number=await files.in_thread(_changed_us, path), is_mounted=is_mounted)
+
+    async def require_program(self, program: str) -> None:
+        programs.find(program)
+
+    async def require_tool(self, program: str) -> None:
+        programs.find(program)
+        await _TOOLS[program]()
+
+    async def require_qemu_protocol(self, protocol: str) -> None:
+        try:  # A name without a volume connects to nothing.
+            await programs.run("qemu-img", "info", f"{protocol}:", seconds=_SECONDS)
+        except programs.ProgramFailed as error:
+            if "Unknown protocol" in str(error):
+                install = programs.install_command("qemu-block-extra", f"qemu-kvm-block-{protocol}")
+                raise Failed(f"QEMU lacks {protocol}. Run on the host: {install}") from None
+
+    async def require_login(self, host: str) -> None:
+        if await remote.is_remote(host):
+            await remote.run(host, "true", seconds=_SECONDS)
+
+    async def require_fence_agent(self, agent: str) -> None:
+        fence_agents.find(agent)
+
+    is_powered_on = staticmethod(fence_agents.is_powered_on)
+
+    def listen(self, candidates: Sequence[range]) -> list[int]:
+        """The kernel completes the handshakes, so nothing is accepted or read."""
+        _close(self._listeners)
+        self._listeners = [it for ports in candidates if (it := _listen(ports))]
+        asyncio.get_running_loop().call_later(LISTEN_SECONDS, _close, self._listeners)
+        return [it.getsockname()[1] for it in self._listeners]
+
+    async def can_connect(self, host: str, port: int) -> bool:
+        opening = asyncio.ensure_future(asyncio.open_connection(host, port))
+        try:
+            await asyncio.wait([opening], timeout=_CONNECT_SECONDS)
+            if is_open := opening.done() and not opening.exception():
+                opening.result()[1].close()
+            return is_open
+        finally:
+            opening.cancel()
+
+
+@cache
+def facet() -> Health:
+    return _Health()
+
+
+def inspect_directory(path: str) -> Directory:
+    real = Path(os.path.realpath(files.nearest_existing(path)))
+    mounts = mount_table.parse(volumes.read_mount_table())
+    mount = mount_table.mount_of(mounts, str(real))
+    on_nfs = [
+        it
+        for it in (real, *real.parents)
+        if mount_table.mount_of(mounts, str(it)).kind in ("nfs", "nfs4")
+    ]
+    return Directory(
+        is_writable=os.access(real, os.W_OK | os.X_OK),
+        read_only_mount=(mount.point or "/") if "ro" in mount.options else "",
+        closed=[str(it) for it in on_nfs if not it.stat().st_mode & stat.S_IXOTH],
+    )
+
+
+def _changed_us(path: str) -> int:
+    """Opening it makes NFS fetch the attributes again."""
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    except (FileNotFoundError, NotADirectoryError):
+        return 0
+    try:
+        return os.fstat(descriptor).st_ctime_ns // 1000
+    finally:
+        os.close(descriptor)
+
+
+def _account() -> Account:
+    user = pwd.getpwuid(os.getuid())
+    return Account(
+        name=user.pw_name,
+        group=_group(user.pw_gid),
+        uid=user.pw_uid,
+        gid=user.pw_gid,
+        groups=frozenset(map(_group, (os.getgid(), *os.getgroups()))),
+        next_groups=frozenset(map(_group, os.getgrouplist(user.pw_name, user.pw_gid))),
+    )
+
+
+def _group(gid: int) -> str:
+    with suppress(KeyError):
+        return grp.getgrgid(gid).gr_name
+    return f"+{gid}"
+
+
+def _text(path: str) -> str | None:
+    with suppress(OSError):
+        return Path(path).read_text("utf-8", "replace")
+    return None
+
+
+def _listen(ports: range) -> socket.socket | None:
+    has_both = socket.has_dualstack_ipv6()
+    family = socket.AF_INET6 if has_both else socket.AF_INET
+    for port in ports:
+        with suppress(OSError, OverflowError):
+            return socket.create_server(("", port), family=family, dualstack_ipv6=has_both)
+    return None
+
+
+def _close(listeners: Iterable[socket.socket]) -> None:
+    for each in listeners:
+        each.close()

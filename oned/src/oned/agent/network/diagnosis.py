@@ -1,0 +1,67 @@
+"""Gathers the facts with which network backends check a host."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.bridges import BRIDGES
+from oned.agent.facets.health import HEALTH
+from oned.agent.findings.networks import Interfaces
+from oned.agent.protocol.checks import NetworkNeed
+from oned.agent.system import System
+
+_TAPS = ("one-", "vnet")
+
+
+class Survey:
+    """Serves one check, and runs each program once, however many networks need it."""
+
+    def __init__(self, system: System) -> None:
+        self._host, self._health = system.facet(BRIDGES), system.facet(HEALTH)
+        self._tools: dict[str, list[str]] = {}
+        self._addressed: dict[str, bool] = {}
+        self._switches: dict[str, list[str]] = {}
+
+    async def tools(self, programs: Sequence[str]) -> list[str]:
+        """Return why the agent cannot run these programs as root."""
+        for program in programs:
+            if program not in self._tools:
+                self._tools[program] = []
+                try:
+                    await self._health.require_tool(program)
+                except (Failed, Unavailable) as error:
+                    self._tools[program] = [str(error)]
+        return [finding for it in programs for finding in self._tools[it]]
+
+    async def interfaces(self, need: NetworkNeed, *, is_switch: bool = False) -> Interfaces:
+        inspect, uplink = self._host.inspect, need["uplink"]
+        bridge = await inspect(need["bridge"])
+        names = await self._ports(need["bridge"], is_switch=is_switch) if bridge else []
+        ports = {
+            it: found for it in names if not it.startswith(_TAPS) and (found := await inspect(it))
+        }
+        if uplink is None:
+            return Interfaces(bridge, None, None, ports, frozenset())
+        phydev, device = await inspect(uplink["phydev"]), await inspect(uplink["name"])
+        if is_switch and uplink["name"] in names and bridge:  # A bond has no interface.
+            ports.setdefault(uplink["name"], bridge)
+        asked = [uplink["phydev"]] if phydev and uplink["is_routed"] else []
+        asked += [uplink["name"]] if device and uplink["name"] not in ports else []
+        addressed = frozenset([it for it in asked if await self._has_address(it)])
+        return Interfaces(bridge, phydev, device, ports, addressed)
+
+    async def _ports(self, bridge: str, *, is_switch: bool) -> list[str]:
+        if not is_switch:
+            return await self._host.ports(bridge)
+        if bridge not in self._switches:
+            self._switches[bridge] = []
+            with suppress(Failed):  # It is another kind of interface.
+                self._switches[bridge] = await self._host.switch_ports(bridge)
+        return self._switches[bridge]
+
+    async def _has_address(self, name: str) -> bool:
+        if name not in self._addressed:
+            self._addressed[name] = bool(await self._host.addresses(name))
+        return self._addressed[name]

@@ -1,0 +1,145 @@
+"""The query ``check``: what the zone will ask of a host, and what the host finds.
+
+A *finding* is one line that says what will not work. If a command fixes it, the line ends with that
+command. Findings name networks and datastores by their IDs, since tenants may choose the names.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Literal, TypedDict
+
+from oned.agent.protocol.links import Uplink
+
+LISTEN_SECONDS = 120
+"""How long a host keeps its migration ports open for peers, unless it is told to close them."""
+
+
+class NetworkNeed(TypedDict):
+    """How the NICs of a network are connected. ``backend`` is its VN_MAD.
+
+    Attributes:
+        is_named: somebody chose the bridge's name, so it is probably meant to exist.
+        guest_mtu: the largest packet that its guests send.
+    """
+
+    id: int
+    backend: str
+    bridge: str
+    is_named: bool
+    uplink: Uplink | None
+    mtu: int
+    guest_mtu: int
+    is_filtered: bool
+
+
+class DatastoreNeed(TypedDict):
+    """What a host uses of a datastore.
+
+    Attributes:
+        directory: where it writes files; empty if it writes none.
+        place: the ``Measure`` of the datastore, if the host has to reach its volumes.
+        programs: further ones that it runs.
+    """
+
+    id: int
+    directory: str
+    place: dict[str, Any] | None
+    programs: list[str]
+
+
+class Visit(TypedDict):
+    """Reach a host as a migration does. That host listens on these ports."""
+
+    host: str
+    ports: list[int]
+
+
+class FenceDevice(TypedDict):
+    """``options`` may have a password."""
+
+    agent: str
+    options: dict[str, str]
+
+
+class Subjects(TypedDict, total=False):
+    """What to check. Nothing but the ports of ``listen`` outlasts the query.
+
+    Attributes:
+        role: its VM_MAD, or ``storage`` for a host that runs no VMs.
+        location: the directory of its datastores.
+        logins: the hosts that it has to log in to, each with the purpose.
+        fence_agents: those that it runs for other hosts.
+        stamps: the ``Measure`` of each shared datastore to identify.
+        listen: open the last migration port for peers, and with ``all`` also the first.
+        close: close those ports.
+        fence: ask this device for its power status.
+    """
+
+    role: str
+    location: str
+    datastores: list[DatastoreNeed]
+    networks: list[NetworkNeed]
+    logins: dict[str, str]
+    fence_agents: list[str]
+    stamps: list[dict[str, Any]]
+    listen: Literal["last", "all"]
+    close: bool
+    visit: Visit
+    fence: FenceDevice
+
+
+class Check(Subjects):
+    query: Literal["check"]
+
+
+class Stamp(TypedDict):
+    """Tells whether two hosts have the same storage, without a write.
+
+    Attributes:
+        number: the same on all hosts that share it, and 0 if it is missing. It may grow, as the
+            time of a directory's last change does.
+        is_mounted: it is on a network file system or a mount of its own, or marked as shared.
+    """
+
+    number: int
+    is_mounted: bool
+
+
+class Identity(TypedDict):
+    """What a migration compares between two hosts.
+
+    Attributes:
+        qemu: its major and minor version.
+        confinement: libvirt's security model, such as ``apparmor``; empty if there is none.
+    """
+
+    uuid: str
+    hostname: str
+    qemu: list[int]
+    confinement: str
+
+
+class _CheckedOptions(TypedDict, total=False):
+    identity: Identity
+    is_on: bool
+
+
+class Checked(_CheckedOptions):
+    """The ``details`` of the result.
+
+    Attributes:
+        skipped: what could not be checked, and why.
+        began: by the host's clock, in seconds since the epoch, as ``ended``.
+        stamps: by the ``directory`` of their ``Measure``.
+        ports: those that it listens on; after a visit, those that it could not reach.
+        has_new_groups: its user has joined a group since the agent started.
+        is_on: the fence device's answer.
+    """
+
+    findings: list[str]
+    skipped: list[str]
+    began: float
+    ended: float
+    has_new_groups: bool
+    stamps: dict[str, Stamp]
+    ports: list[int]

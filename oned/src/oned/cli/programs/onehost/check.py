@@ -1,0 +1,61 @@
+"""``onehost check``."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.command import EXIT_ERROR, ResourceCommand, argument
+from oned.cli.terminal import echo
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import document_options
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+ANSWER_SECONDS = 100.0
+"""Longer than the server's own limit, so that its explanation arrives."""
+
+_LISTS = ("FINDING", "SKIPPED/TEXT")
+
+
+@click.command("check", cls=ResourceCommand)
+@argument("hostid")
+@document_options
+@connected
+def check(session: Session, hostid: str, form: str | None) -> None:
+    """Check a host or a storage host now, and list what will not work, with the fixes.
+
+    It changes nothing on the host. What could not be checked goes to standard error. The exit
+    code is 0 if there is no finding.
+    """
+    from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (help needs no client)
+
+    found = _ask(session, hostid)
+    findings = found.findall("FINDINGS/FINDING")
+    if form:
+        print_document(found, form, lists=_LISTS)
+    else:
+        for each in findings:
+            echo(f"{each.findtext('SEVERITY')}: {each.findtext('TEXT')}")
+        for each in found.iterfind("SKIPPED/TEXT"):
+            echo(f"Not checked: {each.text}", err=True)
+        count = f"{len(findings) or 'no'} {'problem' if len(findings) == 1 else 'problems'}"
+        echo(f"{found.findtext('NAME')}: {count} found")
+    if findings:
+        raise click.exceptions.Exit(EXIT_ERROR)
+
+
+def _ask(session: Session, host: str) -> _Element:
+    """Repeat the check if the leader fails during it, but not if the zone never answered."""
+    from oned.cli.toolkit.outages import through_outages  # noqa: PLC0415 (as above)
+
+    session.call("one.system.version")
+    patient = session.within(max(ANSWER_SECONDS, session.client.timeout_seconds))
+    named = (int(host), "") if re.fullmatch(r"\d{1,9}", host) else (-1, host)
+    return through_outages(partial(patient.document, "one.host.check", *named))

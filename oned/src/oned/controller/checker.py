@@ -1,0 +1,258 @@
+"""Checks hosts: when an administrator asks, and when the zone's demands on a host have changed.
+
+Each stored result names the demands that it is about. So a new leader repeats only the checks that
+are missing, and a zone at rest checks nothing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+from weakref import WeakValueDictionary
+
+from oned.agent.protocol import Result
+from oned.agent.protocol.checks import FenceDevice
+from oned.controller.drivers.interface import Unreachable
+from oned.controller.examination import Examination, ask
+from oned.controller.links import Links
+from oned.controller.monitor import Monitor
+from oned.controller.tasks import Tasks
+from oned.errors import OnedError
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
+from oned.model.tables.orders import SSH, Target
+from oned.model.tables.row_changes import RowChange
+from oned.resources.checks import needs
+from oned.resources.checks.methods import Outcome, Request
+from oned.resources.checks.plans import Plan, Planner
+from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
+from oned.resources.hosts import findings
+from oned.resources.hosts.findings import FINDINGS, Findings
+from oned.resources.hosts.model import ERROR, INIT, Host
+from oned.resources.networks.model import Network
+from oned.resources.reactions.fencing import jobs
+from oned.transactions.changes import Changes
+
+_NETWORKS, _DATASTORES = Network.KIND.table, Datastore.KIND.table
+TABLES = (_NETWORKS, _DATASTORES, Cluster.KIND.table)
+
+CHECK_SECONDS = 85
+"""Shorter than a follower waits for a forwarded call."""
+SETTLE_SECONDS = 5.0
+"""Changes that come within this time cause one check."""
+RECHECK_SECONDS = (30, 120, 480, 1920)
+"""The pauses after which a host with findings is checked again. Then it is left alone."""
+CONCURRENT_MAX = 4
+PAUSE_SECONDS = 2.0
+"""After each automatic check, so that at most two begin in a second."""
+
+
+class Checker:
+    """Checks hosts during one term.
+
+    Only a requested check runs a fence agent: a site's own script might power off for any action.
+    """
+
+    def __init__(
+        self, changes: Changes, links: Links, tasks: Tasks, monitor: Monitor, *, is_automatic: bool
+    ) -> None:
+        self._changes, self._links, self._tasks, self._monitor = changes, links, tasks, monitor
+        self._is_automatic = is_automatic
+        self._reports = changes.services.observed.hosts
+        self._planner = Planner()
+        self._is_loaded, self._has_changes = asyncio.Event(), asyncio.Event()
+        self._unread: set[tuple[str, int]] = set()
+        """The changed rows that the planner has not seen. They are read only for real hosts."""
+        self._states: dict[int, int] = {}
+        self._returned: set[int] = set()
+        """Hosts that were enabled or have recovered, perhaps with another configuration."""
+        self._begun: dict[int, str] = {}
+        """The basis of each host's latest check in this term."""
+        self._locks: WeakValueDictionary[int, asyncio.Lock] = WeakValueDictionary()
+        self._slots = asyncio.Semaphore(CONCURRENT_MAX)
+
+    def load(self) -> None:
+        """Start. Call this once it has followed all hosts."""
+        for table in (_NETWORKS, _DATASTORES):
+            rows = self._changes.services.database.reader.rows(f"SELECT oid FROM {table}")  # noqa: S608
+            self._unread.update((table, int(oid or 0)) for (oid,) in rows)
+        self._is_loaded.set()
+        if self._is_automatic:
+            self._tasks.start("checks", self._run)
+
+    def level_changed(self) -> None:
+        """Start the checks that waited for the zone's upgrade."""
+        self._has_changes.set()
+
+    def follow_host(self, oid: int, host: Host | None) -> None:
+        former = self._states.pop(oid, None)
+        if host:
+            self._states[oid] = host.state
+            if former in (INIT, ERROR) and host.state not in (INIT, former):
+                self._returned.add(oid)
+        self._planner.put_host(oid, host)
+        if self._planner.has_changed or oid in self._returned:
+            self._has_changes.set()
+        if oid not in self._planner.hosts:
+            self._returned.discard(oid)
+            self._begun.pop(oid, None)
+            self._tasks.cancel(("check", oid))
+
+    def row_changed(self, change: RowChange) -> None:
+        if change.table == Cluster.KIND.table:
+            self._planner.forget_clusters()
+        else:
+            self._unread.add((change.table, int(change.key or 0)))
+        self._has_changes.set()
+
+    async def answer(self, request: Request) -> Result:
+        """Carry out a requested check, in a task that ends with the term."""
+        result = Result(outcome="failed", message="The leader changed during the check")
+
+        async def check() -> None:
+            try:
+                async with asyncio.timeout(CHECK_SECONDS):
+                    result["details"] = {**await self._check_now(request)}
+                result["outcome"] = "done"
+            except TimeoutError:
+                result["message"] = f"The check did not finish within {CHECK_SECONDS} seconds"
+            except (OnedError, Failure) as error:
+                result["message"] = str(error)
+
+        await self._tasks.wait_for(check)
+        return result
+
+    async def _check_now(self, request: Request) -> Outcome:
+        oid = request["id"]
+        await self._is_loaded.wait()
+        await self._read_rows()
+        if oid < 0:
+            return await self._check_storage_host(request["name"])
+        self._tasks.cancel(("check", oid))
+        try:
+            refused, has_new_groups = await self._try_login(oid)
+            await self._monitor.refresh(oid, reconnects=has_new_groups)
+            if oid in self._reports:
+                skipped = await self._check(oid, refused)
+            else:
+                skipped = ["anything else, because the zone cannot reach it"]
+        finally:
+            if self._is_automatic and not self._links.is_closed:
+                self._tasks.start(("check", oid), partial(self._recheck, oid, RECHECK_SECONDS))
+        return Outcome(errors=[], warnings=[], skipped=skipped)
+
+    async def _try_login(self, oid: int) -> tuple[list[str], bool]:
+        """Return why a new login fails, or else whether it would have further groups.
+
+        The connection is replaced only then: a host that accepts no new one could be fenced.
+        """
+        if oid not in self._reports or (host := self._planner.hosts.get(oid)) is None:
+            return [], False
+        try:
+            await self._links.try_login(Target(SSH, host.name))
+            return [], (await ask(self._links, host.name, {}))["has_new_groups"]
+        except Unreachable as error:
+            return [f"A new connection fails, as that of the next leader will: {error}"], False
+
+    async def _check_storage_host(self, name: str) -> Outcome:
+        if (plan := self._planner.plan_storage_host(name)) is None:
+            raise OnedError(f"HOST named {name} not found, nor does a datastore name it.")
+        examination = Examination(self._links, self._changes.services.now, plan)
+        try:
+            await self._links.try_login(target := Target(SSH, name))
+            if (await ask(self._links, name, {}))["has_new_groups"]:
+                self._links.disconnect(target)
+            await examination.run()
+        except Unreachable as error:
+            return Outcome(errors=[str(error)], warnings=[], skipped=[])
+        return Outcome(errors=[], warnings=examination.findings, skipped=examination.skipped)
+
+    async def _run(self) -> None:
+        while True:
+            await self._has_changes.wait()
+            await asyncio.sleep(SETTLE_SECONDS)
+            self._has_changes.clear()
+            if self._planner.hosts and self._changes.services.level >= FINDINGS.level:
+                await self._read_rows()
+                has_changed, self._planner.has_changed = self._planner.has_changed, False
+                for oid in sorted(self._planner.hosts if has_changed else self._returned):
+                    self._begin_if_due(oid)
+                    await asyncio.sleep(0)
+
+    def _begin_if_due(self, oid: int) -> None:
+        plan = self._changes.read(self._planner.plan, oid)
+        if plan is None or plan.host is None or not plan.host.has_reported:
+            return
+        begun = self._begun.get(oid) or self._changes.read(findings.load, oid).basis
+        self._begun[oid] = plan.basis
+        if begun != plan.basis or oid in self._returned:
+            self._returned.discard(oid)
+            self._tasks.start(("check", oid), partial(self._recheck, oid, (0, *RECHECK_SECONDS)))
+
+    async def _recheck(self, oid: int, pauses: Sequence[float]) -> None:
+        for pause in pauses:
+            stored = self._changes.read(findings.load, oid)
+            if pause and not stored.lines and stored.basis == self._begun.get(oid):
+                return
+            await asyncio.sleep(pause)
+            if not self._changes.read(self._is_down, oid):
+                async with self._slots:
+                    with suppress(Unreachable):
+                        await self._check(oid, None)
+                    await asyncio.sleep(PAUSE_SECONDS)
+
+    async def _check(self, oid: int, on_request: list[str] | None) -> list[str]:
+        """Check a host of the zone, store the findings, and return what was skipped.
+
+        ``on_request`` has the first findings of a requested check, and is None for another.
+        """
+        async with self._locks.setdefault(oid, asyncio.Lock()):
+            if (plan := self._changes.read(self._planner.plan, oid)) is None:
+                raise Unreachable(f"Host [{oid}] was deleted or taken offline during the check")
+            self._begun[oid] = plan.basis
+            self._returned.discard(oid)
+            examination = self._changes.read(self._prepare, oid, plan, on_request)
+            await examination.run()
+            await self._changes.decide(self._record, oid, examination, on_request is not None)
+        return examination.skipped
+
+    def _prepare(
+        self, call: Call, oid: int, plan: Plan, on_request: list[str] | None
+    ) -> Examination:
+        peers = [it.name for it in plan.peers if not self._is_down(call, it.oid)]
+        is_idle = not call.load(Host, oid).vms
+        examination = Examination(self._links, self._changes.services.now, plan, peers, is_idle)
+        examination.on_request += on_request or ()
+        if on_request is not None and plan.host and plan.host.fence_agent:
+            try:
+                work = jobs.with_device(call, {"host": oid})
+                examination.device = FenceDevice(agent=work["agent"], options=work["options"])
+            except Failure as failure:
+                examination.on_request.append(f"It cannot be fenced: {failure.text}")
+        return examination
+
+    def _record(self, call: Call, oid: int, done: Examination, is_requested: bool) -> None:
+        if oid not in self._reports or done.plan.host is None:
+            raise Unreachable(f"Host [{oid}] has stopped reporting during the check")
+        before, device = findings.load(call, oid), done.plan.host.device
+        kept = before.on_request if before.device == device and not is_requested else ()
+        found = Findings(done.plan.basis, tuple(done.findings), device, (*kept, *done.on_request))
+        findings.record(call, oid, found, self._reports[oid][1]["warnings"])
+
+    def _is_down(self, call: Call, oid: int) -> bool:
+        """Just after a failover, a host that works has not reported yet."""
+        if oid in self._reports:
+            return False
+        return (host := Host.load(call.reader, oid)) is None or bool(host.template.get("ERROR"))
+
+    async def _read_rows(self) -> None:
+        while self._unread:
+            (table, oid), reader = self._unread.pop(), self._changes.services.database.reader
+            if table == _NETWORKS:
+                self._planner.put_network(oid, needs.of_network(Network.load(reader, oid)))
+            else:
+                self._planner.put_datastore(oid, needs.of_datastore(Datastore.load(reader, oid)))
+            await asyncio.sleep(0)

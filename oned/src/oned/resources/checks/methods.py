@@ -1,0 +1,89 @@
+"""``one.host.check``, which OpenNebula does not have."""
+
+from __future__ import annotations
+
+from typing import TypedDict, cast
+
+from oned.agent.protocol import Query
+from oned.model.access.permissions import Right
+from oned.model.calls.access import AccessCheck
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer
+from oned.model.common import verbs
+from oned.model.pools import objects, xml
+from oned.model.tables.orders import DUMMY, SSH, Target
+from oned.resources.hosts.findings import FINDINGS
+from oned.resources.hosts.model import OFFLINE, Host
+
+CHECK_HOST = "check-host"
+
+
+class Request(TypedDict):
+    """A query that the leader answers itself. For a storage host, ``id`` is -1."""
+
+    query: str
+    id: int
+    name: str
+
+
+class Outcome(TypedDict):
+    """Its ``details``. The findings about a host of the zone are in its template instead."""
+
+    errors: list[str]
+    warnings: list[str]
+    skipped: list[str]
+
+
+def register(registry: Registry) -> None:
+    with registry.since(FINDINGS.level):
+        registry.write(
+            "one.host.check",
+            _check,
+            *(integer("id"), Parameter("name", Type.STRING, "")),
+            rights=verbs.needed(Right.ADMIN, Host.KIND),
+            summary="Check a host now, and list its findings as XML. With the ID -1, the name is"
+            " that of a host or a storage host (not in OpenNebula)",
+        )
+
+
+def _check(call: Call, oid: int, name: str) -> str:
+    if oid < 0 and name:
+        if (named := objects.named(call.reader, Host.KIND, name)) is None:
+            call.authorize(AccessCheck(Right.ADMIN, Host.KIND.type))
+            return _document(-1, name, _ask(call, -1, name))
+        oid = named
+    host = call.load_authorized(Host, oid, Right.ADMIN)
+    if host.state == OFFLINE:
+        raise action_error(
+            f"Host [{oid}] is offline, so the zone does not contact it. To check it without"
+            f" giving it VMs, run: onehost disable {oid}"
+        )
+    if host.target and host.target.driver != DUMMY:
+        skipped = _ask(call, oid, "")["skipped"]
+    else:
+        skipped = [f"anything, because its VM_MAD is {host.vm_mad}"]
+    errors, warnings = (host.template.get(it).splitlines() for it in ("ERROR", "WARNING"))
+    return _document(oid, host.name, Outcome(errors=errors, warnings=warnings, skipped=skipped))
+
+
+def _ask(call: Call, oid: int, name: str) -> Outcome:
+    """The call is decided again afterwards, and then reads what the check has stored."""
+    request = Request(query=CHECK_HOST, id=oid, name=name)
+    result = call.reader.ask(Target(SSH, ""), cast("Query", request))
+    if result["outcome"] != "done":
+        raise action_error(result["message"])
+    return cast("Outcome", result["details"])
+
+
+def _document(oid: int, name: str, outcome: Outcome) -> str:
+    findings = "".join(
+        xml.record("FINDING", {"SEVERITY": severity, "TEXT": xml.printable(line)})
+        for severity, lines in (("ERROR", outcome["errors"]), ("WARNING", outcome["warnings"]))
+        for line in lines
+    )
+    skipped = "".join(f"<TEXT>{xml.escape(xml.printable(it))}</TEXT>" for it in outcome["skipped"])
+    return (
+        f"<HOST_CHECK><ID>{oid}</ID><NAME>{xml.escape(name)}</NAME>"
+        f"<FINDINGS>{findings}</FINDINGS><SKIPPED>{skipped}</SKIPPED></HOST_CHECK>"
+    )

@@ -1,0 +1,100 @@
+"""What a network or a datastore needs on a host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from oned.agent.protocol.checks import DatastoreNeed, NetworkNeed
+from oned.agent.protocol.links import ETHERNET_MTU
+from oned.resources.datastores import Datastore, repositories
+from oned.resources.networks import filtering, links
+from oned.resources.networks.model import Network
+from oned.resources.vms.network import nic_links
+from oned.template import types
+
+_GENERATED = "onebr"
+"""The beginning of the names that the zone gives to bridges."""
+
+
+class OfNetwork(NamedTuple):
+    clusters: frozenset[int]
+    links: list[NetworkNeed]
+
+
+class OfDatastore(NamedTuple):
+    """What a datastore needs.
+
+    Attributes:
+        on_hypervisors: those of its clusters; None if they only copy from its storage host.
+        storage_hosts: the hosts that create its images, and need ``on_storage_hosts``.
+        login: the host that hypervisors log in to; empty if there is none.
+    """
+
+    clusters: frozenset[int]
+    on_hypervisors: DatastoreNeed | None
+    storage_hosts: tuple[str, ...]
+    on_storage_hosts: DatastoreNeed
+    login: str
+
+
+def of_network(network: Network | None) -> OfNetwork | None:
+    """A reservation needs only what its parent needs."""
+    if network is None or network.read_only or network.is_reservation:
+        return None
+    distinct = {repr(it): it for it in _links(network)}
+    return OfNetwork(network.cluster_ids, list(distinct.values()))
+
+
+def _links(network: Network) -> Iterator[NetworkNeed]:
+    by_range = links.by_range(network)
+    parts = [(by_range[it.id], it.attributes.get("GUEST_MTU")) for it in network.ranges]
+    for items, own_mtu in parts or [(it, None) for it in by_range.values()]:
+        link = nic_links.link({**items, "NETWORK_ID": str(network.oid)})
+        mtu = link["mtu"] if link else types.Integer().read(items.get("MTU", ""), 0) or ETHERNET_MTU
+        guest_mtu = types.Integer().read(own_mtu or network.template.get("GUEST_MTU"), 0)
+        yield NetworkNeed(
+            id=network.oid,
+            backend=items["VN_MAD"],
+            bridge=items["BRIDGE"],
+            is_named=not items["BRIDGE"].startswith(_GENERATED),
+            uplink=link["uplink"] if link else None,
+            mtu=mtu,
+            guest_mtu=guest_mtu or mtu,
+            is_filtered=filtering.is_filtered(items),
+        )
+
+
+def kind_of(need: NetworkNeed) -> str:
+    """Describe a link without its VLAN and its generated names, which differ for each tenant."""
+    uplink = need["uplink"] and {**need["uplink"], "name": "", "options": []}
+    return repr({**need, "id": 0, "bridge": need["is_named"] and need["bridge"], "uplink": uplink})
+
+
+def of_datastore(datastore: Datastore | None) -> OfDatastore | None:
+    if datastore is None or datastore.read_only or datastore.is_dummy or not datastore.is_enabled:
+        return None
+    if datastore.is_backup:
+        return _of_backups(datastore)
+    backend, path = datastore.backend, datastore.base_path
+    place = dict(backend.measure(datastore)) if backend.shares_volumes else None
+    if place and datastore.is_system:
+        place["vms"] = []
+    has_files = datastore.is_system or (backend.shares_volumes and backend.has_image_files)
+    need = DatastoreNeed(id=datastore.oid, directory=path * has_files, place=place, programs=[])
+    return OfDatastore(
+        datastore.cluster_ids,
+        on_hypervisors=need if has_files or place else None,
+        storage_hosts=tuple(datastore.bridges),
+        on_storage_hosts={**need, "directory": path},
+        login="" if datastore.is_system else datastore.storage_host,
+    )
+
+
+def _of_backups(datastore: Datastore) -> OfDatastore:
+    """Another account than oneadmin may allow only SFTP or rsync, so its login is not tried."""
+    user, server = repositories.address(datastore)
+    login = server if user == repositories.LOGIN else ""
+    need = DatastoreNeed(id=datastore.oid, directory="", place=None, programs=[datastore.ds_mad])
+    hosts = (*datastore.bridges, login) if login else tuple(datastore.bridges)
+    return OfDatastore(datastore.cluster_ids, need, hosts, need, login)

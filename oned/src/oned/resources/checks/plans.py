@@ -1,0 +1,199 @@
+"""Plans the check of each host. The cost of one plan does not depend on the number of hosts."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, insort
+from collections import defaultdict
+from hashlib import sha256
+from typing import NamedTuple
+
+from oned.agent.protocol.checks import DatastoreNeed, NetworkNeed, Subjects
+from oned.model.calls.call import Call
+from oned.model.tables.orders import SSH
+from oned.resources.checks import needs
+from oned.resources.checks.needs import OfDatastore, OfNetwork
+from oned.resources.clusters import Cluster
+from oned.resources.hosts.model import OFFLINE, Host
+from oned.resources.vms.ha import policy
+
+PEERS_MAX = 4
+"""A host is compared with its neighbours by ID, in a ring. Smaller clusters are covered whole."""
+LINKS_MAX = 1024
+"""Of a cluster's networks. One of each kind comes first."""
+
+
+class Member(NamedTuple):
+    """A host that can be checked. ``device`` is a digest of its fence device; empty without one."""
+
+    oid: int
+    name: str
+    role: str
+    cluster: int
+    has_reported: bool
+    fence_agent: str
+    device: str
+
+
+class Plan(NamedTuple):
+    """What to check on one host.
+
+    Attributes:
+        twin: another host with the same fence device; empty if there is none.
+        needs_device: its cluster restarts VMs, and has no other way to fence it.
+        basis: changes when the host has to be checked again.
+    """
+
+    name: str
+    subjects: Subjects
+    host: Member | None = None
+    peers: tuple[Member, ...] = ()
+    twin: str = ""
+    needs_device: bool = False
+    skipped: tuple[str, ...] = ()
+    basis: str = ""
+
+
+class _Shared(NamedTuple):
+    """What all hosts of a cluster have in common."""
+
+    links: list[NetworkNeed]
+    links_left_out: int
+    datastores: list[OfDatastore]
+    needs_devices: bool
+    digest: str
+
+
+class Planner:
+    """Follows hosts, networks and datastores. It sets ``has_changed`` when a plan may differ."""
+
+    def __init__(self) -> None:
+        self.hosts: dict[int, Member] = {}
+        self.has_changed = False
+        self._rings: defaultdict[tuple[int, str], list[int]] = defaultdict(list)
+        self._devices: defaultdict[str, set[int]] = defaultdict(set)
+        self._networks: dict[int, OfNetwork] = {}
+        self._datastores: dict[int, OfDatastore] = {}
+        self._shared: dict[int, _Shared] = {}
+
+    def put_host(self, oid: int, host: Host | None) -> None:
+        former, member = self.hosts.get(oid), _member(host)
+        if former == member:
+            return
+        self.has_changed = True
+        if former:
+            del self.hosts[oid]
+            self._devices[former.device].remove(oid)
+            if former.has_reported:
+                self._rings[former.cluster, former.role].remove(oid)
+        if member:
+            self.hosts[oid] = member
+            self._devices[member.device].add(oid)
+            if member.has_reported:
+                insort(self._rings[member.cluster, member.role], oid)
+
+    def put_network(self, oid: int, need: OfNetwork | None) -> None:
+        former = self._networks.pop(oid, None)
+        if need:
+            self._networks[oid] = need
+        if former != need:
+            self.forget_clusters()
+
+    def put_datastore(self, oid: int, need: OfDatastore | None) -> None:
+        former = self._datastores.pop(oid, None)
+        if need:
+            self._datastores[oid] = need
+        if former != need:
+            self.forget_clusters()
+
+    def forget_clusters(self) -> None:
+        self._shared.clear()
+        self.has_changed = True
+
+    def plan(self, call: Call, oid: int) -> Plan | None:
+        """None if the host is gone, offline or a dummy."""
+        if (host := self.hosts.get(oid)) is None:
+            return None
+        shared, (peers, others) = self._of_cluster(call, host.cluster), self._peers(host)
+        used = {it["id"]: it for each in shared.datastores if (it := each.on_hypervisors)}
+        served = {it["id"]: it for it in self._served_by(host.name)}
+        logins = {it.name: "VMs cannot migrate" for it in peers} | {
+            it.login: f"Datastore {it.on_storage_hosts['id']}"
+            for it in shared.datastores
+            if it.login
+        }
+        subjects = Subjects(
+            role=host.role,
+            location=str(call.config.datastore_location),
+            datastores=list((used | served).values()),
+            logins=logins,
+            fence_agents=sorted({it.fence_agent for it in peers if it.fence_agent}),
+            stamps=[it["place"] for it in used.values() if it["place"] and peers],
+        )
+        twins = self._devices[host.device] if host.device else ()
+        twin = next((self.hosts[it].name for it in twins if it != oid), "")
+        needs_device = shared.needs_devices and bool(peers)
+        basis = _digest(shared.digest, subjects, host.name, host.device, bool(twin), needs_device)
+        skipped = [f"migration to {others} more hosts of its cluster"] * bool(others)
+        skipped += [f"{shared.links_left_out} more networks"] * bool(shared.links_left_out)
+        subjects["networks"] = shared.links
+        return Plan(host.name, subjects, host, peers, twin, needs_device, tuple(skipped), basis)
+
+    def plan_storage_host(self, name: str) -> Plan | None:
+        """For a machine that is not a host of the zone. None unless a datastore names it."""
+        served = self._served_by(name)
+        return Plan(name, Subjects(role="storage", datastores=served)) if served else None
+
+    def _served_by(self, name: str) -> list[DatastoreNeed]:
+        found = (it for it in self._datastores.values() if name in it.storage_hosts)
+        return sorted((it.on_storage_hosts for it in found), key=lambda it: it["id"])
+
+    def _peers(self, host: Member) -> tuple[tuple[Member, ...], int]:
+        """Return the neighbours, the next one first, and the number of the other hosts."""
+        ring = self._rings[host.cluster, host.role]
+        at = bisect_left(ring, host.oid)
+        steps = (sign * step for step in range(1, PEERS_MAX // 2 + 1) for sign in (1, -1))
+        near = dict.fromkeys(ring[(at + step) % len(ring)] for step in steps if ring)
+        peers = tuple(self.hosts[it] for it in near if it != host.oid)
+        return peers, len(ring) - len(peers) - host.has_reported
+
+    def _of_cluster(self, call: Call, cluster: int) -> _Shared:
+        if cluster not in self._shared:
+            networks = (it for _, it in sorted(self._networks.items()) if cluster in it.clusters)
+            first: dict[str, NetworkNeed] = {}
+            rest = [
+                link
+                for each in networks
+                for link in each.links
+                if first.setdefault(needs.kind_of(link), link) is not link
+            ]
+            links = [*first.values(), *rest]
+            stores = [it for _, it in sorted(self._datastores.items()) if cluster in it.clusters]
+            self._shared[cluster] = _Shared(
+                links=links[:LINKS_MAX],
+                links_left_out=len({it["id"] for it in links[LINKS_MAX:]}),
+                datastores=stores,
+                needs_devices=_needs_devices(call, cluster),
+                digest=_digest([(kind, it["id"]) for kind, it in first.items()]),
+            )
+        return self._shared[cluster]
+
+
+def _needs_devices(call: Call, cluster: int) -> bool:
+    if call.peek(Cluster, cluster) is None or policy.allows_blocklist(call, cluster):
+        return False
+    return policy.of_cluster(call, cluster) != policy.NONE
+
+
+def _member(host: Host | None) -> Member | None:
+    if host is None or host.state == OFFLINE or not host.target or host.target.driver != SSH:
+        return None
+    template, device = host.template, ""
+    if agent := template.get("FENCE_AGENT"):
+        options = sorted(dict(template.vector("FENCE_OPTIONS") or {}).items())
+        device = _digest(agent, template.get("FENCE_IP"), options)
+    has_reported = host.share["TOTAL_CPU"] > 0
+    return Member(host.oid, host.name, host.vm_mad, host.cluster_id, has_reported, agent, device)
+
+
+def _digest(*values: object) -> str:
+    return sha256(repr(values).encode()).hexdigest()[:16]

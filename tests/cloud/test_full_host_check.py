@@ -1,0 +1,121 @@
+"""``onehost check`` on what only full hosts have: KVM, AppArmor, a clock, NFS and LVM."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from lab.cloudlab.cloud import DATASTORES, Cloud
+from lab.hostlab import full_hosts
+from lab.hostlab.hosts import Host
+from lab.hostlab.lvm import San
+from lab.hostlab.nfs import Nfs
+from tests.cloud.host_checks import Fault, as_root, assert_named, findings, onehost_check
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
+
+FULL_HOSTS = 2
+QEMU_CONF = "/etc/libvirt/qemu.conf"
+RULES = "/etc/apparmor.d/local/abstractions/libvirt-qemu"
+
+
+@pytest.fixture
+def host(cloud: Cloud) -> Host:
+    return cloud.lab.hosts[1]
+
+
+@pytest.fixture
+def created(cloud: Cloud) -> Iterator[list[int]]:
+    """Datastores to delete."""
+    ids: list[int] = []
+    yield ids
+    for oid in ids:
+        cloud.call("datastore.delete", oid)
+
+
+def test_hosts_that_follow_the_manual_have_no_finding(cloud: Cloud) -> None:
+    for host in cloud.lab.hosts:
+        assert onehost_check(cloud, host.address) == (0, f"{host.address}: no problems found\n", "")
+
+
+def test_clock_groups_ownership_and_rules(cloud: Cloud, host: Host) -> None:
+    assert_named(
+        cloud,
+        host,
+        Fault("date -s '10 minutes'", r"is about [56]\d\d seconds ahead", "date -s '-10 minutes'"),
+        Fault("gpasswd -d oneadmin kvm", "no longer in the group kvm"),
+        Fault(f"sed -i '/^dynamic_ownership/d' {QEMU_CONF}", "needs dynamic_ownership = 0"),
+        Fault(f"echo '{DATASTORES}/** rwk,' >> {RULES}", "opens all disks to each guest"),
+    )
+
+
+def test_virtualization_and_confinement(cloud: Cloud, host: Host) -> None:
+    unconfined = f"echo 'security_driver = \"none\"' >> {QEMU_CONF}; systemctl restart libvirtd"
+    assert_named(
+        cloud,
+        host,
+        Fault("modprobe -r kvm_amd", "^ERROR: KVM is not available.*modprobe kvm_amd"),
+        Fault(unconfined, "AppArmor does not confine guests"),
+        Fault("true", "cannot migrate to it from .* confines them with apparmor"),
+    )
+
+
+def test_nfs(cloud: Cloud, host: Host, created: list[int]) -> None:
+    (nfs := Nfs(cloud.lab)).start()
+    try:
+        created.append(oid := cloud.ensure("datastore", "nfs", "TYPE=SYSTEM_DS TM_MAD=shared", -1))
+        nfs.mount(oid)
+        path = f"{DATASTORES}/{oid}"
+        cloud.lab.hosts[0].run("mkdir", f"{path}/.changed")  # Other hosts have cached its time.
+        assert findings(cloud, host) == []
+        assert_named(
+            cloud,
+            host,
+            Fault(
+                f"umount {path}; mount -o soft {path}",
+                f"{path} .* with soft",
+                f"umount {path}; mount {path}",
+            ),
+            Fault(
+                f"su oneadmin -c 'chmod 750 {path}'",
+                "With root_squash",
+                f"su oneadmin -c 'chmod 755 {path}'",
+            ),
+        )
+    finally:
+        nfs.remove()
+
+
+def test_lvm(cloud: Cloud, host: Host, created: list[int]) -> None:
+    created.append(oid := cloud.ensure("datastore", "san", "DS_MAD=lvm TM_MAD=lvm", -1))
+    created.append(cloud.ensure("datastore", "san-system", "TYPE=SYSTEM_DS TM_MAD=lvm", -1))
+    as_root(host, "rm -f /etc/sudoers.d/oneadmin-lvm")
+    assert all("oneadmin-lvm" in it for it in findings(cloud, host) or [""])
+    (san := San(cloud.lab, group_mb=16)).start()
+    group = f"vg-one-{oid}"
+    assert [f"{group} is not visible" in it for it in findings(cloud, host)] == [True]
+    san.add_group(group)
+    assert_named(
+        cloud,
+        host,
+        Fault(f"lvcreate -an -Zn -L4m -n old {group}", f"Each boot activates old of {group}"),
+        Fault(
+            "gpasswd -d oneadmin disk; loginctl terminate-user oneadmin; sleep 20",
+            "may not open volumes",
+        ),
+    )
+    hidden = f"dmsetup remove_all; partx -d {full_hosts.SAN}"
+    local = f"truncate -s 16M /tmp/pv; vgcreate {group} $(losetup -f --show /tmp/pv)"
+    restored = f"losetup -D; rm /tmp/pv; blockdev --rereadpt {full_hosts.SAN}; udevadm settle"
+    assert_named(
+        cloud,
+        host,
+        Fault(f"{hidden}; {local}", f"{group} is not shared", restored),
+    )
+    thin_check = "/usr/sbin/thin_check"
+    assert_named(
+        cloud,
+        host,
+        Fault(f"mv {thin_check}{{,.off}}", "thin-provisioning-tools", f"mv {thin_check}{{.off,}}"),
+    )

@@ -1,0 +1,61 @@
+"""The judgement of facts that lab hosts cannot have."""
+
+import pytest
+
+from oned.agent.facets.bridges import Interface
+from oned.agent.findings import networks, readiness, setup
+from oned.agent.linux import fence_agents, programs
+
+UP = Interface("", "", 1500, is_up=True)
+
+
+def need(**changes):
+    usual = {"id": 0, "backend": "bridge", "bridge": "br0", "is_named": True, "uplink": None}
+    return usual | {"mtu": 1500, "guest_mtu": 1500, "is_filtered": False} | changes
+
+
+def test_qemu_conf_as_people_save_it():
+    text = '#user = "root"\r\n  user=\'oneadmin\' # ours\r\nuser = "root"\r\nmigration_port_min=5'
+    assert setup.settings(text) == {"user": "oneadmin", "migration_port_min": "5"}
+    assert setup.migration_ports(text) == range(5, 49216)
+    assert setup.migration_ports(None) == setup.MIGRATION_PORTS
+
+
+def test_versions_of_programs():
+    good = {"setpriv": "setpriv from util-linux 2.33.1", "tar": "", "cp": "cp (GNU coreutils) 9.1"}
+    assert not list(setup.programs(good))
+    (old,) = setup.programs(good | {"setpriv": "setpriv from util-linux 2.9"})
+    assert old.startswith("util-linux 2.9 is too old")
+
+
+def test_a_closed_kvm_device_needs_a_group_and_no_module():
+    found = readiness.Virtualization({"qemu"}, ["svm"], is_kvm_closed=True, install_qemu="")
+    assert readiness.virtualization("qemu", found) == []
+    assert readiness.virtualization("kvm", found)[0].endswith("usermod -aG kvm oneadmin")
+
+
+def test_a_ready_bridge_needs_no_sudo_but_large_frames_need_its_port():
+    found = networks.Interfaces(UP._replace(kind="bridge"), None, None, {"eth1": UP}, frozenset())
+    assert not networks.changes_links(need(), found, is_switch=False)
+    assert not list(networks.managed_bridge(need(), found, is_switch=False))
+    (finding,) = networks.managed_bridge(need(mtu=9000), found, is_switch=False)
+    assert finding.endswith("ip link set dev eth1 mtu 9000")
+    assert "not an Open vSwitch" in next(networks.managed_bridge(need(), found, is_switch=True))
+
+
+def test_a_generated_bridge_may_be_missing():
+    missing = networks.Interfaces(None, None, None, {}, frozenset())
+    assert not list(networks.managed_bridge(need(is_named=False), missing, is_switch=False))
+    assert networks.changes_links(need(is_named=False), missing, is_switch=False)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "-P it's hidden",
+        "-P 'it'\"'\"'s hidden'",
+        "s hidden".ljust(programs.MESSAGE_CHARACTERS, "x"),
+    ],
+)
+def test_a_password_is_removed_in_any_form(message):
+    assert "hidden" not in fence_agents.censored(message, {"password": "it's   hidden"})
