@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import struct
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 
 from lab.hostlab import full_hosts
 from lab.hostlab.hosts import Host
@@ -20,7 +18,7 @@ _MB = 1 << 20
 _HOLDER = "onezone.host="
 _READ = """
 [ -e "/dev/$0" ] || { lvchange -qq -K -ay "$0" && trap 'lvchange -qq -an "$0"' EXIT; }
-dd if="/dev/$0" iflag=direct bs=512 skip="$1" count="$2" status=none | base64 -w0
+dd if="/dev/$0" of=/shared/lvm-read iflag=direct,skip_bytes,count_bytes bs=1M skip="$1" count="$2"
 """
 
 
@@ -77,9 +75,9 @@ class San:
 
     def read(self, volume: str, offset: int, length: int, host: Host | None = None) -> bytes:
         """Read whole sectors, by default on the volume's holder. No order may be changing it."""
-        run = partial((host or self.holder(volume) or self._hosts[0]).run, user="root")
-        sectors = (str(it // 512) for it in (offset, length))
-        return base64.b64decode(run("bash", "-eo", "pipefail", "-c", _READ, volume, *sectors))
+        host = host or self.holder(volume) or self._hosts[0]
+        host.run("sh", "-ec", _READ, volume, str(offset), str(length), user="root")
+        return (self.lab.shared / "lvm-read").read_bytes()
 
     def drop_devices(self, host: Host) -> None:
         """As after a reboot, but faster. No guest may have one open."""

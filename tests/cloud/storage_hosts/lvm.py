@@ -4,21 +4,27 @@ from __future__ import annotations
 
 import asyncio
 import random
+from collections.abc import Callable
 
 import pytest
 
 from lab.hostlab import guests
 from lab.hostlab.lvm import San
+from oned.agent.protocol import Order, Query, Result
+from oned.config.cloud import TimeoutSettings
+from oned.controller.drivers.interface import Connection
+from oned.controller.drivers.ssh.driver import SshDriver
 from oned.resources.datastores.backends.lvm import LVM, THIN_COPIES, group_of
 from proof.orders import Subject, Vm
 from proof.sim.cloud import lvm
 from proof.sim.cloud.files import DiskImage
-from tests.cloud.storage_hosts import SHARED_ID, RealPair, SimulatedPair, Variant
+from tests.cloud.storage_hosts import SHARED_ID, TOKEN, RealPair, SimulatedPair, Variant
 
 SETTINGS = ""
 VARIANTS = (Variant(THIN_COPIES, "fs_lvm_ssh-thin", "LVM_THIN_ENABLE=YES"),)
 TIMEOUT_SECONDS = 1800
 GROUP = group_of(SHARED_ID)
+_TIMEOUTS = TimeoutSettings(ssh=180, libvirt=180, mount=60)
 
 _THICK = """lvcreate -qq -y -ky -K -ay -Zn -Wn -L4m -n "$1" "$0"
 dd if="$2" of="/dev/$0/$1" bs=4M iflag=fullblock conv=sync,fsync status=none
@@ -31,6 +37,28 @@ udevadm settle; lvchange -an "$0/$1" "$0/$1-pool"
 """
 
 
+class _OnDemand:
+    """Starting an agent takes seconds, and most tests need only one."""
+
+    def __init__(self, driver: SshDriver, address: str) -> None:
+        self._driver, self._address = driver, address
+        self._connection: Connection | None = None
+
+    async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        return await (await self._connected()).run(order, progress)
+
+    async def ask(self, query: Query) -> Result:
+        return await (await self._connected()).ask(query)
+
+    def close(self) -> None:
+        if self._connection:
+            self._connection.close()
+
+    async def _connected(self) -> Connection:
+        self._connection = self._connection or await self._driver.connect(self._address, TOKEN)
+        return self._connection
+
+
 class RealLvmPair(RealPair):
     """Full hosts. Each test begins with an empty group."""
 
@@ -38,6 +66,10 @@ class RealLvmPair(RealPair):
         super().__init__(san.lab)
         self.san, self.nodes = san, san.lab.hosts
         san.add_group(GROUP)
+
+    async def connect(self) -> None:
+        driver = SshDriver(self._lab.ssh_directory, timeouts=_TIMEOUTS)
+        self.hosts = [_OnDemand(driver, it.address) for it in self.nodes]
 
     def new_image(self) -> str:
         return self.new_volume() if self.backend is LVM else super().new_image()
