@@ -24,14 +24,14 @@ class LvmContent:
         self._guest, self._scratch, self._stays = guest, scratch, stays
 
     async def size_mb(self) -> int:
-        return activation.require(self._lvs, await self._lvs.read()).size_mb
+        return activation.require(self._lvs, await self._lvs.recent()).size_mb
 
     async def grow(self, size_mb: int) -> None:
         async with self._active() as volume:
             await self._announce(await allocation.grow(self._lvs, volume, size_mb))
 
     async def snapshots(self) -> list[int]:
-        return self._lvs.snapshots(await self._lvs.read())
+        return self._lvs.snapshots(await self._lvs.recent())
 
     async def create_snapshot(self, number: int) -> None:
         lvs, attempt, name = self._lvs, self._attempt, self._lvs.snapshot(number)
@@ -40,7 +40,7 @@ class LvmContent:
                 raise Failed(f"{lvs.path} is not thin, so it cannot have snapshots")
             # A restored zone gives out IDs again.
             if not attempt.noted("vacated"):
-                if (left := (await lvs.read()).get(name)) and lvs.is_known(left):
+                if (left := (await lvs.recent()).get(name)) and lvs.is_known(left):
                     await self._remove(name)
                 elif left:
                     async with lvs.locked() as (group, _):
@@ -50,7 +50,7 @@ class LvmContent:
 
     async def revert(self, number: int) -> None:
         lvs, name = self._lvs, self._lvs.snapshot(number)
-        if name not in await holding.require_unused(lvs, await lvs.read()):
+        if name not in await holding.require_unused(lvs, await lvs.recent()):
             raise Failed(f"{lvs.path} has no snapshot {number}")
         async with self._active() as volume, lvs.locked() as (group, found):
             growth = max(found[name].size_mb - volume.size_mb, 0)
@@ -83,7 +83,7 @@ class LvmContent:
 
     async def save(self, image: Location, disk_format: str) -> None:
         """Replace the file of a persistent image with a disk that no guest has open."""
-        await holding.require_unused(self._lvs, await self._lvs.read())
+        await holding.require_unused(self._lvs, await self._lvs.recent())
         async with self._active():
             await sources.to_file(self._lvs, self._lvs.name, image, disk_format, self._scratch)
 
@@ -95,7 +95,7 @@ class LvmContent:
     @asynccontextmanager
     async def _active(self) -> AsyncIterator[Lv]:
         if self._stays:
-            yield await activation.activate(self._lvs, await self._lvs.read())
+            yield await activation.activate(self._lvs, await self._lvs.recent())
         else:
             async with activation.briefly(self._lvs) as volume:
                 yield volume
@@ -160,7 +160,7 @@ class LvmContent:
                 await group.create_snapshot(name, lvs.name, "", lvs.new_tags)
 
     async def _remove(self, name: str) -> None:
-        if name in await self._lvs.read():
+        if name in await self._lvs.recent():
             async with self._lvs.locked() as (group, found):
                 await allocation.remove(self._lvs, group, found, [found[name]])
 
@@ -168,7 +168,7 @@ class LvmContent:
         """Remove the temporary snapshot and files, and deactivate the snapshots that were read."""
         lvs = self._lvs
         await disks.remove_partial(self._attempt.system, disks.local(self._scratch))
-        found = await lvs.read()
+        found = await lvs.recent()
         read = [it for it in map(lvs.snapshot, lvs.snapshots(found)) if found[it].is_active]
         if read or lvs.name + EXPORT in found:
             async with lvs.locked() as (group, found):

@@ -37,6 +37,7 @@ class Lvs:
         self.owner = tags.zone(attempt) + location.get("owner", attempt.order["subject"])
         self.epoch_tag = "" if epoch is None else f"{tags.epochs(attempt)}{epoch}"
         self.next, self._snapshots = self.name + NEXT, snapshot_prefix(self.name)
+        self._last: Found = {}
 
     @property
     def new_tags(self) -> list[str]:
@@ -51,7 +52,12 @@ class Lvs:
                 f" {tags.latest_epoch(self.attempt, found.values())}, and this order is from epoch"
                 f" {self.epoch}"
             )
+        self._last = found
         return found
+
+    async def recent(self) -> Found:
+        """As ``read``, but reuse the last listing unless this object has taken the lock since."""
+        return self._last or await self.read()
 
     def is_outdated(self, found: Found) -> bool:
         return self.epoch is not None and self.epoch < tags.latest_epoch(
@@ -64,7 +70,10 @@ class Lvs:
         async with group_locks.hold(self.attempt, self.group_name) as lock:
             found = await (self.read() if checks_epoch else self.group.volumes())
             await self.attempt.check()
-            yield self.attempt.system.facet(LVM)(self.group_name, lock), found
+            try:
+                yield self.attempt.system.facet(LVM)(self.group_name, lock), found
+            finally:
+                self._last = {}
 
     def current(self, found: Found) -> Lv | None:
         """The volume, or what is about to replace it."""

@@ -51,7 +51,7 @@ class LvmVolume(Volume):
         return LvmContent(self._lvs, guest, self._scratch, stays=not self._is_stored)
 
     async def verify(self) -> None:
-        self._lvs.require_no_other_owner(self._require(await self._lvs.read()))
+        self._lvs.require_no_other_owner(self._require(await self._lvs.recent()))
 
     async def set_aside(self) -> None:
         lvs = self._lvs
