@@ -6,13 +6,14 @@ import asyncio
 import resource
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import structlog
 from aiohttp import HttpVersion11, web
 
-from oned.api import ldap_logins
+from oned.api import ldap_logins, plain_http
 from oned.api.bodies import SMALL, Bodies, Refused
 from oned.api.channels import backups, tunnels, uploads
 from oned.api.channels.onegate import routes
@@ -29,6 +30,7 @@ from oned.api.forwarding import (
 )
 from oned.api.long_answers import Streamed
 from oned.api.metrics import Metrics
+from oned.api.plain_http import PlainConnection
 from oned.api.services import Services
 from oned.api.short_response import ShortResponse
 from oned.api.steps.request import Envelope
@@ -45,7 +47,7 @@ from oned.template import warnings
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.fair_scheduling import Work, pause
 
-PATH = "/RPC2"
+PATH = plain_http.PATH
 
 BODY_MAX = 2 * 2**20
 """Maximum bytes of a request, even if MESSAGE_SIZE allows more.
@@ -155,6 +157,7 @@ class ApiServer:
             self._check_long_call,
         )
         self._in_progress: set[asyncio.Task[Any]] = set()
+        self._plain: set[PlainConnection] = set()
         self._all_answered = asyncio.Event()
         self._stopping = False
         self._shared_port_lock = asyncio.Lock()
@@ -194,6 +197,13 @@ class ApiServer:
             context=None if self._certificates is None else self._certificates.server,
             rejected=self._rejected,
             until_due=self._turns.until_due,
+            front=partial(
+                PlainConnection,
+                answer=self._handle_plain,
+                opened=self._plain,
+                body_max=min(SMALL, self._bodies.most),
+                idle_seconds=limits.keepalive_timeout_seconds,
+            ),
         )
         await self._listener.start()
         await self._onegate.start()
@@ -224,6 +234,8 @@ class ApiServer:
                     self._listener.stop()
             self._tunnels.stop()
             await self._drain_calls()
+            for connection in list(self._plain):
+                connection.close()
             await self._onegate.stop()
             await self._runner.cleanup()
             self._runner = None
@@ -242,7 +254,7 @@ class ApiServer:
                 # The HTTP server has no event for this. Count polls rather than seconds, so that
                 # requests are still read when the loop is slow.
                 for _ in range(_LINGER_POLLS):
-                    if server is None or not server.connections:
+                    if server is None or not (server.connections or self._plain):
                         break
                     await asyncio.sleep(_POLL_SECONDS)
                 while self._in_progress:
@@ -277,12 +289,43 @@ class ApiServer:
         try:
             response = await self._turns.run(work, self._answer(request, work))
         finally:
-            self._in_progress.discard(task)
-            if not self._in_progress:
-                self._all_answered.set()
+            self._answered(task)
         if self._stopping or self._database.is_removed:
             response.force_close()
         return response
+
+    async def _handle_plain(self, connection: PlainConnection, body: bytes) -> None:
+        """Like ``_handle``, for a request that needs none of its checks."""
+        task, listener, turns = asyncio.current_task(), self._listener, self._turns
+        assert task is not None
+        assert listener is not None
+        self._in_progress.add(task)
+        listener.set_busy(connection.handler, is_busy=True)
+        work = Work(turns.account(connection.address), address=connection.address)
+        try:
+            answer = await turns.run(work, self._call_plain(connection, Envelope(body, work)))
+        finally:
+            listener.set_busy(connection.handler, is_busy=False)
+            self._answered(task)
+        if self._stopping or self._database.is_removed:
+            connection.stays_open = False
+        if answer is not None:
+            connection.respond(answer)
+
+    async def _call_plain(self, connection: PlainConnection, envelope: Envelope) -> bytes | None:
+        """Return a call's answer, or None if it was long and has been streamed."""
+        answer = await self._dispatcher.answer(envelope)
+        if isinstance(answer, bytes):
+            return answer
+        with closing(answer):
+            if not await self._send_long(answer, connection.prepare(), connection):
+                connection.abort()
+        return None
+
+    def _answered(self, task: asyncio.Task[Any]) -> None:
+        self._in_progress.discard(task)
+        if self._stopping and not self._in_progress:
+            self._all_answered.set()
 
     async def _answer(self, request: web.BaseRequest, work: Work) -> web.StreamResponse:
         if (request.content_length or 0) > self._bodies.most:
@@ -326,12 +369,11 @@ class ApiServer:
             if not isinstance(answer, bytes):
                 with closing(answer):
                     return await self._stream(request, answer)
-            if isinstance(answer, Warned):
-                notes = [(warnings.HEADER, it) for it in warnings.to_headers(answer.warnings)]
-                return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=notes)
             if request.version == HttpVersion11:
                 return ShortResponse(answer)
-            return web.Response(body=answer, content_type=_CONTENT_TYPE)
+            lines = answer.warnings if isinstance(answer, Warned) else ()
+            notes = [(warnings.HEADER, it) for it in warnings.to_headers(lines)]
+            return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=notes)
         finally:
             listener.set_busy(protocol, is_busy=False)
 
@@ -348,9 +390,25 @@ class ApiServer:
             self._listener.set_busy(request.protocol, is_busy=False)
 
     async def _stream(self, request: web.BaseRequest, answer: Streamed) -> web.StreamResponse:
-        """Stream a long answer, generating it only as fast as the client reads."""
         response = web.StreamResponse()
         response.content_type = _CONTENT_TYPE
+        if not await self._send_long(answer, response.prepare(request), response):
+            response.force_close()
+            if request.transport is not None:
+                request.transport.abort()
+        return response
+
+    async def _send_long(
+        self,
+        answer: Streamed,
+        headers_sent: Awaitable[object],
+        response: web.StreamResponse | PlainConnection,
+    ) -> bool:
+        """Stream a long answer, generating it only as fast as the client reads.
+
+        Returns:
+            False on an error, which only aborting the connection can still report.
+        """
 
         async def send(pieces: Iterable[bytes]) -> None:
             async with asyncio.timeout(ANSWER_SECONDS):
@@ -360,18 +418,15 @@ class ApiServer:
                     await pause()
 
         try:
-            await response.prepare(request)
+            await headers_sent
             await answer.write(send)
             async with asyncio.timeout(STALL_SECONDS):
                 await response.write_eof()
         except (OSError, TimeoutError, StorageError) as error:
-            # The headers are already sent, so aborting is the only way to report the error.
             self._rejected("answer_not_taken")
             _log.debug("a long answer was not sent to its end", error=str(error) or "too slow")
-            response.force_close()
-            if request.transport is not None:
-                request.transport.abort()
-        return response
+            return False
+        return True
 
     async def _check_long_call(self, start: bytes, work: Work) -> web.Response | None:
         refusal = await self._dispatcher.check_start(Envelope(start, work))

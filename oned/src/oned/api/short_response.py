@@ -1,6 +1,6 @@
 """The HTTP response of an ordinary call, written in one piece.
 
-With ``web.Response``, the reads of ``benchmarks.together`` cost the leader 15 % more CPU time.
+With ``web.Response``, a read that aiohttp serves costs 15 % more CPU time.
 """
 
 from __future__ import annotations
@@ -8,7 +8,25 @@ from __future__ import annotations
 from aiohttp import web
 from aiohttp.helpers import rfc822_formatted_time
 
-_FORM = b"HTTP/1.1 200 OK\r\nContent-Type: text/xml\r\nContent-Length: %d\r\nDate: %b\r\n%b\r\n%b"
+from oned.model.calls.values import Warned
+from oned.template import warnings
+
+_HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: text/xml\r\n%b\r\nDate: %b\r\n%b\r\n"
+
+
+def head(headers: bytes, *, stays_open: bool) -> bytes:
+    """Return all that precedes the body of an XML answer. ``headers`` say where the body ends."""
+    closing = b"" if stays_open else b"Connection: close\r\n"
+    return _HEAD % (headers, rfc822_formatted_time().encode(), closing)
+
+
+def whole(answer: bytes, *, stays_open: bool) -> bytes:
+    """Return the response with an XML answer and its warnings."""
+    headers = b"Content-Length: %d" % len(answer)
+    if isinstance(answer, Warned):
+        for value in warnings.to_headers(answer.warnings):
+            headers += f"\r\n{warnings.HEADER}: {value}".encode()
+    return head(headers, stays_open=stays_open) + answer
 
 
 class ShortResponse(web.StreamResponse):
@@ -23,10 +41,8 @@ class ShortResponse(web.StreamResponse):
         if self._keep_alive is None:
             self._keep_alive = request.keep_alive
         answer, self._answer = self._answer, b""
-        closing = b"" if self._keep_alive else b"Connection: close\r\n"
-        writer, date = request.writer, rfc822_formatted_time().encode()
-        await writer.write(_FORM % (len(answer), date, closing, answer))
-        await writer.drain()
+        await request.writer.write(whole(answer, stays_open=self._keep_alive))
+        await request.writer.drain()
 
     async def write_eof(self, data: bytes = b"") -> None:
         """Do nothing: ``prepare`` has sent everything."""

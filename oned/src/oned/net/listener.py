@@ -84,6 +84,8 @@ class Listener:
         context: enables TLS.
         rejected: see ``Rejected``.
         until_due: awaited with the client's address before the handshake, to throttle it.
+        front: returns the protocol that gets a new connection instead of the server's. It must
+            pass on the connection, or its loss.
     """
 
     def __init__(
@@ -99,6 +101,7 @@ class Listener:
         context: ssl.SSLContext | None = None,
         rejected: Rejected | None = None,
         until_due: Callable[[Hashable], Awaitable[None]] | None = None,
+        front: Callable[[web.RequestHandler], asyncio.Protocol] | None = None,
     ) -> None:
         self._server = server
         self._host, self._port, self._shared_port = host, port, shared_port
@@ -107,6 +110,7 @@ class Listener:
         self._context = context
         self._rejected = rejected
         self._until_due = until_due
+        self._front = front
         self._sockets: list[socket.socket] = []
         self._by_protocol: dict[Any, _Connection] = {}
         self._count: Counter[Hashable] = Counter()
@@ -305,11 +309,13 @@ class Listener:
 
     async def _open(self, connection: _Connection, accepted: socket.socket) -> None:
         """Hand a connection to the HTTP server, after the TLS handshake if there is one."""
+        made: web.RequestHandler | None = None
 
         def protocol() -> Any:
+            nonlocal made
             made = self._server()
             self._by_protocol[made] = connection
-            return made
+            return made if self._front is None else self._front(made)
 
         loop = asyncio.get_running_loop()
         timeout = None if self._context is None else HANDSHAKE_SECONDS
@@ -321,6 +327,7 @@ class Listener:
             )
         except (OSError, asyncio.CancelledError):  # an SSLError is an OSError
             accepted.close()
+            self._by_protocol.pop(made, None)  # a failed handshake reports no lost connection
             self._forget(connection)
         finally:
             connection.task = None
