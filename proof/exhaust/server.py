@@ -29,7 +29,7 @@ from oned.raft.writes import Write
 from proof.exhaust.disk import Disk, Violation
 from proof.exhaust.mailbox import Mailbox
 
-OPTIONS = Options(election_timeout=1.0, heartbeat=0.15, commit_delay=0.0)
+OPTIONS = Options(election_timeout=1.0, heartbeat=0.15, commit_delay=0.0, apply_batch=1)
 """Commits are announced at once. Heartbeats, which can come at any time, repeat them."""
 THAWED = 100.0
 """The time of all past events in a thawed core: last contact, start of the term, replies."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from proof.mutants.faults import (
+    FOLLOWING,
     FORWARDING,
     LEADER_STATE,
     MACHINE,
@@ -100,6 +101,12 @@ MUTANTS = (
         # The simulator reaches this situation only by chance, in fewer than one seed of a hundred.
         runs="tests/oned/api/test_api_outcomes.py"
         "::test_a_call_that_is_sent_on_keeps_its_wish_for_what_is_true_now",
+    ),
+    Mutant(
+        "read-waits-for-a-batch",
+        "A follower that gathers committed entries applies them as soon as a read needs them.",
+        (Edit(FOLLOWING, "        and not state.reads.waits_for_entries\n", ""),),
+        runs="tests/oned/raft/test_paper.py::test_a_follower_applies_at_once_what_a_read_waits_for",
     ),
     Mutant(
         "follower-reads-before-it-has-applied",

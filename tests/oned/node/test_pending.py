@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from types import SimpleNamespace
 
 import pytest
@@ -158,3 +159,12 @@ async def test_waiting_is_bounded(proposals, reads, monkeypatch):
     with pytest.raises(Busy):
         proposals.add(b"", None, TERM)
     proposals.give_up(UNKNOWN)
+
+
+async def test_reads_that_share_a_ticket_time_out_together_and_make_room(virtual_time, reads):
+    waiting = [reads.add_index_read(1) for _ in range(pending_reads.MAX_READS)]
+    waiting.pop().cancel()
+    outcomes = await asyncio.gather(*waiting, return_exceptions=True)
+    assert {type(each) for each in outcomes} == {TimeoutError}
+    with pytest.raises(TimeoutError):
+        await reads.add_index_read(1)

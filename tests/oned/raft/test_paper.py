@@ -12,6 +12,7 @@ from oned.raft.machine import Raft
 from oned.raft.messages import (
     AppendReply,
     AppendRequest,
+    ReadIndexReply,
     TimeoutNow,
     VoteReply,
     VoteRequest,
@@ -330,6 +331,42 @@ def test_a_commit_is_told_after_the_delay_when_nothing_else_is_sent():
     (told,) = server.core.take_messages()
     assert (told.to, told.commit, told.entries) == (A, 2, ())
     assert server.core.deadline() == server.core.leadership.next_heartbeat
+
+
+def follow_a_writer(server: Lone, last: int) -> list[int]:
+    """Receive entries one by one, each with the commit of the one before; what is applied."""
+    applied = []
+    for index in range(2, last + 1):
+        request = append((index, 2), prev=(index - 1, 2 if index > 2 else 0), commit=index - 1)
+        (reply,) = server.receive(request)
+        assert reply.index == index
+        applied.append(server.core.applied)
+    return applied
+
+
+def test_a_follower_applies_in_batches_until_the_leader_has_committed_everything():
+    server, batch = Lone(), Options().apply_batch
+    assert follow_a_writer(server, batch + 4) == [1] * batch + [batch + 1] * 3
+    assert server.core.take_write() is None
+    server.receive(append(prev=(batch + 4, 2), commit=batch + 4))
+    assert server.core.applied == batch + 4
+
+
+def test_a_follower_applies_at_once_what_a_read_waits_for():
+    server = Lone()
+    follow_a_writer(server, 5)
+    ticket = server.core.read_index(server.now)
+    (question,) = server.core.take_messages()
+    server.receive(ReadIndexReply(Term(2), A, ME, question.number, Index(4)))
+    assert (server.core.applied, server.core.reads.outcome(ticket)) == (4, True)
+
+
+def test_a_follower_that_loses_its_leader_applies_what_it_has_gathered():
+    server = Lone()
+    follow_a_writer(server, 5)
+    server.core.tick(server.core.deadline())
+    server.write()
+    assert server.core.applied == 4
 
 
 def test_a_commit_that_a_request_carries_along_is_not_told_again():

@@ -95,7 +95,7 @@ class Server:
             applied=disk.applied,
             initialised=disk.initialised,
             solo=False,
-            options=Options(election_timeout=1.0, heartbeat=0.15, commit_delay=0.0),
+            options=Options(election_timeout=1.0, heartbeat=0.15, commit_delay=0.0, apply_batch=1),
             random=self.world.random.random,
             now=self.world.now,
         )

@@ -4,10 +4,68 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from concurrent.futures import Executor, ThreadPoolExecutor
+from concurrent.futures import Executor
+from contextlib import suppress
+from queue import SimpleQueue
+from threading import Thread
 from typing import Any, TypeVar
 
 Found = TypeVar("Found")
+
+
+class _WriterThread(Executor):
+    """Runs jobs in order, and returns the loop's own futures, which ``run_in_executor`` passes on.
+
+    Every write goes through it. ``ThreadPoolExecutor`` would add a second future and five locks.
+    """
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._queue: SimpleQueue[tuple[Callable[[], Any], asyncio.Future[Any]] | None]
+        self._queue = SimpleQueue()
+        self._thread = Thread(target=self._serve, name="database", daemon=True)
+        self._is_closed = False
+
+    def submit(self, work: Callable[[], Found], /) -> asyncio.Future[Found]:  # type: ignore[override]
+        if self._is_closed:
+            raise RuntimeError("the writer thread has stopped")
+        if self._thread.ident is None:
+            self._thread.start()
+        job: asyncio.Future[Found] = self._loop.create_future()
+        self._queue.put((work, job))
+        return job
+
+    def _serve(self) -> None:
+        while queued := self._queue.get():
+            self._run(*queued)
+            del queued  # or an idle thread would keep the last job's result
+
+    def _run(self, work: Callable[[], Any], job: asyncio.Future[Any]) -> None:
+        if job.cancelled():
+            return
+        result, error = None, None
+        try:
+            result = work()
+        except BaseException as raised:  # noqa: BLE001  # passed on to the caller
+            error = raised
+        with suppress(RuntimeError):  # the loop was closed
+            self._loop.call_soon_threadsafe(_finish, job, result, error)
+
+    def close(self) -> None:
+        """Wait for the queued jobs, and end the thread."""
+        self._is_closed = True
+        if self._thread.ident is not None:
+            self._queue.put(None)
+            self._thread.join()
+
+
+def _finish(job: asyncio.Future[Any], result: object, error: BaseException | None) -> None:
+    if job.cancelled():
+        return
+    if error is None:
+        job.set_result(result)
+    else:
+        job.set_exception(error)
 
 
 class DatabaseJobs:
@@ -15,7 +73,7 @@ class DatabaseJobs:
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
-        self._writer = ThreadPoolExecutor(1, thread_name_prefix="database")
+        self._writer = _WriterThread(self._loop)
         self._jobs: set[asyncio.Future[Any]] = set()
 
     def write(self, work: Callable[[], Found]) -> asyncio.Future[Found]:
@@ -40,4 +98,4 @@ class DatabaseJobs:
     async def close(self) -> None:
         """Wait for running jobs, and stop the writer thread."""
         await self.ended()
-        self._writer.shutdown()
+        self._writer.close()

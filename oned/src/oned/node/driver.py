@@ -18,9 +18,14 @@ from oned.node.role_changes import RoleChanges
 from oned.node.server_status import ServerStatus
 from oned.node.snapshots import Snapshots
 from oned.node.steps import Steps
+from oned.raft.timing import NEVER
 from oned.raft.types import Index
 from oned.raft.writes import Write
 from oned.storage.applying import Applied
+
+RECONCILE_SECONDS = 0.02
+RECONCILE_STEPS = 16
+"""While entries are in flight, members, levels and snapshots are checked only after either."""
 
 
 class Driver:
@@ -65,6 +70,7 @@ class Driver:
         self._metrics = metrics
         self._purge_interval = purge_interval
         self._next_purge = steps.now() + purge_interval
+        self._next_reconcile, self._steps_left = steps.now(), 0
 
     def step(self, now: float) -> None:
         """Process input, advance the core, send its messages, and start the next write."""
@@ -84,6 +90,25 @@ class Driver:
         leadership = core.leadership
         if now >= (leadership.next_heartbeat if leadership and is_gathering else core.deadline()):
             core.tick(now)
+        # Another step follows each one in which an entry is in flight.
+        is_in_flight = core.applied < core.log.last_index or (
+            leadership is not None and leadership.tell_commit_at != NEVER
+        )
+        self._steps_left -= 1
+        if not is_in_flight or self._steps_left <= 0 or now >= self._next_reconcile:
+            self._reconcile(now)
+        self._roles.note()
+        if messages := core.take_messages():
+            self._mailbox.send(messages)
+            # Send before writing locally, so that all servers write in parallel.
+            self._steps.soon(self._write)
+        else:
+            self._write(now)
+
+    def _reconcile(self, now: float) -> None:
+        """Run the parts that start from the current state, and so may skip a step."""
+        core = self._replica.core
+        self._next_reconcile, self._steps_left = now + RECONCILE_SECONDS, RECONCILE_STEPS
         if core.leadership is not None:
             if core.serving:
                 self._membership.reconcile(now)
@@ -92,23 +117,16 @@ class Driver:
                 self._corruption.reconcile(now)
             # Also before it serves: committing its no-op may need the server that lacks a snapshot.
             self._snapshots.reconcile()
-        self._roles.note()
         self._removal.reconcile()
         self._peer_handler.reach_members()
         self._peer_handler.tell_news(now)
-        messages = core.take_messages()
-        self._mailbox.send(messages)
-        if messages:
-            # Send before writing locally, so that all servers write in parallel.
-            self._steps.soon(self._write)
-        else:
-            self._write(now)
 
     def _write(self, now: float) -> None:
         """Finish a step: start a write, and release the reads that are ready."""
         core = self._replica.core
         self._commits.begin()
-        self._mailbox.send(core.take_messages())
+        if messages := core.take_messages():
+            self._mailbox.send(messages)
         self._reads.release(core.leadership, core.applied)
         self._reads.release_index_reads(core.reads)
         if now >= self._next_purge:
@@ -121,15 +139,17 @@ class Driver:
         core = self._replica.core
         before = core.applied
         core.written(self._steps.now(), write)
-        self._mailbox.send(write.messages)
+        if write.messages:
+            self._mailbox.send(write.messages)
         if write.entries:
             self._metrics.batch(len(write.entries), seconds)
-        self._proposals.applied(
-            Index(before + 1),
-            write.apply_to,
-            applied.rejected,
-            self._metrics.commit,
-            core.log.term_at,
-        )
+        if write.apply_to > before:
+            self._proposals.applied(
+                Index(before + 1),
+                write.apply_to,
+                applied.rejected,
+                self._metrics.commit,
+                core.log.term_at,
+            )
         if write.messages or core.change_pending or core.commit > core.applied:
             self._steps.schedule()

@@ -78,9 +78,8 @@ class Membership:
             return named and link.hello is not None and link.hello.server_id == message.sender
         # An older connection may still deliver acknowledgements from the previous disk.
         newest = self._connections.link(member.name)
-        return member.name == link.name and all(
-            is_bound(one, member) for one in (link, newest or link)
-        )
+        is_newest_bound = newest is None or newest is link or is_bound(newest, member)
+        return member.name == link.name and is_bound(link, member) and is_newest_bound
 
     # --- as the leader -------------------------------------------------------------
 

@@ -28,7 +28,7 @@ from oned.node.membership import Membership
 from oned.node.metrics import Metrics
 from oned.node.peer_handler import PeerHandler
 from oned.node.pending_proposals import PendingProposals
-from oned.node.pending_reads import PendingReads
+from oned.node.pending_reads import READ_SECONDS, PendingReads
 from oned.node.recovery import Recovery
 from oned.node.removal import Removal
 from oned.node.replica import Replica
@@ -48,9 +48,6 @@ from oned.raft.writes import Write
 from oned.storage.applying import Applied
 from oned.storage.export import Export
 from oned.storage.store import Store
-
-READ_SECONDS = 5.0
-"""The timeout of a read barrier, after which the client may try another server."""
 
 
 class Node:
@@ -352,17 +349,15 @@ class Node:
             raise NotLeader("the database of this server does not work")
         if core.leadership is None and not core.hears_leader(now):
             raise NotLeader("no leader is heard")
-        try:
-            if core.leadership is not None:
-                done = self._reads.add(*core.read_round(now))
-            else:
-                done = self._reads.add_index_read(core.read_index(now))
-        except NotLeading as error:
-            raise NotLeader("no leader confirms what is true now") from error
         self._steps.schedule()
         try:
-            async with asyncio.timeout(READ_SECONDS):
-                await done
+            if core.leadership is None:
+                await self._reads.add_index_read(core.read_index(now))
+            else:
+                async with asyncio.timeout(READ_SECONDS):
+                    await self._reads.add(*core.read_round(now))
+        except NotLeading as error:
+            raise NotLeader("no leader confirms what is true now") from error
         except TimeoutError:
             if self._replica.core.hears_leader(self._now()):
                 raise Busy("this server is too far behind its leader") from None

@@ -108,6 +108,8 @@ class PendingProposals:
 
     def append_to(self, core: Raft) -> None:
         """Append all queued proposals to the log, or refuse them if this server does not lead."""
+        if not self._queue:
+            return
         for batch in self._batches(core.term):
             try:
                 first = core.propose([(p.data, p.configuration) for p in batch])
@@ -155,6 +157,8 @@ class PendingProposals:
         """
         if self._undecided:
             self._decide(first, last, rejected, term_at)
+        if not self._in_flight:
+            return
         now = self._now()
         for number in range(first, last + 1):
             proposal = self._in_flight.pop(Index(number), None)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from oned.errors import Busy, NotLeader
 from oned.raft.leader_state import Leadership
@@ -12,6 +14,12 @@ from oned.raft.types import Index
 
 MAX_READS = 4096
 """Maximum number of waiting reads; further ones are refused as busy."""
+
+READ_SECONDS = 5.0
+"""The timeout of a read barrier, after which the client may try another server."""
+
+_UNCONFIRMED = partial(NotLeader, "no leader confirms what is true now")
+_CHANGED = partial(NotLeader, "this server's part in the zone has changed")
 
 
 @dataclass(slots=True)
@@ -24,11 +32,11 @@ class _Read:
 
 
 @dataclass(slots=True)
-class _IndexRead:
-    """A read on a follower, with the ticket of its read index request (``oned.raft.reads``)."""
+class _IndexReads:
+    """The reads on a follower that share a ticket (``oned.raft.reads``), and their timeout."""
 
-    ticket: int
-    done: asyncio.Future[None]
+    waiting: list[asyncio.Future[None]]
+    timer: asyncio.TimerHandle
 
 
 class PendingReads:
@@ -37,7 +45,8 @@ class PendingReads:
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._reads: list[_Read] = []
-        self._index_reads: list[_IndexRead] = []
+        self._index_reads: dict[int, _IndexReads] = {}
+        self._index_count = 0
 
     def add(self, number: int, index: Index) -> asyncio.Future[None]:
         """Wait for a round and an index; the future fails when leadership is lost.
@@ -52,17 +61,22 @@ class PendingReads:
     def add_index_read(self, ticket: int) -> asyncio.Future[None]:
         """Wait until the leader's read index is applied.
 
-        The future fails if the leader does not answer.
+        The future fails if the leader does not answer. It fails with ``TimeoutError`` when the
+        first read with this ticket has waited for ``READ_SECONDS``.
 
         Raises:
             Busy: too many reads are waiting.
         """
         done = self._new_read()
-        self._index_reads.append(_IndexRead(ticket, done))
+        if ticket not in self._index_reads:
+            timer = self._loop.call_later(READ_SECONDS, self._end, ticket, TimeoutError)
+            self._index_reads[ticket] = _IndexReads([], timer)
+        self._index_reads[ticket].waiting.append(done)
+        self._index_count += 1
         return done
 
     def _new_read(self) -> asyncio.Future[None]:
-        if len(self._reads) + len(self._index_reads) >= MAX_READS:
+        if len(self._reads) + self._index_count >= MAX_READS:
             raise Busy("too many reads wait already, try again")
         return self._loop.create_future()
 
@@ -83,24 +97,27 @@ class PendingReads:
 
     def release_index_reads(self, reads: Reads) -> None:
         """Release or fail a follower's reads that have an outcome."""
-        if not self._index_reads:
-            return
-        waiting, self._index_reads = self._index_reads, []
-        for read in waiting:
-            if read.done.done():
+        for ticket in list(self._index_reads):
+            if (outcome := reads.outcome(ticket)) is not None:
+                self._end(ticket, None if outcome else _UNCONFIRMED)
+
+    def _end(self, ticket: int, error: Callable[[], Exception] | None) -> None:
+        reads = self._index_reads.pop(ticket)
+        reads.timer.cancel()
+        self._index_count -= len(reads.waiting)
+        for done in reads.waiting:
+            if done.done():
                 continue
-            match reads.outcome(read.ticket):
-                case True:
-                    read.done.set_result(None)
-                case False:
-                    read.done.set_exception(NotLeader("no leader confirms what is true now"))
-                case None:
-                    self._index_reads.append(read)
+            if error is None:
+                done.set_result(None)
+            else:
+                done.set_exception(error())
 
     def fail(self) -> None:
         """Fail all waiting reads after a role change or restart."""
-        reads: list[_Read | _IndexRead] = [*self._reads, *self._index_reads]
-        self._reads, self._index_reads = [], []
+        reads, self._reads = self._reads, []
         for read in reads:
             if not read.done.done():
-                read.done.set_exception(NotLeader("this server's part in the zone has changed"))
+                read.done.set_exception(_CHANGED())
+        for ticket in list(self._index_reads):
+            self._end(ticket, _CHANGED)

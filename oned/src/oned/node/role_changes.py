@@ -20,7 +20,7 @@ from oned.node.steps import Steps
 from oned.raft.errors import NotLeading
 from oned.raft.leader_state import Ending, Leadership
 from oned.raft.messages import TimeoutNow
-from oned.raft.types import Role, ServerId, Term
+from oned.raft.types import NO_SERVER, Role, ServerId, Term
 
 _log = structlog.get_logger()
 
@@ -62,10 +62,15 @@ class RoleChanges:
         self._leadership: Leadership | None = None
         self._announced: tuple[bool, Term] | None = None
         self._candidate_since: float | None = None
+        self._noted: tuple[object, ...] = ()
 
     def note(self) -> None:
         """Notify callers and hooks if this server has gained or lost leadership."""
         core = self._replica.core
+        seen = core.role, core.term, core.leader_id, core.serving
+        if seen == self._noted and core.leader_id != NO_SERVER:
+            return
+        self._noted = seen
         led_term = core.term if core.is_leading else None
         if led_term != self._led_term:
             if self._leadership is not None:

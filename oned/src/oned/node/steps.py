@@ -12,6 +12,9 @@ from oned.errors import StorageError
 from oned.node.server_status import ServerStatus, State
 from oned.raft.timing import NEVER
 
+DISTANT_SECONDS = 0.2
+"""A timer that is at least this far away is not postponed. A later step replaces it in time."""
+
 _log = structlog.get_logger()
 
 
@@ -42,6 +45,7 @@ class Steps:
         self._loop = asyncio.get_running_loop()
         self._is_scheduled = False
         self._timer: asyncio.TimerHandle | None = None
+        self._timer_at = NEVER
         self._tasks: set[asyncio.Task[None]] = set()
 
     def schedule(self) -> None:
@@ -51,12 +55,18 @@ class Steps:
             self._loop.call_soon(self._begin)
 
     def schedule_at(self, deadline: float, now: float) -> None:
-        """Set the timer for the next step, replacing the previous one."""
+        """Have the next step run at ``deadline`` at the latest, instead of the previous one."""
+        if deadline == self._timer_at or now + DISTANT_SECONDS < self._timer_at < deadline:
+            return
         if self._timer is not None:
             self._timer.cancel()
-            self._timer = None
+        self._timer, self._timer_at = None, deadline
         if deadline != NEVER:
-            self._timer = self._loop.call_later(max(0.0, deadline - now), self.schedule)
+            self._timer = self._loop.call_later(max(0.0, deadline - now), self._expired)
+
+    def _expired(self) -> None:
+        self._timer, self._timer_at = None, NEVER
+        self.schedule()
 
     def soon(self, work: Callable[[float], None]) -> None:
         """Run the rest of a step after the loop has sent the queued messages."""

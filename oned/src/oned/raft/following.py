@@ -94,6 +94,20 @@ def replace_tail(state: State, entries: tuple[Entry, ...]) -> None:
     state.log.append(entries)
 
 
+def gathers_commits(state: State) -> bool:
+    """Whether to leave committed entries unapplied for now, so that acknowledgements are quicker.
+
+    That ends when the leader has committed all that it sent, when a read waits, and with each
+    heartbeat that answers a piggybacked question.
+    """
+    return (
+        state.role is Role.FOLLOWER
+        and state.commit < state.log.last_index
+        and state.commit - state.applied < state.options.apply_batch
+        and not state.reads.waits_for_entries
+    )
+
+
 def ask_for_readers(state: State, now: float) -> None:
     """Request a read index if reads are waiting. One request covers all earlier reads."""
     if state.reads.must_ask:

@@ -192,7 +192,7 @@ class Leadership:
         # heartbeat would reopen it, and a heartbeat cannot name a compacted entry.
         if progress.next <= self.log.base_index:
             progress.needs_snapshot()
-        while progress.can_send and progress.next <= self.log.last_index:
+        while progress.next <= self.log.last_index and progress.can_send:
             previous = Index(progress.next - 1)
             previous_term = self.log.term_at(previous)
             entries = self.log.slice(progress.next, BATCH_ENTRIES, BATCH_BYTES)

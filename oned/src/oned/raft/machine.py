@@ -314,6 +314,9 @@ class Raft(State):
 
     @property
     def _hard_state(self) -> HardState:
+        stored = self.writes.stored_hard_state
+        if stored.term == self.term and stored.voted_for == self.voted_for:
+            return stored
         return HardState(self.term, self.voted_for)
 
     def _campaign(self, now: float, *, pre: bool, transfer: bool = False) -> None:
@@ -332,6 +335,8 @@ class Raft(State):
         There are none until this server's term is durable. Otherwise a sole voter could win a term,
         forget it in a crash, and win it again with other entries.
         """
+        if not self.outbox:
+            return []
         if not self.writes.is_durable(self._hard_state):
             return []
         messages, self.outbox = self.outbox, []
@@ -339,9 +344,8 @@ class Raft(State):
 
     def take_write(self) -> Write | None:
         """Return the next transaction, or None if there is nothing to write, apply or send."""
-        return self.writes.take(
-            self.log, self._hard_state, commit=self.commit, applied=self.applied
-        )
+        commit = self.applied if following.gathers_commits(self) else self.commit
+        return self.writes.take(self.log, self._hard_state, commit=commit, applied=self.applied)
 
     def written(self, now: float, write: Write) -> None:
         """Report that the transaction is durable, and its committed entries are applied."""
@@ -351,6 +355,7 @@ class Raft(State):
         self.reads.applied(self.applied)
         if self.leadership is not None:
             replication.answer_questions(self, self.leadership)
-            replication.advance_commit(self, self.leadership, now)
+            if write.must_sync:
+                replication.advance_commit(self, self.leadership, now)
         elif self.role is Role.SOLO:
             self.commit_to(self.writes.durable)

@@ -26,7 +26,7 @@ def reached(values: Mapping[ServerId, Comparable], voters: frozenset[ServerId]) 
     For match indexes, this is the highest index on a quorum. For times of last contact, it is the
     latest time at which a quorum had been heard.
     """
-    ordered = sorted((values.get(voter, 0) for voter in voters), reverse=True)
+    ordered = sorted([values.get(voter, 0) for voter in voters], reverse=True)
     needed = majority(len(voters))
     return ordered[needed - 1] if len(ordered) >= needed else 0
 

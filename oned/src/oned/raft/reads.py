@@ -93,6 +93,11 @@ class Reads:
         """Whether reads are waiting, and no request is outstanding."""
         return not self.outstanding and self._wanted > 0
 
+    @property
+    def waits_for_entries(self) -> bool:
+        """Whether an answer names an index that is not applied yet."""
+        return bool(self._answers)
+
     def sent(self, now: float, *, retry_seconds: float, patience_seconds: float) -> int:
         """Create the question that covers all waiting reads, and return its number."""
         self.outstanding = self.put(now)

@@ -123,8 +123,10 @@ def on_append_reply(state: State, now: float, reply: AppendReply) -> None:
         return
     if leadership.note_reply(reply, now):
         state.outbox.extend(leadership.requests(reply.sender, state.commit))
-    leadership.acknowledge_round(state.voters)
-    advance_commit(state, leadership, now)
+    if reply.round > leadership.quorum_round:
+        leadership.acknowledge_round(state.voters)
+    if reply.index > state.commit:
+        advance_commit(state, leadership, now)
     if leadership is state.leadership:
         continue_transfer(state, leadership)
         continue_reads(state, leadership, now)

@@ -14,7 +14,7 @@ NOT_YET = -NEVER
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """Timers in seconds.
+    """Timers in seconds, and the size of a batch.
 
     Attributes:
         election_timeout: the shortest silence of a leader that starts an election; each server
@@ -22,11 +22,14 @@ class Options:
         heartbeat: the interval between heartbeats.
         commit_delay: how long a new commit index may wait for a request to carry it. A single
             writer's next entry usually comes sooner. With 0, it is sent immediately.
+        apply_batch: how many committed entries a follower gathers before it applies them, while
+            more are on their way. With 1, it applies each at once.
     """
 
     election_timeout: float = 1.0
     heartbeat: float = 0.15
     commit_delay: float = 0.005
+    apply_batch: int = 16
 
     @property
     def lease(self) -> float:

@@ -63,6 +63,11 @@ class Writes:
         """The term that is on the disk."""
         return self._durable_hard_state.term
 
+    @property
+    def stored_hard_state(self) -> HardState:
+        """The term and vote that are on the disk, or being written."""
+        return self._stored_hard_state
+
     def is_durable(self, hard_state: HardState) -> bool:
         """Whether the disk has this term and vote."""
         return self._durable_hard_state == hard_state
@@ -73,13 +78,11 @@ class Writes:
         """Return the next transaction, or None if there is nothing to write, apply or send."""
         assert self._under_way is None, "one write at a time"
         entries: tuple[Entry, ...] = ()
-        if self._handed_out < log.last_index:
-            found = log.slice(
-                Index(self._handed_out + 1), log.last_index - self._handed_out, _ANY_SIZE
-            )
+        if (count := log.last_index - self._handed_out) > 0:
+            found = log.slice(Index(self._handed_out + 1), count, _ANY_SIZE)
             assert found is not None
             entries = tuple(found)
-        changed = hard_state != self._stored_hard_state
+        changed = hard_state is not (stored := self._stored_hard_state) and hard_state != stored
         nothing = not (changed or entries or self.messages or commit > applied)
         if nothing and self._truncate_from is None:
             return None
