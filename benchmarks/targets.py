@@ -36,11 +36,11 @@ def _of(name: str, scale: float = 1.0) -> Callable[[Values], float | None]:
     return lambda values: values[name] * scale if name in values else None
 
 
-def _over(peer: str) -> Callable[[Values], float | None]:
-    """Our writes with 64 clients over a peer's."""
+def _over(peer: str, name: str = "writes {} 64") -> Callable[[Values], float | None]:
+    """One of our values over a peer's. ``name`` has a place for the system's name."""
 
     def value(values: Values) -> float | None:
-        ours, theirs = values.get("writes oned 64"), values.get(f"writes {peer} 64")
+        ours, theirs = values.get(name.format("oned")), values.get(name.format(peer))
         return ours / theirs if ours and theirs else None
 
     return value
@@ -70,13 +70,27 @@ TARGETS = (
         least=True,
     ),
     Target("times etcd over JSON", _over(etcd.NAME_JSON), 0.8, "{:.2f}", least=True),
+    *(
+        Target(
+            f"{what}, times etcd over JSON",
+            _over(etcd.NAME_JSON, name),
+            limit,
+            "{:.2f}",
+            least=True,
+        )
+        for what, name, limit in (
+            ("one client's writes", "writes {} 1", 0.6),
+            ("the leader's reads", "reads {}", 1.0),
+            ("a follower's reads", "reads {} follower", 1.0),
+        )
+    ),
     Target("times etcd over gRPC", _over(etcd.NAME_GRPC), 0.5, "{:.2f}", least=True),
     Target("p50 of one client's write, ms", _of("writes p50 oned 1", 1e3), 1.5, "{:.2f}"),
     Target(
         "core and SQL apply without XML, entries/s", _of("apply 64"), 15_000, "{:,.0f}", least=True
     ),
     Target("one.zone.info on one server, reads/s", _of("reads oned"), 5000, "{:,.0f}", least=True),
-    Target("kill -9 of the leader, p50 s", _of("kill p50 oned"), 1.5, "{:.2f}"),
+    Target("kill -9 of the leader, p50 s", _of("kill p50 oned"), 0.25, "{:.2f}"),
     Target("kill -9 of the leader, p99 s", _of("kill p99 oned"), 3.0, "{:.2f}"),
     Target(
         "graceful stop of the leader, longest gap ms", _of("stop longest oned", 1e3), 200, "{:.0f}"

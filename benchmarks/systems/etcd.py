@@ -117,7 +117,12 @@ class Etcd(Children):
                 )
             }
         call = _request(port, "/v3/kv/range", _json(key=key))
-        return {"Range, leader, linearizable": Load(port, (call,) * clients, b'"kvs"')}
+        follower = next(it for name, it in self._ports.items() if name != server)
+        other = _request(follower, "/v3/kv/range", _json(key=key))
+        return {
+            "Range, leader, linearizable": Load(port, (call,) * clients, b'"kvs"'),
+            "Range, follower, linearizable": Load(follower, (other,) * clients, b'"kvs"'),
+        }
 
 
 def _json(**fields: str) -> bytes:
