@@ -17,7 +17,7 @@ from tests.cloud.every_operation import SECONDS, Marked
 
 MARKER_OFFSET = 0x80000
 """Where ``Marked`` writes."""
-TIMEOUTS = "TIMEOUTS = [ SSH = 60, LIBVIRT = 120, MOUNT = 60, COMMAND = 1200, UNPLUG = 300 ]"
+TIMEOUTS = "TIMEOUTS = [ SSH = 90, LIBVIRT = 180, MOUNT = 60, COMMAND = 1200, UNPLUG = 300 ]"
 
 
 @contextmanager

@@ -71,6 +71,8 @@ def imported(
     administrator = Administrator(old, tmp_path_factory.mktemp("administrator"))
     with administrator.inactive_zone() as (zone, cloud):
         zone.configure(lambda _: lvm_cloud.TIMEOUTS)
+        leader = zone.local.servers[zone.leader()[0]].endpoint  # A follower waits only 90 s.
+        administrator.environment |= {"ONE_XMLRPC": leader, "ONE_XMLRPC_TIMEOUT": "600"}
         guests = {name: Marked(cloud, zone, it.oid, State[it.state]) for name, it in vms.items()}
         yield SimpleNamespace(**locals())
 

@@ -28,7 +28,7 @@ Probe: TypeAlias = Callable[[str], Awaitable[original.Answer | None]]
 """Asks the server at an XML-RPC URL for its history. Returns None if no server answers."""
 
 SURVEY_SECONDS = 25
-"""Shorter than the timeout of the command line."""
+"""Shorter than the timeout of the command line. It grows with TIMEOUTS/SSH."""
 
 _TEXT_MAX = 400
 
@@ -43,7 +43,7 @@ async def no_probe(_endpoint: str) -> None:
     return None
 
 
-async def survey(shell: Shell, query: Query, probe: Probe = no_probe) -> Result:
+async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: float = 1) -> Result:
     """Run a survey's ``scripts`` on all machines at once, and probe its ``endpoints``."""
     asked = cast("dict[str, Any]", query)
     endpoints = asked.get("endpoints", ())
@@ -52,7 +52,7 @@ async def survey(shell: Shell, query: Query, probe: Probe = no_probe) -> Result:
 
     async def ask(host: str, script: str) -> None:
         try:
-            async with asyncio.timeout(SURVEY_SECONDS):
+            async with asyncio.timeout(SURVEY_SECONDS * factor):
                 outputs[host] = await shell(host, script)
         except (Unreachable, TimeoutError) as error:
             errors[host] = str(error) or f"{host} does not answer, or one of its mounts hangs."
@@ -101,8 +101,9 @@ class AskingFirst:
             raise
 
     async def _ask(self, host: str) -> None:
+        factor = self._changes.services.config.timeouts.factor("ssh")
         try:
-            async with asyncio.timeout(SURVEY_SECONDS):
+            async with asyncio.timeout(SURVEY_SECONDS * factor):
                 signs = original.signs_of_host(host, await self._shell(host, original.SCRIPT))
         except TimeoutError:
             signs = None

@@ -348,7 +348,8 @@ class Controller:
 
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
         if query["query"] == SURVEY:
-            return await activator.survey(self._shell, query, self._probe)
+            factor = self._services.config.timeouts.factor("ssh")
+            return await activator.survey(self._shell, query, self._probe, factor)
         if self._leadership is None:
             raise NotLeader("this server does not lead")
         if query["query"] == CHECK_HOST:
