@@ -246,6 +246,12 @@ SLOW = (
         workers_per_cpu=1,
     ),
     Part(
+        "apparmor",
+        ("tests/cloud/test_apparmor.py",),
+        needs=("network tools", "host lab", "full hosts"),
+        workers_per_cpu=0,
+    ),
+    Part(
         "vm-backups",
         (
             "tests/cloud/test_backups.py",
