@@ -31,7 +31,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(5400)]
 
 FULL_HOSTS = 2
 LOCAL_RULES = "/etc/apparmor.d/local/abstractions/libvirt-qemu"
-OPENNEBULAS_RULE = "/var/lib/one/datastores/** rwk,\n"
+OPENNEBULAS_RULE = "/shared/datastore-*/** rwk,\n"
+"""For the real paths of the datastores, as its manual has it for /var/lib/one/datastores."""
 TIMEOUTS = "TIMEOUTS = [ SSH = 180, LIBVIRT = 180, MOUNT = 60, COMMAND = 1800, UNPLUG = 600 ]"
 
 
