@@ -34,7 +34,7 @@ echo 'import time; time.sleep(3600)' >monitord-client.rb
 (exec -a ruby /usr/bin/python3 $PWD/monitord-client.rb kvm) &>/dev/null </dev/null &
 echo $! >/tmp/one-monitord-0.pid
 """
-DOMAIN = """<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
+DOMAIN = """<domain type='{hypervisor}' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
     <name>one-{oid}</name>
     <title>{name}</title>
     <uuid>{uuid}</uuid>
@@ -224,6 +224,7 @@ class OldVm:
         """Create its disks, and start it. Its directory has the context CD already."""
         is_q35 = self.machine == "q35"
         xml = DOMAIN.format(
+            hypervisor=self.cloud.db.objects["HOST"][0]["VM_MAD"],
             oid=self.oid,
             name=self.body["NAME"],
             uuid=self.body["DEPLOY_ID"],

@@ -33,7 +33,12 @@ FULL_HOSTS = 2
 LOCAL_RULES = "/etc/apparmor.d/local/abstractions/libvirt-qemu"
 OPENNEBULAS_RULE = "/shared/datastore-*/** rwk,\n"
 """For the real paths of the datastores, as its manual has it for /var/lib/one/datastores."""
-TIMEOUTS = "TIMEOUTS = [ SSH = 180, LIBVIRT = 180, MOUNT = 60, COMMAND = 1800, UNPLUG = 600 ]"
+OWN_GUEST = ("uefi", "direct_boot")
+"""These run before the other operations' guest starts, since even an idle one costs time."""
+SLOW_HOSTS = """
+TIMEOUTS = [ SSH = 180, LIBVIRT = 180, MOUNT = 60, COMMAND = 1800, UNPLUG = 600 ]
+MONITORING_INTERVAL_HOST = 900
+"""
 
 
 class SmallCloud(OldCloud):
@@ -92,7 +97,7 @@ def imported(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Sim
     take_denials(lab)  # virt-aa-helper may not inspect OpenNebula's layers.
     administrator = Importer(old, tmp_path_factory.mktemp("administrator"))
     with administrator.inactive_zone() as (zone, cloud):
-        zone.configure(lambda _: TIMEOUTS)
+        zone.configure(lambda _: SLOW_HOSTS)
         yield SimpleNamespace(**locals())
 
 
@@ -130,33 +135,8 @@ def test_a_guest_of_opennebula_is_adopted(shared: Site, imported: SimpleNamespac
     guest.check(1)
     (rules,) = guest.host.read(f"/etc/apparmor.d/libvirt/{profile_of(guest)}.files")
     assert f'/{guest.vm}/disk.0" rwk' in rules
-    guest.change("disksnapshotcreate", 0, "new")
     guest.migrate(live=True)
     guest.act("terminate-hard", State.DONE)
-
-
-def test_a_guest_is_confined_to_its_own_files(shared: Site, lab: Lab) -> None:
-    guest = shared.guest()
-    host, profile = guest.host, profile_of(guest)
-    label = f"cat /proc/$(cat /run/libvirt/qemu/one-{guest.vm}.pid)/attr/current"
-    assert host.run("sh", "-c", label, user="root").strip() == f"{profile} (enforce)"
-    other = f"{guest.directory}/../other-disk"
-    script = 'echo secret >"$1"; aa-exec -p "$0" -- cat "$1" 2>&1; rm "$1"'
-    assert "Permission denied" in host.run("sh", "-c", script, profile, other)
-    settle(lambda: not host.denials())
-    assert [it for it in take_denials(lab) if "other-disk" not in it] == []
-
-
-def test_vnc(shared: Site) -> None:
-    with started(shared.guest(), "vnc", "--local-port", str(port := free_ports(1)[0])) as process:
-        assert b"Listening" in process.stdout.readline(), process.stderr.read()
-        with socket.create_connection(("127.0.0.1", port), every_operation.SECONDS) as viewer:
-            assert viewer.recv(4) == b"RFB "
-
-
-@pytest.mark.parametrize("name", OPERATIONS)
-def test_on_shared_storage(shared: Site, name: str) -> None:
-    OPERATIONS[name](shared)
 
 
 @pytest.fixture(scope="module")
@@ -197,3 +177,32 @@ def test_a_live_migration_copies_the_disk_and_outlives_the_leader(local: Marked)
     local.act("poweroff", State.POWEROFF)
     boots = local.host.run("od", "-An", "-j512", "-N2", "-d", f"{local.directory}/disk.0")
     assert int(boots) == 1
+
+
+@pytest.mark.parametrize("name", OWN_GUEST)
+def test_other_ways_to_boot(shared: Site, name: str) -> None:
+    OPERATIONS[name](shared)
+
+
+def test_a_guest_is_confined_to_its_own_files(shared: Site, lab: Lab) -> None:
+    guest = shared.guest()
+    host, profile = guest.host, profile_of(guest)
+    label = f"cat /proc/$(cat /run/libvirt/qemu/one-{guest.vm}.pid)/attr/current"
+    assert host.run("sh", "-c", label, user="root").strip() == f"{profile} (enforce)"
+    other = f"{guest.directory}/../other-disk"
+    script = 'echo secret >"$1"; aa-exec -p "$0" -- cat "$1" 2>&1; rm "$1"'
+    assert "Permission denied" in host.run("sh", "-c", script, profile, other)
+    settle(lambda: not host.denials())
+    assert [it for it in take_denials(lab) if "other-disk" not in it] == []
+
+
+def test_vnc(shared: Site) -> None:
+    with started(shared.guest(), "vnc", "--local-port", str(port := free_ports(1)[0])) as process:
+        assert b"Listening" in process.stdout.readline(), process.stderr.read()
+        with socket.create_connection(("127.0.0.1", port), every_operation.SECONDS) as viewer:
+            assert viewer.recv(4) == b"RFB "
+
+
+@pytest.mark.parametrize("name", [it for it in OPERATIONS if it not in OWN_GUEST])
+def test_on_shared_storage(shared: Site, name: str) -> None:
+    OPERATIONS[name](shared)
