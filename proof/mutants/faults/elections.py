@@ -198,6 +198,7 @@ MUTANTS = (
         "gone-leader-loses-its-lease",
         "Who hears that a leader's process has ended waits for the end of its lease: it may live.",
         (Edit(ELECTIONS, "expired = max(now, state.promised_until)", "expired = now"),),
+        scenario="word-of-the-last-follower",
     ),
     Mutant(
         "former-leader-gets-a-short-lease",
@@ -209,6 +210,7 @@ MUTANTS = (
                 "now + state.options.lease",
             ),
         ),
+        runs=f"{_TRANSCRIPT}[gone-leader-of-a-former-release-keeps-its-lease]",
     ),
     Mutant(
         "promise-not-renewed",

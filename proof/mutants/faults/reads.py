@@ -48,6 +48,7 @@ MUTANTS = (
                 "now < self.leadership.quorum_contact(now, self.voters) + self.options.lease",
             ),
         ),
+        scenario="end-of-a-lease",
     ),
     Mutant(
         "lease-twice-as-long",
@@ -58,6 +59,7 @@ MUTANTS = (
         "lease-without-a-margin",
         "A lease ends early by as much as clocks may differ.",
         (Edit(LEADER_STATE, "self.lease * (1 - CLOCK_DRIFT)", "self.lease"),),
+        scenario="end-of-a-lease",
     ),
     Mutant(
         "lease-kept-while-handing-over",
