@@ -6,9 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
+from lab.cloudlab import servers
 from lab.cloudlab.cloud import DATASTORES, Cloud
+from lab.cloudlab.servers import Servers
 from lab.hostlab import full_hosts
 from lab.hostlab.hosts import Host
+from lab.hostlab.lab import Lab
 from lab.hostlab.lvm import San
 from lab.hostlab.nfs import Nfs
 from tests.cloud.host_checks import Fault, as_root, assert_named, findings, onehost_check
@@ -16,8 +19,27 @@ from tests.cloud.host_checks import Fault, as_root, assert_named, findings, oneh
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
 FULL_HOSTS = 2
+TIMEOUTS = "TIMEOUTS = [ SSH = 120, LIBVIRT = 120, MOUNT = 30 ]"
 QEMU_CONF = "/etc/libvirt/qemu.conf"
 RULES = "/etc/apparmor.d/local/abstractions/libvirt-qemu"
+
+
+@pytest.fixture(scope="module")
+def zone(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
+    with servers.running(tmp_path_factory.mktemp("zone"), lab) as zone:
+        zone.configure(lambda _: TIMEOUTS)
+        Cloud(zone.client(), lab).register()
+        yield zone
+        assert not zone.exceptions()
+
+
+@pytest.fixture
+def cloud(zone: Servers, lab: Lab, monkeypatch: pytest.MonkeyPatch) -> Cloud:
+    """Calls go to the leader, since a check may take longer than a follower waits."""
+    monkeypatch.setenv("ONE_XMLRPC_TIMEOUT", "900")
+    name, _ = zone.leader()
+    client = zone.client()
+    return Cloud(client.at(zone.local.servers[name].endpoint, timeout_seconds=60), lab)
 
 
 @pytest.fixture
@@ -101,7 +123,7 @@ def test_lvm(cloud: Cloud, host: Host, created: list[int]) -> None:
         host,
         Fault(f"lvcreate -an -Zn -L4m -n old {group}", f"Each boot activates old of {group}"),
         Fault(
-            "gpasswd -d oneadmin disk; loginctl terminate-user oneadmin; sleep 20",
+            "gpasswd -d oneadmin disk; loginctl terminate-user oneadmin",
             "may not open volumes",
         ),
     )

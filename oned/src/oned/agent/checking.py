@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Iterable
 from typing import cast
 
-from oned.agent import network, storage
+from oned.agent import network, patience, storage
 from oned.agent.errors import Failed, Stalled, Unavailable
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.facets.health import HEALTH
@@ -19,7 +19,10 @@ from oned.agent.protocol import Measure, Result
 from oned.agent.protocol.checks import Check, Checked, DatastoreNeed, FenceDevice, Visit
 
 PART_SECONDS = 35
-"""Shorter than the leader waits for a query, so that the other findings arrive."""
+"""Shorter than the leader waits for a query, so that the other findings arrive.
+
+Both grow with TIMEOUTS.
+"""
 FINDINGS_MAX = 100
 _NO_FENCING = "It cannot fence other hosts: "
 _STORAGE_PROGRAMS = ("qemu-img", "tar")
@@ -44,29 +47,20 @@ class _Checking:
         query, found, health = self._query, self._found, self._health
         account = await health.account()
         found["has_new_groups"] = bool(account.next_groups - account.groups)
-        parts: list[tuple[str, Awaitable[Iterable[str] | None]]] = [
-            ("", self._setup()),
-            *(
-                (f"Datastore {it['id']}: ", self._datastore(it))
-                for it in query.get("datastores", ())
-            ),
-            *(
-                (f"{why}: ", health.require_login(it))
-                for it, why in query.get("logins", {}).items()
-            ),
-            *(
-                (_NO_FENCING, health.require_fence_agent(it))
-                for it in query.get("fence_agents", ())
-            ),
+        datastores, logins = query.get("datastores", ()), query.get("logins", {})
+        agents, networks = query.get("fence_agents", ()), query.get("networks", ())
+        parts = [
+            _findings(self._setup(), name="its setup"),
+            *(_findings(self._datastore(it), f"Datastore {it['id']}: ") for it in datastores),
+            *(_findings(health.require_login(it), f"{why}: ") for it, why in logins.items()),
+            *(_findings(health.require_fence_agent(it), _NO_FENCING) for it in agents),
+            _findings(network.diagnose(self._system, networks), name="its networks"),
         ]
         if "visit" in query:
-            parts.append(("", self._visit(query["visit"])))
+            parts.append(_findings(self._visit(query["visit"]), name="the migration ports"))
         if "fence" in query:
-            parts.append(("", self._power(query["fence"])))
-        parts.append(("", network.diagnose(self._system, query.get("networks", ()))))
-        *lists, _ = await asyncio.gather(
-            *(_findings(*it) for it in parts), self._stamp_all(query.get("stamps", ()))
-        )
+            parts.append(_findings(self._power(query["fence"]), name="the device"))
+        *lists, _ = await asyncio.gather(*parts, self._stamp_all(query.get("stamps", ())))
         found["findings"] = [line for each in lists for line in each or ()][:FINDINGS_MAX]
         if "listen" in query:
             first, last = self._migration_ports, self._migration_ports[::-1]
@@ -83,7 +77,7 @@ class _Checking:
             findings += setup.programs(versions)
         if role == "storage":
             for program in _STORAGE_PROGRAMS:
-                findings += await _findings("", self._health.require_program(program))
+                findings += await _findings(self._health.require_program(program))
         if role == "storage" or not (role or "visit" in self._query):
             return findings
         facts = await self._health.setup()
@@ -98,7 +92,7 @@ class _Checking:
     async def _datastore(self, need: DatastoreNeed) -> list[str]:
         findings = []
         for program in need["programs"]:
-            findings += await _findings("", self._health.require_program(program))
+            findings += await _findings(self._health.require_program(program))
         if path := need["directory"]:
             space = await self._mounts.space(path)
             facts = await self._mounts.read(self._health.directory, path, SPACE_SECONDS)
@@ -116,7 +110,7 @@ class _Checking:
                 self._found["stamps"][place["directory"]] = found
 
         # Errors are dropped: the check of the datastore names them.
-        await asyncio.gather(*(_findings("", stamp(cast("Measure", it))) for it in places))
+        await asyncio.gather(*(_findings(stamp(cast("Measure", it))) for it in places))
 
     async def _visit(self, visit: Visit) -> None:
         host, ports = visit["host"], visit["ports"]
@@ -127,13 +121,15 @@ class _Checking:
         self._found["is_on"] = await self._health.is_powered_on(device)
 
 
-async def _findings(prefix: str, part: Awaitable[Iterable[str] | None]) -> list[str]:
+async def _findings(
+    part: Awaitable[Iterable[str] | None], prefix: str = "", *, name: str = "it"
+) -> list[str]:
     """Run one part. An error is a finding too."""
-    task = asyncio.ensure_future(part)
+    task, seconds = asyncio.ensure_future(part), round(PART_SECONDS * patience.longest())
     try:
-        await asyncio.wait([task], timeout=PART_SECONDS)
+        await asyncio.wait([task], timeout=seconds)
         if not task.done():
-            return [f"{prefix}A check did not finish within {PART_SECONDS} seconds"]
+            return [f"{prefix}The check of {name} did not finish within {seconds} seconds"]
         return [prefix + it for it in task.result() or ()]
     except Stalled as error:  # In the report's words, so that it is listed once.
         return [str(error)]

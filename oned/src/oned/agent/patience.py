@@ -8,3 +8,8 @@ from __future__ import annotations
 from oned.agent.protocol.wire import Patience
 
 FACTORS = Patience(libvirt=1.0, mounts=1.0)
+
+
+def longest() -> float:
+    """The factor for work that needs both libvirt and mounts."""
+    return max(FACTORS["libvirt"], FACTORS["mounts"])

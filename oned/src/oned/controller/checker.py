@@ -40,7 +40,7 @@ _NETWORKS, _DATASTORES = Network.KIND.table, Datastore.KIND.table
 TABLES = (_NETWORKS, _DATASTORES, Cluster.KIND.table)
 
 CHECK_SECONDS = 85
-"""Shorter than a follower waits for a forwarded call."""
+"""Shorter than a follower waits for a forwarded call. It grows with TIMEOUTS."""
 SETTLE_SECONDS = 5.0
 """Changes that come within this time cause one check."""
 RECHECK_SECONDS = (30, 120, 480, 1920)
@@ -62,6 +62,9 @@ class Checker:
         self._changes, self._links, self._tasks, self._monitor = changes, links, tasks, monitor
         self._is_automatic = is_automatic
         self._reports = changes.services.observed.hosts
+        timeouts = changes.services.config.timeouts
+        factor = max(timeouts.factor("libvirt"), timeouts.factor("mount"))
+        self._ask, self._seconds = partial(ask, links, factor), round(CHECK_SECONDS * factor)
         self._planner = Planner()
         self._is_loaded, self._has_changes = asyncio.Event(), asyncio.Event()
         self._unread: set[tuple[str, int]] = set()
@@ -114,11 +117,11 @@ class Checker:
 
         async def check() -> None:
             try:
-                async with asyncio.timeout(CHECK_SECONDS):
+                async with asyncio.timeout(self._seconds):
                     result["details"] = {**await self._check_now(request)}
                 result["outcome"] = "done"
             except TimeoutError:
-                result["message"] = f"The check did not finish within {CHECK_SECONDS} seconds"
+                result["message"] = f"The check did not finish within {self._seconds} seconds"
             except (OnedError, Failure) as error:
                 result["message"] = str(error)
 
@@ -138,7 +141,9 @@ class Checker:
             if oid in self._reports:
                 skipped = await self._check(oid, refused)
             else:
-                skipped = ["anything else, because the zone cannot reach it"]
+                skipped = [
+                    "anything else, because the zone cannot reach it. Warnings are earlier ones"
+                ]
         finally:
             if self._is_automatic and not self._links.is_closed:
                 self._tasks.start(("check", oid), partial(self._recheck, oid, RECHECK_SECONDS))
@@ -153,17 +158,17 @@ class Checker:
             return [], False
         try:
             await self._links.try_login(Target(SSH, host.name))
-            return [], (await ask(self._links, host.name, {}))["has_new_groups"]
+            return [], (await self._ask(host.name, {}))["has_new_groups"]
         except Unreachable as error:
             return [f"A new connection fails, as that of the next leader will: {error}"], False
 
     async def _check_storage_host(self, name: str) -> Outcome:
         if (plan := self._planner.plan_storage_host(name)) is None:
             raise OnedError(f"HOST named {name} not found, nor does a datastore name it.")
-        examination = Examination(self._links, self._changes.services.now, plan)
+        examination = Examination(self._ask, self._changes.services.now, plan)
         try:
             await self._links.try_login(target := Target(SSH, name))
-            if (await ask(self._links, name, {}))["has_new_groups"]:
+            if (await self._ask(name, {}))["has_new_groups"]:
                 self._links.disconnect(target)
             await examination.run()
         except Unreachable as error:
@@ -224,7 +229,7 @@ class Checker:
     ) -> Examination:
         peers = [it.name for it in plan.peers if not self._is_down(call, it.oid)]
         is_idle = not call.load(Host, oid).vms
-        examination = Examination(self._links, self._changes.services.now, plan, peers, is_idle)
+        examination = Examination(self._ask, self._changes.services.now, plan, peers, is_idle)
         examination.on_request += on_request or ()
         if on_request is not None and plan.host and plan.host.fence_agent:
             try:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
 import msgspec
@@ -15,6 +15,8 @@ from oned.model.access.callers import SERVER
 from oned.model.tables.orders import SSH, Target
 from oned.resources.checks import comparison
 from oned.resources.checks.plans import Plan
+
+_PORTS_MAX = 2
 
 
 @dataclass
@@ -28,7 +30,7 @@ class Examination:
         on_request: the findings about that device, and about a new login.
     """
 
-    links: Links
+    ask: Callable[[str, Subjects], Awaitable[Checked]]
     now: Callable[[], int]
     plan: Plan
     peers: list[str] = field(default_factory=list)
@@ -48,7 +50,7 @@ class Examination:
             # libvirt takes the first free port, and a migration would fail if we took it first.
             subjects["listen"] = "all" if self.is_idle else "last"
         asked = self.now()
-        own = await ask(self.links, plan.name, subjects)
+        own = await self.ask(plan.name, subjects)
         self.findings += [*comparison.clock(own, asked, self.now()), *comparison.fencing(plan)]
         self.skipped += [*own["skipped"], *plan.skipped]
         self.skipped += [f"the way to {it}, which the zone cannot reach" for it in down]
@@ -60,7 +62,7 @@ class Examination:
             return
         name = self.plan.name
         visit = Subjects(
-            visit=Visit(host=name, ports=own["ports"]),
+            visit=Visit(host=name, ports=own["ports"][:_PORTS_MAX]),
             logins={name: "VMs cannot migrate"},
             stamps=self.plan.subjects["stamps"],
         )
@@ -68,7 +70,7 @@ class Examination:
         peers = {peer: it for peer, it in zip(self.peers, answers, strict=True) if it}
         differing = comparison.differing(own, peers)
         again = [it for it in visit["stamps"] if it["directory"] in differing]
-        later = await ask(self.links, name, Subjects(close=True, stamps=again))
+        later = await self.ask(name, Subjects(close=True, stamps=again))
         self.findings += comparison.sharing(own, peers, later["stamps"])
         self.findings += comparison.migration(name, own, peers)
 
@@ -83,15 +85,16 @@ class Examination:
 
     async def _ask_peer(self, peer: str, subjects: Subjects) -> Checked | None:
         try:
-            return await ask(self.links, peer, subjects)
+            return await self.ask(peer, subjects)
         except Unreachable as error:
             self.skipped.append(f"the way from {peer}: {error}")
             return None
 
 
-async def ask(links: Links, host: str, subjects: Subjects) -> Checked:
+async def ask(links: Links, factor: float, host: str, subjects: Subjects) -> Checked:
+    """Return a host's validated answer, or raise ``Unreachable``."""
     query = Check(query="check", **subjects)
-    result = await links.ask(Target(SSH, host), query, SERVER.uid)
+    result = await links.ask(Target(SSH, host), query, SERVER.uid, factor)
     if result["outcome"] != "done":
         raise Unreachable(result.get("message", ""))
     try:

@@ -94,24 +94,30 @@ class Links:
         finally:
             link.users -= 1
 
-    async def ask(self, target: Target, query: Query, uid: int) -> Result:
-        """Run a user's query on a host. The outcome is ``failed`` if there is no answer."""
+    async def ask(self, target: Target, query: Query, uid: int, factor: float = 1) -> Result:
+        """Run a user's query on a host. The outcome is ``failed`` if there is no answer.
+
+        ``factor`` stretches the time limits.
+        """
         pool = target, query["query"]  # Slow URLs must not delay measurements.
         if self._queries.waiting(pool, uid) < QUEUED_PER_USER:
             with suppress(TimeoutError):
-                async with asyncio.timeout(QUEUED_SECONDS) as queued, self._queries.hold(pool, uid):
+                async with (
+                    asyncio.timeout(QUEUED_SECONDS * factor) as queued,
+                    self._queries.hold(pool, uid),
+                ):
                     queued.reschedule(None)
-                    return await self._answer(target, query)
+                    return await self._answer(target, query, QUERY_SECONDS * factor)
         return Result(
             outcome="failed",
             message=f"too many calls wait for {target.host}, which serves {QUERIES_PER_USER} of"
             " each user at a time; try again",
         )
 
-    async def _answer(self, target: Target, query: Query) -> Result:
+    async def _answer(self, target: Target, query: Query, seconds: float) -> Result:
         try:
             # A user's slow URL is no reason to drop the connection: the timeout is outside.
-            async with asyncio.timeout(QUERY_SECONDS), self.to(target) as connection:
+            async with asyncio.timeout(seconds), self.to(target) as connection:
                 return await connection.ask(query)
         except (Unreachable, TimeoutError) as error:
             return Result(outcome="failed", message=str(error) or f"no answer from {target.host}")

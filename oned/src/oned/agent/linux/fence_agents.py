@@ -13,6 +13,8 @@ from oned.agent.system import Lock
 
 _LOG_TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+ ")
 _STATUS_SECONDS = 30
+_SECRET_MIN = 5
+"""Any longer option may come from a Kubernetes Secret."""
 _IS_OFF = 2
 """The exit status with which an agent answers that the power is off."""
 
@@ -65,7 +67,8 @@ async def _run(
 
 def censored(message: str, options: dict[str, str]) -> str:
     """Remove the secrets from an error, whose blanks are collapsed and whose start may be cut."""
-    for secret in filter(None, map(options.get, ("password", "ip"))):
+    others = (it for it in options.values() if len(it) >= _SECRET_MIN)
+    for secret in filter(None, (options.get("password"), options.get("ip"), *others)):
         words = " ".join(secret.split())
         if len(message) >= programs.MESSAGE_CHARACTERS:
             ends = (words[at:] for at in range(len(words)) if message.startswith(words[at:]))

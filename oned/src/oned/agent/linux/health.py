@@ -14,6 +14,7 @@ from functools import cache
 from glob import glob
 from pathlib import Path
 
+from oned.agent import patience
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution.mounts import SHARED_MARKER
 from oned.agent.facets.health import Account, Directory, Health, Libvirt, Setup
@@ -107,7 +108,7 @@ class _Health:
 
     async def require_login(self, host: str) -> None:
         if await remote.is_remote(host):
-            await remote.run(host, "true", seconds=_SECONDS)
+            await remote.run(host, "true", seconds=_SECONDS * patience.longest())
 
     async def require_fence_agent(self, agent: str) -> None:
         fence_agents.find(agent)
@@ -118,7 +119,9 @@ class _Health:
         """The kernel completes the handshakes, so nothing is accepted or read."""
         _close(self._listeners)
         self._listeners = [it for ports in candidates if (it := _listen(ports))]
-        asyncio.get_running_loop().call_later(LISTEN_SECONDS, _close, self._listeners)
+        asyncio.get_running_loop().call_later(
+            LISTEN_SECONDS * patience.longest(), _close, self._listeners
+        )
         return [it.getsockname()[1] for it in self._listeners]
 
     async def can_connect(self, host: str, port: int) -> bool:

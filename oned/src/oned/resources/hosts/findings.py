@@ -12,6 +12,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.pools import xml
 from oned.model.tables.levels import Level
+from oned.model.tables.orders import DUMMY
 from oned.model.tables.table import Table
 from oned.resources.hosts.model import Host
 
@@ -52,7 +53,7 @@ def record(call: Call, oid: int, found: Findings, reported: Sequence[str]) -> No
     host = Host.load(call.reader, oid)
     # A report withdraws its warning as soon as the cause is gone, which a copy would prevent.
     lines = _limited([it for it in dict.fromkeys(found.lines) if it not in reported])
-    found = msgspec.structs.replace(found, lines=lines)
+    found = msgspec.structs.replace(found, lines=lines, on_request=_limited(found.on_request))
     if host is None or found == (before := load(call, oid)):
         return
     with Draft(call) as draft:
@@ -63,6 +64,8 @@ def record(call: Call, oid: int, found: Findings, reported: Sequence[str]) -> No
 
 def show(host: Host, found: Findings, reported: Sequence[str]) -> None:
     """Set a host's WARNING. ``reported`` are the warnings of its latest report."""
+    if host.vm_mad == DUMMY:  # It may have been a real host when it was checked.
+        found = Findings()
     lines = [*xml.printable("\n".join(reported)).splitlines()]
     lines += map(xml.printable, (*found.on_request, *found.lines))
     if lines:
@@ -71,7 +74,7 @@ def show(host: Host, found: Findings, reported: Sequence[str]) -> None:
         host.template.remove("WARNING")
 
 
-def _limited(lines: list[str]) -> tuple[str, ...]:
+def _limited(lines: Sequence[str]) -> tuple[str, ...]:
     total = 0
     for count, line in enumerate(lines):
         if (total := total + len(line)) > CHARACTERS_MAX:
