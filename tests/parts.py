@@ -27,6 +27,7 @@ PREPARATIONS = {
     "full hosts": "-m lab.hostlab prepare-full",
     "NFS server": "-m lab.hostlab prepare-nfs",
     "Ceph": "-m lab.hostlab prepare-ceph",
+    "NFS": "-m lab.hostlab prepare-nfs",
     "Open vSwitch": "-m lab.hostlab prepare-ovs",
     "UEFI guest": "-m lab.hostlab prepare-uefi",
     "Ansible": "-m lab.ansible",
@@ -269,6 +270,12 @@ SLOW = (
         ),
         needs=("host lab", "Ceph"),
         workers_per_cpu=1,
+    ),
+    Part(
+        "nfs",
+        _files("tests/cloud", "nfs"),
+        needs=("network tools", "host lab", "full hosts", "NFS"),
+        workers_per_cpu=0,
     ),
     Part(
         "lvm-guests",

@@ -51,8 +51,11 @@ class Nfs:
         self.start()
 
     def remove(self) -> None:
-        """Unmount it on the hosts that have power, and delete it with its files."""
-        script = "umount --all --force --lazy --types nfs4; sed -i '/ nfs /d' /etc/fstab"
+        """End the hosts' guests, unmount it there, and delete it with its files."""
+        script = (
+            "virsh -q list --name | xargs -rn1 virsh destroy;"
+            " umount --all --force --lazy --types nfs4; sed -i '/ nfs /d' /etc/fstab"
+        )
         for host in self._lab.hosts:
             if host.has_power():
                 host.run("sh", "-c", script, user="root")

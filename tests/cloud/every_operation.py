@@ -89,10 +89,12 @@ class Marked(Guest):
     _highest: int = 0
 
     @classmethod
-    def boot(cls, site: Site, extra: str = "", memory_mb: int = guests.TINY_MEMORY_MB) -> Self:
+    def boot(
+        cls, site: Site, extra: str = "", memory_mb: int = guests.TINY_MEMORY_MB, host: int = 1
+    ) -> Self:
         cloud, template = site.cloud, vm_template(site.tiny(), memory_mb)
         guest = cls(cloud, site.zone, cloud.call("vm.allocate", template + _DEVICES + extra, True))
-        guest.change("deploy", cloud.host_id(cloud.lab.hosts[1]), False, site.system)
+        guest.change("deploy", cloud.host_id(cloud.lab.hosts[host]), False, site.system)
         guest.mark()
         return guest
 
