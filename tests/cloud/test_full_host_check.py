@@ -127,7 +127,7 @@ def test_lvm(cloud: Cloud, host: Host, created: list[int]) -> None:
             "may not open volumes",
         ),
     )
-    hidden = f"dmsetup remove_all; partx -d {full_hosts.SAN}"
+    hidden = f"dmsetup remove_all; udevadm settle; delpart {full_hosts.SAN} 1"
     local = f"truncate -s 16M /tmp/pv; vgcreate {group} $(losetup -f --show /tmp/pv)"
     restored = f"losetup -D; rm /tmp/pv; blockdev --rereadpt {full_hosts.SAN}; udevadm settle"
     assert_named(

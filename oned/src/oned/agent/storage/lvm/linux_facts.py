@@ -25,7 +25,7 @@ class _Reader(Group):
 
     async def automatic(self) -> list[str]:
         try:
-            fields = "lv_name,lv_attr,autoactivation,vg_autoactivation"
+            fields = "lv_name,lv_attr,lv_autoactivation,vg_autoactivation"
             rows = await self._report("lvs", "lv", fields, self._group)
         except Failed:  # LVM before 2.03.12 lacks the last two.
             rows = await self._report("lvs", "lv", "lv_name,lv_attr", self._group)
