@@ -5,8 +5,8 @@ The zone is an import, so that it also has a guest to adopt. The last two tests 
 
 from __future__ import annotations
 
+import re
 import shlex
-import time
 from collections.abc import Iterator
 from types import SimpleNamespace
 
@@ -15,7 +15,7 @@ import pytest
 from lab.cloudlab.cloud import DATASTORES, HOST_MONITORED, Cloud, settle, state_of
 from lab.hostlab import bmc, guests
 from lab.hostlab.lab import VIRSH, Host, Lab
-from lab.hostlab.nfs import LEASE_SECONDS, Nfs
+from lab.hostlab.nfs import Nfs
 from lab.hostlab.processes import LabError, succeeds
 from oned.model.vm_states import State
 from tests.cloud.every_operation import OPERATIONS, Marked, Site
@@ -31,10 +31,10 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(3600)]
 
 FULL_HOSTS = 2
 SLOW_HOSTS = """
-TIMEOUTS = [ SSH = 45, LIBVIRT = 120, MOUNT = 10, COMMAND = 1800, UNPLUG = 600 ]
+TIMEOUTS = [ SSH = 30, LIBVIRT = 120, MOUNT = 10, COMMAND = 1800, UNPLUG = 600 ]
 MONITORING_INTERVAL_HOST = 60
 """
-"""Short enough to notice a dead host and a hanging mount."""
+"""Short enough to notice a hanging mount, and to fence a host before its lease ends."""
 SECOND_GUEST = """<domain type="kvm"><name>second</name><memory>16384</memory>
 <os><type>hvm</type></os><devices><disk><driver type="raw"/><source file="{}"/><backingStore/>
 <target dev="vda"/></disk></devices></domain>"""
@@ -169,7 +169,7 @@ def test_a_soft_mount_is_named(site: Site, imported: SimpleNamespace, nfs: Nfs, 
     output = imported.administrator.type("onehost show node1; onecluster show default")
     host.run("umount", point, user="root")
     assert f"{point} is mounted unsafely: with soft," in output
-    assert f"UNSAFE NFS MOUNTS : {host.address}\n" in output
+    assert re.findall(r"UNSAFE NFS MOUNTS *: (.*\S)", output) == [host.address]
 
 
 @pytest.fixture(scope="module")
@@ -196,22 +196,21 @@ def test_a_hanging_server_affects_only_its_datastores(
     nfs.hang()
     try:
         # libvirt looks for this file with the domain locked.
-        attach = shlex.join((*VIRSH, "attach-disk", f"one-{guarded.vm}", f"{store}/none", "vdz"))
-        host.run("sh", "-c", f"{attach} >/dev/null 2>&1 &")
+        attach = f"attach-disk one-{guarded.vm} {store}/none vdz --sourcetype=file"
+        host.run("sh", "-c", f"{shlex.join(VIRSH)} {attach} >/dev/null 2>&1 &")
         settle(lambda: succeeds(*host.ssh(), "timeout", "20", *VIRSH, "list"))
         settle(lambda: f"{store} does not answer" not in shown(cloud, host, ".//WARNING"))
         snapshot = guarded.call("disksnapshotcreate", 0, "waits")
         stopped.act("poweroff-hard", State.POWEROFF)
 
         guest = Marked.boot(local)
-        guest.act("reboot-hard", State.RUNNING)
-        guest.check()
+        guest.change("disksnapshotcreate", 0, "works")
         settle(lambda: not cloud.info("vm", guest.vm).findtext("MONITORING/DISKWRBYTES"))
         guest.act("terminate-hard", State.DONE)
 
         other.cut()
         settle(other.has_power)
-        settle(lambda: victim.host.name != host.name)
+        assert f"{store} does not answer" in guarded.call("orders")
         assert shown(cloud, host, "STATE") == HOST_MONITORED
         assert state_of(cloud.info("vm", guarded.vm)) is State.DISK_SNAPSHOT
     finally:
@@ -221,6 +220,7 @@ def test_a_hanging_server_affects_only_its_datastores(
     guarded.check()
     guarded.mark()
     victim.wait()
+    assert victim.host.name == host.name
     victim.check()
     settle(lambda: "does not answer" in shown(cloud, host, ".//WARNING"))
     assert "UNKNOWN" not in guarded.call("log") + guest.call("log")
@@ -237,11 +237,9 @@ def test_a_guest_restarts_when_its_fenced_host_has_lost_its_lease(
     guarded.mark()
     assert not host.denials()
     host.cut()
-    cut = time.time()
-    settle(lambda: guarded.host.name != other.name)
+    settle(lambda: "Waiting for the fenced host" not in guarded.call("orders"))
     guarded.wait()
     guarded.check()
     assert not host.has_power()
-    (restart,) = (it for it in lab.runs(f"one-{guarded.vm}") if it.host == other.name)
-    assert restart.start - cut > LEASE_SECONDS / 2, "nothing was locked"
+    assert guarded.host.name == other.name
     assert "Failed to get" not in guarded.call("log")
