@@ -94,7 +94,7 @@ class Switched(Bridged):
 
     async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
         await super().before(attempt, nic, former)
-        if nic.get("is_filtered"):
+        if await self._has_only_a_port(attempt, nic):
             host = attempt.system.facet(BRIDGES)
             await host.reserve_port(nic["bridge"], nic["tap"], attempt.lock)
             await firewall.require(attempt.system, [nic])
@@ -103,8 +103,13 @@ class Switched(Bridged):
 
     async def clean(self, attempt: Attempt, nic: Nic) -> None:
         """The filter removes the patch ports of a tap whose port is gone."""
-        if nic.get("is_filtered"):
+        if await self._has_only_a_port(attempt, nic):
             await attempt.check()
             with suppress(Failed):  # The filter also removes the port, with its rules.
                 await attempt.system.facet(BRIDGES).remove_port(nic["tap"], attempt.lock)
         await super().clean(attempt, nic)
+
+    async def _has_only_a_port(self, attempt: Attempt, nic: Nic) -> bool:
+        """After a restore of the zone, a tap of this name may be another tenant's."""
+        host = attempt.system.facet(BRIDGES)
+        return nic.get("is_filtered", False) and not await host.inspect(nic["tap"])
