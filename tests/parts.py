@@ -327,6 +327,12 @@ SLOW = (
         workers_per_cpu=1,
     ),
     Part(
+        "full-networks",
+        ("tests/cloud/test_full_networks.py",),
+        needs=("network tools", "host lab", "full hosts"),
+        workers_per_cpu=0,
+    ),
+    Part(
         "marketplaces",
         ("tests/cloud/test_marketplaces.py",),
         needs=("host lab", "S3 server"),

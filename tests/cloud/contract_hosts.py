@@ -11,12 +11,14 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from lab.hostlab import guests
+from lab.hostlab.full_hosts import FullHost
 from lab.hostlab.lab import Lab
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
 from oned.agent.protocol import Location, Order, Result
 from oned.agent.protocol.group_locks import Inquiry, Request
 from oned.agent.system import Lock
+from oned.config.cloud import TimeoutSettings
 from oned.controller.drivers.interface import Connection, TokenRejected, Unreachable
 from oned.controller.drivers.ssh.driver import SshDriver
 from proof.orders import Vm
@@ -91,9 +93,11 @@ class RealHost:
         self.lab, self.image = lab, image
         self.node, self.storage_node = lab.hosts
         self.storage = self.storage_node.name
-        self._driver = SshDriver(lab.ssh_directory)
+        slow = TimeoutSettings(ssh=180, libvirt=180, mount=60)
+        timeouts = slow if isinstance(self.node, FullHost) else TimeoutSettings()
+        self._driver = SshDriver(lab.ssh_directory, timeouts=timeouts)
         self._connections: list[Connection] = []
-        self.node.path(f"{JOURNAL}/token.json").unlink(missing_ok=True)
+        self.node.run("rm", "-f", f"{JOURNAL}/token.json")
 
     async def connect(self, term: int = 1, history: str = "zone") -> Connection:
         connection = await self._driver.connect(

@@ -6,6 +6,7 @@ All three are network namespaces. The host's filter is the agent's own.
 from __future__ import annotations
 
 import asyncio
+import os
 import socket
 import struct
 from contextlib import ExitStack, suppress
@@ -22,7 +23,7 @@ from oned.resources.secgroups import rules
 GUEST, PEER, HOST, ALIAS, STOLEN = 1, 2, 3, 4, 5
 TAP, TWIN = "one-1-0", "one-2-0"
 IN, OUT = "RULE_TYPE=INBOUND, PROTOCOL=", "RULE_TYPE=OUTBOUND, PROTOCOL="
-PATIENCE = {True: 10, False: 0.15}
+PATIENCE = {True: 10, False: 1 if "ONEZONE_SLOW_HOST" in os.environ else 0.15}
 """Seconds to wait for a packet, by whether it is expected."""
 EVERYONE = "ff:ff:ff:ff:ff:ff"
 

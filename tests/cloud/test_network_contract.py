@@ -30,7 +30,7 @@ _numbers, _serials = count(), count()
 
 
 def on(*drivers: str) -> pytest.MarkDecorator:
-    """Not all kernels have 802.1Q, so ``test_vlan_kernel`` runs it in a guest."""
+    """Not all kernels have 802.1Q, so ``test_full_networks`` runs it on full hosts."""
     pairs = [f"{kind}-{driver}" for kind in ("simulated", "real") for driver in drivers]
     return pytest.mark.parametrize(
         "net", [it for it in pairs if it != "real-802.1Q"], indirect=True

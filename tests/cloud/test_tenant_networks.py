@@ -13,8 +13,9 @@ from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests, openvswitch
 from lab.hostlab.lab import Host
+from oned.model.vm_states import State
 
-pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
 RUNNER = r"""#!/bin/sh
 cat >/www/cgi-bin/run <<'END'
@@ -25,6 +26,7 @@ END
 chmod +x /www/cgi-bin/run
 httpd -h /www -p 81
 """
+VXLAN = "VN_MAD = vxlan AUTOMATIC_VLAN_ID = YES"
 RULES = """RULE = [RULE_TYPE = OUTBOUND, PROTOCOL = ALL]
     RULE = [RULE_TYPE = INBOUND, PROTOCOL = ICMP]
     RULE = [RULE_TYPE = INBOUND, PROTOCOL = TCP, RANGE = 80, NETWORK_ID = {}]"""
@@ -57,16 +59,18 @@ def reaches(source: Guest, target: Guest, nic: int = 1) -> bool:
 
 @dataclass
 class Tenant:
-    """A user with a VXLAN network, and a guest on each host. All tenants use the same subnet."""
+    """A user with a network, and a guest on each host. All tenants use the same subnet."""
 
     network: int
     first: Guest
     second: Guest
 
     @classmethod
-    def create(cls, cloud: Cloud, zone: Servers, name: str, first_ip: str) -> Tenant:
+    def create(
+        cls, cloud: Cloud, zone: Servers, name: str, first_ip: str, driver: str = VXLAN
+    ) -> Tenant:
         user = cloud.call("user.allocate", name, "secret", "core")
-        text = "VN_MAD = vxlan\nPHYDEV = eth0\nAUTOMATIC_VLAN_ID = YES\n"
+        text = f"{driver}\nPHYDEV = eth0\n"
         network = cloud.ensure("vn", name, f"{text}AR = [TYPE=IP4, IP={first_ip}, SIZE=9]", -1)
         group = cloud.call("secgroup.allocate", f"NAME = {name}\n{RULES.format(network)}")
         filters = "FILTER_IP_SPOOFING = YES FILTER_MAC_SPOOFING = YES"
@@ -88,13 +92,14 @@ def check_isolation(own: Tenant, other: Tenant, nic: int = 1) -> None:
     assert not reaches(own.first, other.second, nic)
 
 
-def check_filters(source: Guest, target: Guest) -> None:
-    ip, spoofed = address(target), "192.0.2.99"
+def check_filters(source: Guest, target: Guest, nic: int = 1) -> None:
+    ip = address(target, nic)
+    spoofed = f"{ip.rpartition('.')[0]}.99"
     fetch = f"timeout 2 wget -O - http://{ip}:{{}}/cgi-bin/run"
     settle(lambda: not succeeds(source, fetch.format(80)) and "an open port is closed")
     settle(lambda: not succeeds(target, fetch.format(81)) and "nothing listens on the closed port")
     assert not succeeds(source, fetch.format(81))
-    assert succeeds(source, f"ip address replace {spoofed}/32 dev eth1")
+    assert succeeds(source, f"ip address replace {spoofed}/32 dev eth{nic}")
     assert not succeeds(source, f"ping -c 1 -W 2 -I {spoofed} {ip}")
     assert not succeeds(target, f"ping -c 1 -W 2 {spoofed}")
 
@@ -135,8 +140,8 @@ def test_tenants_stay_apart(cloud: Cloud, zone: Servers) -> None:
     _attach_to_one_switch(cloud, alice, bob)
     check_isolation(alice, bob, nic=2)
     check_isolation(bob, alice, nic=2)
-    check_switch_filters(cloud, alice)
     assert alice.first.page()["boots"] == alice.second.page()["boots"] == 1
+    check_switch_filters(cloud, alice)
 
     cloud.clear()
     settle(lambda: tunnels(here) | tunnels(there))
@@ -176,10 +181,24 @@ def check_switch_filters(cloud: Cloud, tenant: Tenant) -> None:
     settle(lambda: "outdated" in first.call("firewall"))
     check_rules()
 
-    # This guest's definition still has its own VLAN, which libvirt would give to the new tap.
+    # This guest's definition still has its own VLAN, which libvirt would give to a new tap.
     first.change("migrate", cloud.host_id(host := cloud.lab.hosts[0]), True)
     check_rules()
     openvswitch.restart(host)
+    check_rules()
+    first.change("snapshotrevert", first.change("snapshotcreate", "filtered"))
+    assert "<tag id='4095'/>" in host.virsh("dumpxml", f"one-{first.vm}")
+    check_rules()
+
+    host.kill()
+    host.heal()
+    openvswitch.start(host)
+    for guest in (first, second):
+        cloud.wait_for_vm(guest.vm, State.POWEROFF)
+        guest.error = cloud.info("vm", guest.vm).findtext(".//ERROR", "")
+        guest.act("resume", State.RUNNING)
+    settle(lambda: not guests.page(cloud.address(first.vm)) and "the guest is still booting", 600)
+    assert succeeds(first, f"ip address add {spoofed}/32 dev eth2")
     check_rules()
 
     turn("NO")
