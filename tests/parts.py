@@ -279,7 +279,7 @@ SLOW = (
     ),
     Part(
         "lvm-guests",
-        _files("tests/cloud", "lvm_guests lvm_moving_in"),
+        _files("tests/cloud", "lvm_guests lvm_lock lvm_moving_in"),
         needs=("network tools", "host lab", "full hosts"),
         workers_per_cpu=0,
     ),
