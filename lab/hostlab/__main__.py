@@ -72,6 +72,8 @@ def _prepare(verb: str) -> None:
         case "prepare-uefi":
             packages.install("ovmf", "swtpm-tools", "qemu-system-arm", "qemu-efi-aarch64")
             guests.build(guests.UEFI_SOURCE)
+        case _:
+            raise ValueError(verb)
 
 
 def main() -> None:

@@ -12,15 +12,12 @@ import tempfile
 import textwrap
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from lab.goprograms import NotBuilt
 from lab.hostlab import guests, processes
 from lab.hostlab.hosts import SOURCE, Host
+from lab.hostlab.layout import Layout
 from lab.hostlab.processes import LabError, run, succeeds
-
-if TYPE_CHECKING:
-    from lab.hostlab.lab import Lab
 
 MANUAL = SOURCE.parents[1] / "docs/how-to"
 FIRST_STEPS = "add-a-host.md#Prepare it"
@@ -77,7 +74,7 @@ class FullHost(Host):
 
     BOOT_SECONDS = 1200
 
-    def __init__(self, lab: Lab, number: int) -> None:
+    def __init__(self, lab: Layout, number: int) -> None:
         super().__init__(lab, number)
         self._seed = lab.shared / ".machines" / self.name
         self._records = self._seed / "domains"

@@ -116,7 +116,7 @@ def build(source: Path = SOURCE, *arguments: str) -> None:
     with tempfile.TemporaryDirectory(dir=CACHE) as work:
         built = Path(work, "guests")
         environment = os.environ | {"PATH": PATH}
-        command = [source / "build", built, *arguments]
+        command = [str(source / "build"), str(built), *arguments]
         if subprocess.run(command, env=environment, check=False).returncode:
             raise LabError("the guests could not be built: see the messages above")
         built.rename(folder(source, *arguments))

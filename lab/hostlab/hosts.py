@@ -8,14 +8,11 @@ import shlex
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from lab.hostlab import processes, records
+from lab.hostlab.layout import Layout
 from lab.hostlab.processes import LabError, run, succeeds
 from lab.processes import wait_until
-
-if TYPE_CHECKING:
-    from lab.hostlab.lab import Lab
 
 SOURCE = Path(__file__).resolve().parent
 VIRSH = ("virsh", "-q", "-c", "qemu:///system")
@@ -26,7 +23,7 @@ class Host:
 
     BOOT_SECONDS = 120
 
-    def __init__(self, lab: Lab, number: int) -> None:
+    def __init__(self, lab: Layout, number: int) -> None:
         self.name = f"node{number}"
         self.address = lab.address(10 + number)
         self._lab, self._number = lab, number

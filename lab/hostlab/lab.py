@@ -16,13 +16,14 @@ import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from operator import methodcaller
 from pathlib import Path
 
-from lab.hostlab import guests, packages, processes, records, switch
+from lab.hostlab import guests, packages, processes, records
 from lab.hostlab.full_hosts import FullHost
 from lab.hostlab.hosts import SOURCE, VIRSH, Host, stop
+from lab.hostlab.layout import Layout, Settings
 from lab.hostlab.processes import LabError, run
 
 __all__ = ["DATASTORES", "DEFAULT_FOLDER", "SOURCE", "VIRSH", "Host", "Lab", "kept", "temporary"]
@@ -32,34 +33,8 @@ DATASTORES = "/var/lib/one/datastores"
 HOSTS_MAX = 80
 
 
-@dataclass(frozen=True)
-class Settings:
-    """The content of lab.json. A lab without a ``lan`` is being created or removed."""
-
-    lan: int | None = None
-    hosts: int = 0
-    kvm: bool = False
-    full: bool = False
-
-
-class Lab:
-    """Hosts named node1, node2 and so on.
-
-    Attributes:
-        ssh_directory: key, known hosts and configuration, as ``ONED_SSH_DIR`` has them.
-        shared: what every host has at /shared.
-    """
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder.resolve()
-        self.ssh_directory = self.folder / "ssh"
-        self.shared = self.folder / "shared"
-        self.switch = switch.Switch(self.folder / "switch.pid")
-        self._file = self.folder / "lab.json"
-
-    @property
-    def settings(self) -> Settings:
-        return Settings(**json.loads(self._file.read_text())) if self._file.exists() else Settings()
+class Lab(Layout):
+    """Hosts named node1, node2 and so on."""
 
     @property
     def hosts(self) -> list[Host]:
@@ -80,11 +55,6 @@ class Lab:
             if name in (host.name, host.address):
                 return host
         raise LabError(f"no host {name} in {self.folder}: python -m lab.hostlab status")
-
-    def address(self, number: int) -> str:
-        lan = self.settings.lan
-        assert lan is not None
-        return switch.address(lan, number)
 
     def runs(self, domain: str | None = None) -> list[records.Run]:
         """Every run so far, of one domain or of all."""
@@ -137,8 +107,10 @@ class Lab:
             self.ssh_directory.mkdir(0o700)
             run("ssh-keygen", "-t", "ed25519", "-N", "", "-f", self.ssh_directory / "id_ed25519")
         # After a reboot of the machine only the disks are left.
-        lan = self.settings.lan if self.switch.is_running() else self.switch.start()
-        self.switch.attach(lan)
+        if (lan := self.settings.lan) is not None and self.switch.is_running():
+            self.switch.attach(lan)
+        else:
+            lan = self.switch.start()
         full = self.settings.full if self.settings.hosts else full
         self._save(Settings(lan, max(count, self.settings.hosts), kvm or full, full))
         with ThreadPoolExecutor() as pool:

@@ -150,7 +150,10 @@ class _Migrations:
         await self.system.virsh("blockjob", COMMAND_SECONDS, end, lock)
 
     async def renew_access(self, uuid: str, lock: Lock) -> None:
-        await self.system.virsh("blockcopy", COMMAND_SECONDS, lambda: self.host.domain(uuid), lock)
+        def require_domain() -> None:
+            self.host.domain(uuid)
+
+        await self.system.virsh("blockcopy", COMMAND_SECONDS, require_domain, lock)
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:  # noqa: ARG002
         def edit() -> None:
