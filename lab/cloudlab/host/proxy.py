@@ -8,6 +8,7 @@ import os
 import runpy
 import sys
 import threading
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,11 @@ GATES = Path("/shared/gates")
 def wait_at(gate: Path) -> None:
     with suppress(FileNotFoundError), gate.open() as file:
         Path(f"{gate}.reached").touch()
-        fcntl.flock(file, fcntl.LOCK_SH)
+        while True:  # The shared folder of full hosts has no blocking locks.
+            with suppress(BlockingIOError):
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                return
+            time.sleep(0.02)
 
 
 def effect_of(work: dict[str, Any]) -> str:
