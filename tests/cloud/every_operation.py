@@ -10,7 +10,8 @@ import json
 import re
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
@@ -264,11 +265,27 @@ def backup(site: Site) -> None:
     guest.act("terminate-hard", State.DONE)
 
 
+@contextmanager
+def _without_kvm(cloud: Cloud) -> Iterator[None]:
+    """OVMF under KVM has crashed the QEMU 7.2 that emulates a full host."""
+
+    def use(driver: str) -> None:
+        for host in cloud.lab.hosts:
+            cloud.call("host.update", cloud.host_id(host), f"VM_MAD = {driver}", 1)
+
+    use("qemu")
+    try:
+        yield
+    finally:
+        use("kvm" if cloud.lab.settings.kvm else "qemu")
+
+
 def uefi(site: Site) -> None:
     """QEMU does not start without its variables, or without an answer from its TPM."""
     machine = "OS = [FIRMWARE = UEFI, FIRMWARE_SECURE = YES] TPM = [MODEL = tpm-crb]"
-    guest = Marked.boot(site, machine, 128)
-    guest.migrate(live=True)
+    with _without_kvm(site.cloud):
+        guest = Marked.boot(site, machine, 128)
+        guest.migrate(live=True)
     guest.act("suspend", State.SUSPENDED)
     guest.act("resume", State.RUNNING)
     guest.check()

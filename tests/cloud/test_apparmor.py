@@ -47,7 +47,7 @@ class SmallCloud(OldCloud):
     def __init__(self, lab: Lab) -> None:
         self.lab, self.db, self.hosts, self.front_end = lab, Database(), lab.hosts, lab.hosts[0]
         for host in self.hosts:
-            self.db.host(host.address, vm_mad="kvm")
+            self.db.host(host.address, vm_mad="kvm" if lab.settings.kvm else "qemu")
         self.network = self.db.network(NAME, ip=lab.address(100))
 
 
