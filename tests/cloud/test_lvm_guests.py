@@ -15,7 +15,7 @@ from lab.cloudlab.cloud import HOST_MONITORED, Cloud, settle
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.servers import Fault
 from lab.hostlab import bmc, full_hosts
-from lab.hostlab.lab import Lab
+from lab.hostlab.lab import Host, Lab
 from lab.hostlab.lvm import EARLIER, San
 from oned.model.vm_states import State
 from tests.cloud import every_operation, lvm_cloud
@@ -116,6 +116,11 @@ def test_snapshots(site: Site) -> None:
     every_operation.disk_snapshots(site)
 
 
+def is_stalled(guest: Marked, target: Host) -> bool:
+    assert not guest.cloud.info("vm", guest.vm).findtext(".//ERROR"), guest.call("log")
+    return target.run("iptables", "-nvxL", "INPUT", "1", user="root").split()[0] != "0"
+
+
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_live_migration_outlasts_the_leader(site: Site, san: San, kind: str) -> None:
     """The marker is written once the target is prepared, and on thin disks to a new block."""
@@ -132,8 +137,7 @@ def test_a_live_migration_outlasts_the_leader(site: Site, san: San, kind: str) -
             guest.call("migrate", cloud.host_id(target), True, False, -1, 0)
             settle(lambda: not gate.is_reached() and guest.call("log"), SECONDS)
             guest.mark()
-        counters = ("iptables", "-nvxL", "INPUT", "1")
-        settle(lambda: target.run(*counters, user="root").split()[0] == "0", SECONDS)
+        settle(lambda: not is_stalled(guest, target), SECONDS)
         zone.inject(Fault.KILL, leader)
     finally:
         target.run("iptables", "-D", *STALL.split(), user="root")

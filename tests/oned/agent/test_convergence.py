@@ -31,3 +31,11 @@ def test_progress_is_one_line():
     assert describe(Progress(9 << 30, 1 << 30, 4 << 30, 3, 40)) == (
         "75%, 1024 of 4096 MiB left, pass 3, guest throttled by 40%"
     )
+
+
+def test_slow_hosts_may_be_silent_for_longer():
+    judge, progress = Convergence(0, 3600, 4), Progress(1, 1, 1)
+    for now in (0, 119):
+        judge.check(progress, now)
+    with pytest.raises(Failed, match="for 120 seconds"):
+        judge.check(progress, 120)

@@ -8,7 +8,7 @@ from oned.agent.protocol.disks import MB
 
 POLL_SECONDS = 1.0
 SILENCE_SECONDS = 30
-"""How long a migration may send nothing, after its first byte."""
+"""How long a migration may send nothing, after its first byte. It grows with TIMEOUTS/LIBVIRT."""
 START_SHARE = 1 / 6
 """Of the order's timeout, for the first byte: the target's QEMU may first touch all its memory."""
 THROTTLE_MAX = 99
@@ -18,8 +18,9 @@ THROTTLED_PASSES, THROTTLED_SECONDS = 3, 10
 
 
 class Convergence:
-    def __init__(self, now: float, timeout_seconds: float) -> None:
-        self._start_seconds = max(SILENCE_SECONDS, round(timeout_seconds * START_SHARE))
+    def __init__(self, now: float, timeout_seconds: float, factor: float = 1) -> None:
+        self._silence_seconds = round(SILENCE_SECONDS * factor)
+        self._start_seconds = max(self._silence_seconds, round(timeout_seconds * START_SHARE))
         self._sent, self._sent_at = 0, now
         self._limit: tuple[int, float] | None = None
 
@@ -27,7 +28,7 @@ class Convergence:
         """Take a sample, and raise ``Failed`` if the migration is hopeless."""
         if progress and progress.sent != self._sent:
             self._sent, self._sent_at = progress.sent, now
-        seconds = SILENCE_SECONDS if self._sent else self._start_seconds
+        seconds = self._silence_seconds if self._sent else self._start_seconds
         if now - self._sent_at >= seconds:
             raise Failed(
                 f"The migration sent nothing for {seconds} seconds. Check the target, and"

@@ -13,6 +13,7 @@ from oned.agent.facets.migrations import IN_TRANSIT, MIGRATIONS, Peer, Transfer
 from oned.agent.guests import machines
 from oned.agent.migration import convergence
 from oned.agent.migration.handover import Handover
+from oned.agent.patience import FACTORS
 from oned.agent.protocol.migration import Send
 from oned.agent.system import Lock
 
@@ -78,7 +79,8 @@ class DomainMove:
 
     async def _watch(self, sending: asyncio.Future[None]) -> None:
         """Report progress until the transfer ends; raise ``Failed`` if it never will."""
-        judge = convergence.Convergence(clock(), self._attempt.order["timeout_seconds"])
+        seconds = self._attempt.order["timeout_seconds"]
+        judge = convergence.Convergence(clock(), seconds, FACTORS["libvirt"])
         while not (await asyncio.wait([sending], timeout=convergence.POLL_SECONDS))[0]:
             progress = None
             with suppress(Unavailable):
