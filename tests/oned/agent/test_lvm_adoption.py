@@ -62,6 +62,15 @@ async def test_only_the_host_of_a_vm_holds_its_pool(pair, is_stored):
         await refused(pair.hosts[1], guest.create(), "is active on a")
 
 
+async def test_the_directory_of_a_stopped_vm_loses_its_links_to_devices(pair):
+    guest = OldGuest(pair)
+    order = guest.adopt(is_stored=True)
+    order["work"].update(has_directory=True, former_directory="", system_snapshots=[])
+    assert pair.exists(f"{guest.directory}/disk.0")
+    await do(pair.hosts[0], order)
+    assert not pair.exists(f"{guest.directory}/disk.0")
+
+
 async def test_a_disk_that_is_another_volume_is_not_adopted(pair):
     (guest := OldGuest(pair)).link("/dev/vg-one-7/elsewhere")
     await refused(pair.hosts[0], guest.adopt(), "its data is in /dev/vg-one-7/elsewhere")

@@ -22,6 +22,7 @@ from oned.agent.protocol.adoption import (
     AdoptImage,
     AdoptVm,
     Findings,
+    is_device,
 )
 from oned.agent.protocol.devices import TPM_STATE
 from oned.agent.protocol.system_snapshots import description_file
@@ -53,6 +54,8 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
             await storage.volume(attempt, machine, disk).adopt()
     if work["has_directory"]:
         await _claim_directory(attempt, work)
+        if machine.get("is_stored"):
+            await _remove_device_links(attempt, work)
         if (saved := work.get("checkpoint")) and uuid is None:
             await storage.backend(saved).adopt_checkpoint(attempt, saved, machine["directory"])
         definition = await _definition(attempt, machine, uuid)
@@ -86,6 +89,15 @@ async def _claim_directory(attempt: Attempt, work: AdoptVm) -> None:
         await directories.mark(attempt, directory)
     await directories.require(attempt, directory)
     await storage.of(attempt, machine).claim()
+
+
+async def _remove_device_links(attempt: Attempt, work: AdoptVm) -> None:
+    """A stored VM's files are copied through links. Its next host links its volumes again."""
+    for disk in (it for it in work["disks"].values() if not storage.is_file(it)):
+        path = f"{work['machine']['directory']}/{disk['name']}"
+        if is_device(await attempt.system.real_path(path)):
+            await attempt.check()
+            await attempt.system.remove(path)
 
 
 def _with_formats(work: AdoptVm, definition: str, found: Findings, *, is_running: bool) -> AdoptVm:
