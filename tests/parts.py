@@ -279,7 +279,13 @@ SLOW = (
     ),
     Part(
         "lvm-guests",
-        _files("tests/cloud", "lvm_guests lvm_lock lvm_moving_in"),
+        ("tests/cloud/test_lvm_guests.py",),
+        needs=("network tools", "host lab", "full hosts"),
+        workers_per_cpu=0,
+    ),
+    Part(
+        "lvm-moving-in",
+        _files("tests/cloud", "lvm_lock lvm_moving_in"),
         needs=("network tools", "host lab", "full hosts"),
         workers_per_cpu=0,
     ),
