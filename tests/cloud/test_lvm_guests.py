@@ -20,7 +20,7 @@ from lab.hostlab.lvm import EARLIER, San
 from oned.model.vm_states import State
 from tests.cloud import every_operation, lvm_cloud
 from tests.cloud.backup_cloud import Vault
-from tests.cloud.every_operation import SECONDS, Site
+from tests.cloud.every_operation import SECONDS, Marked, Site
 from tests.cloud.lvm_cloud import MARKER_OFFSET, check_placement, terminate, volumes_of
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(3600)]
