@@ -291,11 +291,19 @@ SLOW = (
     ),
     Part(
         "lvm",
-        (
-            "tests/cloud/test_lvm.py",
-            "tests/cloud/test_storage_contract.py::*[real-lvm",
-            "tests/cloud/test_storage_contract.py::*[real-fs_lvm",
-        ),
+        ("tests/cloud/test_storage_contract.py::*[real-lvm",),
+        needs=("network tools", "host lab", "full hosts"),
+        workers_per_cpu=0,
+    ),
+    Part(
+        "lvm-copies",
+        ("tests/cloud/test_storage_contract.py::*[real-fs_lvm",),
+        needs=("network tools", "host lab", "full hosts"),
+        workers_per_cpu=0,
+    ),
+    Part(
+        "lvm-volumes",
+        ("tests/cloud/test_lvm.py",),
         needs=("network tools", "host lab", "full hosts"),
         workers_per_cpu=0,
     ),

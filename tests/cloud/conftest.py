@@ -42,7 +42,7 @@ def _hosts(folders: pytest.TempPathFactory, full: int) -> AbstractContextManager
 
 @pytest.fixture(scope="session")
 def san(tmp_path_factory: pytest.TempPathFactory) -> Iterator[San]:
-    """Two full hosts that are prepared for LVM, for all modules of the part ``lvm``."""
+    """Two full hosts that are prepared for LVM, shared by all modules."""
     with _hosts(tmp_path_factory, 2) as lab:
         (shared := San(lab, group_mb=200)).start()
         yield shared
