@@ -172,6 +172,7 @@ def test_a_live_migration_copies_the_disk_and_outlives_the_leader(local: Marked)
     local.call("migrate", cloud.host_id(cloud.lab.hosts[1]), True, False, -1, 0)
     zone.inject(Fault.KILL, leader)
     local.wait()
+    zone.heal()
     assert local.host.name == "node2"
     local.check()
     local.act("poweroff", State.POWEROFF)
