@@ -89,9 +89,10 @@ class _Migrations:
         command += [f"--desturi=qemu+ssh://{host}/system?no_tty=1", f"--migrateuri=tcp://{host}"]
         if transfer.devices:
             command += ["--copy-storage-all", f"--migrate-disks={','.join(transfer.devices)}"]
-        xml = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
+        xml = running = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
         if transfer.port or _OLD_EMULATOR in xml or names_layers(xml):
             xml = relocated(xml, {}, transfer.port)
+        if (xml := await apparmor.name_backing_files(xml)) != running:
             command.append(f"--xml={_STDIN}")
         script = ("sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt)
         try:
