@@ -98,7 +98,7 @@ def test_a_truncated_file_is_refused(imported, cloud, tmp_path, form):
         (b"<VM/>", "but XML"),
         (b"PORT = 2633\n", "line 1: PORT is no statement of a dump"),
         (b"--\n-- PostgreSQL database dump\n", "PostgreSQL"),
-        (gzip.compress(b'{"format":1}\n'), "backup of OneZone"),
+        (gzip.compress(b'{"format":1}\n', mtime=0), "backup of OneZone"),
         (b"CREATE TABLE history (a); INSERT INTO history VALUES (1);", "no database of OpenNebula"),
         (b"CREATE TABLE raft_state (name, value);", "a database of OneZone"),
         (b"INSERT INTO acl VALUES (1, 2, 3, 4, 5);", "--no-create-info"),
