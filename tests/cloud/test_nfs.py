@@ -41,7 +41,7 @@ SECOND_GUEST = """<domain type="kvm"><name>second</name><memory>16384</memory>
 # Runs the agent's own code on one host, while the other one changes a directory.
 CACHES = """
 import asyncio, glob, os, subprocess, sys, threading
-sys.path[:0] = glob.glob(".oned/agents/*")
+os.chdir(max(glob.glob(".oned/agents/*"), key=os.path.getmtime))
 from oned.agent.linux import files
 peer, top = sys.argv[1:]
 os.makedirs(f"{top}/old")

@@ -25,7 +25,6 @@ _PACKAGES = {
     "ip": ("iproute2", "iproute"),
     "ovs-vsctl": ("openvswitch-switch", "openvswitch"),
     "ovs-ofctl": ("openvswitch-switch", "openvswitch"),
-    "rbd": ("ceph-common", "ceph-common"),
     "thin_check": ("thin-provisioning-tools", "device-mapper-persistent-data"),
     "nft": ("nftables", "nftables"),
     "setpriv": ("util-linux", "util-linux"),
@@ -66,10 +65,10 @@ def _which(program: str) -> str | None:
     return shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
 
 
-def find(program: str) -> str:
+def find(program: str, package: str = "") -> str:
     """Its path; or an error that says how to install it."""
     if (path := _which(program)) is None:
-        command = install_command(*_PACKAGES.get(program, (program, program)))
+        command = install_command(*_PACKAGES.get(program, (package or program,) * 2))
         raise Failed(f"{program} is not installed. Run on the host: {command}")
     return path
 

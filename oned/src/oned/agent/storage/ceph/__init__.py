@@ -54,7 +54,6 @@ class CephBackend(Backend):
     async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
         health, cluster = mounts.system.facet(HEALTH), cluster_of(place)
         await health.require_qemu_protocol("rbd")
-        await health.require_program("rbd")
         await mounts.system.facet(CEPH)(cluster).space(place["directory"])
         if health.has_apparmor() and not re.fullmatch(
             r"(/etc/ceph/[^/]*\.conf)?", cluster["config"]

@@ -204,6 +204,7 @@ class Cluster:
     async def _run(self, program: str, *arguments: str, **options: Any) -> str:
         settings = (f"--{name}={value}" for name, value in self._options.items())
         options = {"seconds": _ANSWER_SECONDS, "lock": self._lock, **options}
+        programs.find(program, "ceph-common")
         try:
             return await programs.run(program, *settings, *arguments, **options)
         except ProgramFailed as error:
