@@ -210,7 +210,7 @@ def test_a_hanging_server_affects_only_its_datastores(
 
         other.cut()
         settle(other.has_power)
-        assert f"{store} does not answer" in guarded.call("orders")
+        assert f"/{site.system} does not answer" in guarded.call("orders")
         assert shown(cloud, host, "STATE") == HOST_MONITORED
         assert state_of(cloud.info("vm", guarded.vm)) is State.DISK_SNAPSHOT
     finally:
