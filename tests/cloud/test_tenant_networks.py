@@ -79,7 +79,8 @@ class Tenant:
         template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
         script = f'CONTEXT = [START_SCRIPT_BASE64 = "{encoded(RUNNER)}", '
         template = template.replace("CONTEXT = [", script)
-        template += f"{MIGRATABLE}NIC = [NETWORK_ID = {network}]\n"
+        template += "" if cloud.lab.settings.kvm else MIGRATABLE
+        template += f"NIC = [NETWORK_ID = {network}]\n"
         vms = [cloud.deploy(template, host) for host in cloud.lab.hosts]
         for vm in vms:
             cloud.call("vm.chown", vm, user, -1)
