@@ -100,6 +100,7 @@ def site(imported: SimpleNamespace) -> Site:
     made = Site(imported.cloud, imported.zone, *imported.stores)
     for oid in imported.stores:
         made.wait_for_datastore(oid)
+    settle(lambda: made.tiny() < 0)  # A host that has just connected can be too slow to examine it.
     return made
 
 
