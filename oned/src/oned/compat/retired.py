@@ -8,6 +8,9 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias, TypeVar
 
 from oned.agent import network
+from oned.agent.errors import AgentError
+from oned.agent.linux import libvirt
+from oned.agent.linux.bridges import require_links
 from oned.agent.protocol import Space
 from oned.cli.declare.program import Column
 from oned.cli.toolkit.tables import Table
@@ -177,3 +180,16 @@ def publish(draft: Draft, app: App, market: Marketplace) -> None:
     app.source = files.new_source(draft.call, app, market)
     app.size, app.format = image.size, image.format
     files.order_copy(draft, app, market, image)
+
+
+async def can_create() -> bool:
+    try:
+        await require_links()
+    except AgentError:
+        return False
+    return True
+
+
+async def halted_domains() -> dict[str, str]:
+    states = await libvirt.query("domstats", "--state", "--nowait", "--list-active")
+    return libvirt.parse_halted(states)
