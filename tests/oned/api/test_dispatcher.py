@@ -10,6 +10,7 @@ import pytest
 from aiohttp import web
 
 from oned.api.forwarding import HOPS_HEADER, Forwarder
+from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.api.steps import route
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
@@ -306,10 +307,15 @@ async def test_http(server, monkeypatch):
                 assert decode(await response.read())[0] is True
 
 
-async def test_oversized_requests_are_limit_faults(server):
-    server._bodies.most = 1000
-    for data in (b"x" * 1001, chunks()):
-        status, answer = await post(server.port, data)
+async def test_oversized_requests_are_limit_faults(sources, database, config):
+    limited = replace(config, xmlrpc=replace(config.xmlrpc, message_size=1000))
+    server = ApiServer(database, limited, sources=sources, metrics=Metrics())
+    await server.start()
+    try:
+        answers = [await post(server.port, data) for data in (b"x" * 1001, chunks())]
+    finally:
+        await server.stop()
+    for status, answer in answers:
         assert status == 200
         with pytest.raises(xmlrpc.client.Fault) as error:
             decode(answer)
