@@ -81,12 +81,16 @@ async def clone(lvs: Lvs, image: Lvs, size_mb: int) -> None:
     async with holding.alone(image, "copy"), lvs.locked() as (group, found):
         origin = activation.require(image, found)
         holding.require_available(image, found, origin)
-        if origin.is_active:
+        # LVM refuses an active origin for the first clone. A VM here may have it as a CD-ROM.
+        is_first = not any(it.origin == origin.name for it in found.values())
+        if is_in_the_way := origin.is_active and is_first:
             await group.deactivate([origin.name])
         if not origin.is_read_only:
             await group.make_read_only(origin.name)
         await reserve(lvs, group, found, lvs.pool, max(size_mb, origin.size_mb))
         await group.create_snapshot(lvs.name, origin.name, lvs.pool, lvs.new_tags)
+        if is_in_the_way and origin.is_read_only:
+            await group.activate(origin.name)
 
 
 async def grow(lvs: Lvs, volume: Lv, size_mb: int) -> Lv:
