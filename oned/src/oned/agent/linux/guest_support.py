@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from glob import glob
 
-from oned.agent.errors import Failed
 from oned.agent.linux import programs, uefi
 
 _LOADERS = ("usr/share/*VMF/*_CODE*.fd", "usr/share/edk2/*/*_CODE*.fd")
@@ -13,11 +12,11 @@ _LOADERS = ("usr/share/*VMF/*_CODE*.fd", "usr/share/edk2/*/*_CODE*.fd")
 
 def attributes(root: str = "/") -> dict[str, str]:
     """Return them as host attributes. None is empty, since a missing one means unknown."""
-    emulated = {it for it in ("aarch64", "x86_64") if _is_installed(f"qemu-system-{it}")}
+    emulated = {it for it in ("aarch64", "x86_64") if programs.is_installed(f"qemu-system-{it}")}
     loaders = [path for pattern in _LOADERS for path in glob(os.path.join(root, pattern))]
     return {
         "GUEST_ARCHS": " ".join(sorted({os.uname().machine, *emulated})),
-        "SWTPM": "YES" if _is_installed("swtpm") else "NO",
+        "SWTPM": "YES" if programs.is_installed("swtpm") else "NO",
         "UEFI_FIRMWARE": " ".join(sorted(_described(root)) + sorted(loaders)) or "NONE",
     }
 
@@ -29,10 +28,3 @@ def _described(root: str) -> set[str]:
         for firmware in uefi.described(root)
         for architecture in firmware.architectures
     }
-
-
-def _is_installed(program: str) -> bool:
-    try:
-        return bool(programs.find(program))
-    except Failed:
-        return False
