@@ -203,3 +203,24 @@ async def test_requests_wait_while_their_client_does_not_read(server):
         assert len(server.calls) == 2
         connection.resume_writing()
         assert [(await response(reader))[0] for _ in range(2)] == [200, 200]
+
+
+async def test_pipelined_requests_are_read_only_as_fast_as_they_are_served(server):
+    async with connected(server) as (reader, writer):
+        writer.write(request() * (8 * 2**20 // len(request())))
+        for _ in range(100):
+            await response(reader)
+        (connection,) = server._plain
+        buffered = len(connection._unread)
+        writer.transport.abort()
+    assert buffered < 2**20
+
+
+async def test_a_failure_within_a_long_answer_only_ends_the_connection(impatient, monkeypatch):
+    async def fail(_connection):
+        raise RuntimeError("a bug")
+
+    monkeypatch.setattr(plain_http.PlainConnection, "write_eof", fail)
+    async with connected(impatient) as (reader, writer):
+        writer.write(request("one.system.long"))
+        assert (await reader.read()).count(b"HTTP/1.1") == 1

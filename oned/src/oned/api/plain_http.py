@@ -82,7 +82,7 @@ class PlainConnection(asyncio.Protocol):
         self._loop = asyncio.get_running_loop()
         self._unread = b""
         self._call: asyncio.Task[None] | None = None
-        self._is_reading = True
+        self._is_reading, self._is_streaming = True, False
         self._writable: asyncio.Event | None = None
         self._body_timer: asyncio.TimerHandle | None = None
 
@@ -143,6 +143,7 @@ class PlainConnection(asyncio.Protocol):
         start = end + 4
         length, self.stays_open = found
         if len(unread) < start + length:
+            self._resume_reading()
             self._body_timer = self._body_timer or self._loop.call_later(
                 BODY_SECONDS, self._pass_on
             )
@@ -153,9 +154,16 @@ class PlainConnection(asyncio.Protocol):
         self._unread = unread[start + length :]
         self._call = self._loop.create_task(self._serve(unread[start : start + length]))
 
+    def _resume_reading(self) -> None:
+        """Call only when no whole request is buffered, or the buffer would grow with each one."""
+        if not self._is_reading:
+            self._is_reading = True
+            self._transport.resume_reading()
+
     def _pass_on(self) -> None:
         if not self._transport.is_closing():
             self._leave()
+            self._resume_reading()
             self._transport.set_protocol(self.handler)
             self.handler.connection_made(self._transport)
             self.handler.data_received(self._unread)
@@ -168,7 +176,8 @@ class PlainConnection(asyncio.Protocol):
             raise
         except Exception:  # noqa: BLE001  # the root of a request
             _log.exception("a request failed unexpectedly")
-            self._write(_FAILED)
+            if not self._is_streaming:
+                self._write(_FAILED)
             self.stays_open = False
         if not self.stays_open:
             self.close()
@@ -177,11 +186,10 @@ class PlainConnection(asyncio.Protocol):
         self._call, self._idle_since = None, self._loop.time()
         if self._transport.is_closing():
             return
-        if not self._is_reading:
-            self._is_reading = True
-            self._transport.resume_reading()
         if self._unread:
             self._next_request()
+        else:
+            self._resume_reading()
 
     # --- responses -----------------------------------------------------------------
 
@@ -191,6 +199,7 @@ class PlainConnection(asyncio.Protocol):
 
     async def prepare(self) -> None:
         """Begin a response whose length is not known."""
+        self._is_streaming = True
         await self._send(head(b"Transfer-Encoding: chunked", stays_open=self.stays_open))
 
     async def write(self, piece: bytes) -> None:
@@ -204,6 +213,7 @@ class PlainConnection(asyncio.Protocol):
 
     async def write_eof(self) -> None:
         await self._send(b"0\r\n\r\n")
+        self._is_streaming = False
 
     async def _send(self, data: bytes) -> None:
         if self._transport.is_closing():
