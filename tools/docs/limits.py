@@ -1,6 +1,6 @@
 """The page of limits: the text of ``limits.txt``, with the numbers from the code.
 
-``{oned.api.server.BODY_MAX}`` stands for that constant, and ``{config.xmlrpc.max_conn}`` for that
+``{oned.api.bodies.SMALL}`` stands for that constant, and ``{config.xmlrpc.max_conn}`` for that
 setting's default. ``{… size}`` shows a number of bytes as KiB or MiB.
 """
 

@@ -12,8 +12,7 @@ from dataclasses import replace
 
 import pytest
 
-from oned.api import plain_http
-from oned.api import server as api_server
+from oned.api import http_calls, plain_http
 from oned.api.server import ApiServer
 from oned.api.xmlrpc import PIECE
 from oned.config.settings import XmlRpcSettings
@@ -181,13 +180,13 @@ async def test_a_long_answer_is_streamed_and_the_connection_continues(impatient)
 
 
 async def test_a_client_that_does_not_read_a_long_answer_is_dropped(impatient, monkeypatch):
-    monkeypatch.setattr(api_server, "STALL_SECONDS", 0.2)
+    monkeypatch.setattr(http_calls, "STALL_SECONDS", 0.2)
     with socket.create_connection(("127.0.0.1", impatient.port)) as client:
         client.sendall(request("one.system.long"))
         async with asyncio.timeout(30):
-            while not impatient._in_progress:
+            while not impatient._calls._in_progress:
                 await asyncio.sleep(0.01)
-            while impatient._in_progress or impatient._listener._by_protocol:
+            while impatient._calls._in_progress or impatient._listener._by_protocol:
                 await asyncio.sleep(0.01)
 
 

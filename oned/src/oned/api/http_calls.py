@@ -1,0 +1,258 @@
+"""Passes the HTTP requests of calls to the dispatcher, and sends the answers within limits."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Iterable
+from contextlib import closing
+from typing import Any, Protocol
+
+import structlog
+from aiohttp import HttpVersion11, web
+
+from oned.api.bodies import SMALL, Bodies, Refused
+from oned.api.dispatcher import Dispatcher
+from oned.api.forwarding import (
+    CONSISTENCY_HEADER,
+    HOPS_HEADER,
+    HOPS_MAX,
+    LINEARIZABLE,
+    NOT_RUN_HEADER,
+    STALE,
+)
+from oned.api.long_answers import Streamed
+from oned.api.plain_http import PlainConnection
+from oned.api.services import Services
+from oned.api.short_response import ShortResponse
+from oned.api.steps.request import Envelope
+from oned.api.xmlrpc import write_fault
+from oned.errors import StorageError
+from oned.model.calls.values import Fault, FaultCode, Warned
+from oned.template import warnings
+from oned.transactions.fair_scheduling import Work, pause
+
+BODY_MAX = 2 * 2**20
+"""Maximum bytes of a request, even if MESSAGE_SIZE allows more.
+
+A change is one log entry. A megabyte takes each server about 20 ms, and on a slow disk longer than
+the election timeout. etcd allows 1.5 MiB for the same reason.
+"""
+
+ANSWER_SECONDS = 60.0
+"""Deadline for a client to read a long answer.
+
+The answer holds a read snapshot, which keeps the write-ahead log from being reset.
+"""
+
+STALL_SECONDS = 15.0
+"""How long a client may stall while it reads a long answer."""
+
+NOT_RUN = {NOT_RUN_HEADER: "1"}
+"""The headers of a response to a request that had no effect."""
+
+_CONTENT_TYPE = "text/xml"
+_log = structlog.get_logger()
+
+
+class _SetBusy(Protocol):
+    def __call__(self, protocol: object, *, is_busy: bool) -> None: ...
+
+
+class HttpCalls:
+    """The calls in progress, whether they came through aiohttp or a ``PlainConnection``.
+
+    ``set_busy`` keeps a connection from being evicted: see ``oned.net.listener``.
+
+    Attributes:
+        body_max: bytes of a request's body.
+        is_stopping: once it is set, each answer closes its connection.
+    """
+
+    def __init__(self, services: Services, dispatcher: Dispatcher, set_busy: _SetBusy) -> None:
+        limits = services.config.xmlrpc
+        self.body_max = min(limits.message_size, BODY_MAX)
+        self.is_stopping = False
+        self._database, self._turns = services.database, services.turns
+        self._rejected = services.metrics.reject
+        self._dispatcher, self._set_busy = dispatcher, set_busy
+        self._bodies = Bodies(self.body_max, limits.timeout_seconds, self._check_long_call)
+        self._in_progress: set[asyncio.Task[Any]] = set()
+        self._all_answered = asyncio.Event()
+
+    async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Answer a request that aiohttp has parsed."""
+        if request.method != "POST":
+            return web.Response(
+                status=405,
+                text="Calls are sent with POST\n",
+                headers={"Allow": "POST", **NOT_RUN},
+            )
+        task = request.task
+        # The task keeps running if the client disconnects.
+        self._in_progress.add(task)
+        address = request.remote or ""
+        work = Work(self._turns.account(address), address=address)
+        try:
+            response = await self._turns.run(work, self._answer(request, work))
+        finally:
+            self._answered(task)
+        if self.is_stopping or self._database.is_removed:
+            response.force_close()
+        return response
+
+    async def handle_plain(self, connection: PlainConnection, body: bytes) -> None:
+        """Like ``handle``, for a request that needs none of its checks."""
+        task, turns = asyncio.current_task(), self._turns
+        assert task is not None
+        self._in_progress.add(task)
+        self._set_busy(connection.handler, is_busy=True)
+        work = Work(turns.account(connection.address), address=connection.address)
+        try:
+            answer = await turns.run(work, self._call_plain(connection, Envelope(body, work)))
+        finally:
+            self._set_busy(connection.handler, is_busy=False)
+            self._answered(task)
+        if self.is_stopping or self._database.is_removed:
+            connection.stays_open = False
+        if answer is not None:
+            connection.respond(answer)
+
+    async def _call_plain(self, connection: PlainConnection, envelope: Envelope) -> bytes | None:
+        """Return a call's answer, or None if it was long and has been streamed."""
+        answer = await self._dispatcher.answer(envelope)
+        if isinstance(answer, bytes):
+            return answer
+        with closing(answer):
+            if not await self._send_long(answer, connection.prepare(), connection):
+                connection.abort()
+        return None
+
+    async def wait_until_answered(self) -> None:
+        """Wait until no call is in progress. Set ``is_stopping`` first."""
+        while self._in_progress:
+            self._all_answered.clear()
+            await self._all_answered.wait()
+
+    async def cancel(self, seconds: float) -> None:
+        """Cancel the calls in progress, and give them so long to report an unknown outcome."""
+        self._dispatcher.answer_cancelled_calls()
+        for task in list(self._in_progress):
+            task.cancel()
+        if self._in_progress:
+            await asyncio.wait(list(self._in_progress), timeout=seconds)
+
+    def _answered(self, task: asyncio.Task[Any]) -> None:
+        self._in_progress.discard(task)
+        if self.is_stopping and not self._in_progress:
+            self._all_answered.set()
+
+    async def _answer(self, request: web.BaseRequest, work: Work) -> web.StreamResponse:
+        if (request.content_length or 0) > self._bodies.most:
+            return self._too_large()
+        try:
+            body, whole = await self._bodies.start(request)
+            if len(body) > self._bodies.most:
+                return self._too_large()
+            if whole and len(body) <= SMALL:
+                return await self._call(request, body, work)
+            async with self._bodies.long(request, body, work) as body:
+                return await self._call(request, body, work)
+        except Refused as refused:
+            return refused.response
+        except web.HTTPRequestEntityTooLarge:
+            return self._too_large()
+        except web.RequestPayloadError:
+            return web.Response(status=400, text="The request is malformed\n", headers=NOT_RUN)
+        except TimeoutError:
+            self._rejected("request_too_slow")
+            return web.Response(
+                status=408, text="The request did not arrive in time\n", headers=NOT_RUN
+            )
+
+    async def _call(self, request: web.BaseRequest, body: bytes, work: Work) -> web.StreamResponse:
+        """Dispatch a complete body, and build the HTTP response."""
+        headers = request.headers
+        consistency = headers.get(CONSISTENCY_HEADER, "").lower()
+        protocol = request.protocol
+        self._set_busy(protocol, is_busy=True)
+        try:
+            envelope = Envelope(
+                body,
+                work,
+                hops=_hops(headers.get(HOPS_HEADER)),
+                linearizable=consistency == LINEARIZABLE,
+                stale=consistency == STALE,
+            )
+            answer = await self._dispatcher.answer(envelope)
+            if not isinstance(answer, bytes):
+                with closing(answer):
+                    return await self._stream(request, answer)
+            if request.version == HttpVersion11:
+                return ShortResponse(answer)
+            lines = answer.warnings if isinstance(answer, Warned) else ()
+            notes = [(warnings.HEADER, it) for it in warnings.to_headers(lines)]
+            return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=notes)
+        finally:
+            self._set_busy(protocol, is_busy=False)
+
+    async def _stream(self, request: web.BaseRequest, answer: Streamed) -> web.StreamResponse:
+        response = web.StreamResponse()
+        response.content_type = _CONTENT_TYPE
+        if not await self._send_long(answer, response.prepare(request), response):
+            response.force_close()
+            if request.transport is not None:
+                request.transport.abort()
+        return response
+
+    async def _send_long(
+        self,
+        answer: Streamed,
+        headers_sent: Awaitable[object],
+        response: web.StreamResponse | PlainConnection,
+    ) -> bool:
+        """Stream a long answer, generating it only as fast as the client reads.
+
+        Returns:
+            False on an error, which only aborting the connection can still report.
+        """
+
+        async def send(pieces: Iterable[bytes]) -> None:
+            async with asyncio.timeout(ANSWER_SECONDS):
+                for piece in pieces:
+                    async with asyncio.timeout(STALL_SECONDS):
+                        await response.write(piece)
+                    await pause()
+
+        try:
+            await headers_sent
+            await answer.write(send)
+            async with asyncio.timeout(STALL_SECONDS):
+                await response.write_eof()
+        except (OSError, TimeoutError, StorageError) as error:
+            self._rejected("answer_not_taken")
+            _log.debug("a long answer was not sent to its end", error=str(error) or "too slow")
+            return False
+        return True
+
+    async def _check_long_call(self, start: bytes, work: Work) -> web.Response | None:
+        refusal = await self._dispatcher.check_start(Envelope(start, work))
+        if refusal is None:
+            return None
+        self._rejected("long_request_without_session")
+        response = web.Response(body=refusal, content_type=_CONTENT_TYPE)
+        response.force_close()
+        return response
+
+    def _too_large(self) -> web.Response:
+        self._rejected("request_too_large")
+        fault = Fault(FaultCode.LIMIT, f"A request has {self._bodies.most} bytes at most")
+        response = web.Response(body=write_fault(fault), content_type=_CONTENT_TYPE)
+        response.force_close()
+        return response
+
+
+def _hops(text: str | None) -> int:
+    """Parse the hop count. An invalid value counts as the maximum."""
+    if text is None:
+        return 0
+    return int(text) if text in ("1", "2") else HOPS_MAX
