@@ -107,6 +107,17 @@ def test_a_tenants_network_follows_its_template(zone, preset, expected):
     assert zone.setting(oid) == expected
 
 
+@pytest.mark.parametrize("vector", ["NIC=[NETWORK_ID=1, {}]", f"{NIC} NIC_DEFAULT=[{{}}]"])
+@pytest.mark.parametrize(
+    ("level", "wanted", "expected"), [(Level.SAFEGUARDS, OFF, True), (Level.OPERATIONS, ON, False)]
+)
+def test_a_nic_cannot_override_its_network(vector, level, wanted, expected):
+    with closing(Switches(level=level)) as zone:
+        zone.add(OVS, ALICE.uid)
+        zone.start(vector.format(wanted))
+        assert bool(zone.ruleset()["ports"]) == expected
+
+
 def test_running_vms_follow_even_on_a_former_bridge(zone):
     zone.add(f"{OVS} VLAN_ID=5 FILTER_MAC_SPOOFING=YES {OFF}", ALICE.uid)
     zone.start(NIC)
