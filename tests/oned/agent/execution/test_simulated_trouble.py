@@ -6,7 +6,9 @@ from itertools import pairwise
 
 import pytest
 
+from oned.agent import patience
 from oned.agent.agent import Agent
+from oned.agent.errors import Failed
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR
 from oned.controller.drivers.interface import LoginRefused
 from oned.controller.links import Links
@@ -15,6 +17,7 @@ from oned.controller.tasks import Tasks
 from oned.model.tables.orders import Target
 from proof.orders import DATASTORES, Vm, origin
 from proof.sim.clock import Clock
+from proof.sim.cloud.facets import switch_filter
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.system import SimSystem
@@ -133,6 +136,39 @@ def test_a_hanging_mount_delays_only_its_datastore(bench):
     bench.host.health.hanging_mount = ""
     bench.wait(15)
     assert (waiting.result()["outcome"], bench.reports[-1]["warnings"]) == ("done", [])
+
+
+@pytest.mark.parametrize(("factor", "is_reported"), [(1, True), (30, False)])
+def test_a_slow_mount_is_reported_only_after_its_timeout(bench, monkeypatch, factor, is_reported):
+    monkeypatch.setitem(patience.FACTORS, "mounts", factor)
+    mount = bench.host.health.hanging_mount = f"{DATASTORES}/100"
+    bench.host.files.put(f"{mount}/image", DiskImage())
+    bench.reports.clear()
+    bench.wait(70)
+    bench.host.health.hanging_mount = ""
+    bench.wait(15)
+    assert bench.reports
+    assert any(it["warnings"] for it in bench.reports) == is_reported
+
+
+@pytest.mark.parametrize(("refusals", "seconds"), [(0, 1), (2, 3)])
+def test_flows_return_soon_after_the_switch_restarts(bench, monkeypatch, refusals, seconds):
+    switch, load, left = bench.host.switch, switch_filter._Flows.load, iter(range(refusals))
+
+    async def load_once_started(*arguments):
+        if next(left, None) is not None:
+            raise Failed("connection refused")
+        await load(*arguments)
+
+    switch.reserved["tap"] = "ovs0"
+    port = {"bridge": "ovs0", "groups": [], "macs": [], "ips": [], "is_on_switch": True}
+    ruleset = {"ports": {"tap": port}, "groups": {}, "networks": {}}
+    bench.start(bench.agent.ask({"query": "enforce", "serial": 1, "ruleset": ruleset}))
+    monkeypatch.setattr(switch_filter._Flows, "load", load_once_started)
+    switch.restart()
+    assert switch.port("tap") is None
+    bench.wait(seconds)
+    assert switch.port("tap") == port
 
 
 @pytest.mark.parametrize("action", ["shutdown", "reboot", "reset"])

@@ -25,6 +25,8 @@ from oned.agent.system import Lock, System
 
 _RECHECK_SECONDS = 2
 """Guests that boot together share one check of the kernel, so that updates do not queue up."""
+_RESTORE_PAUSES = (0, 0.5, 1, 2, 4, 8)
+"""Seconds before each attempt to load the flows of a switch that may still be starting."""
 _FIRST_ZONE = 20_000
 """Open vSwitch and others count their conntrack zones from 1."""
 _LINUX = ""
@@ -102,7 +104,7 @@ async def require(system: System, nics: Sequence[Nic]) -> None:
 class Restorer:
     """Loads the rules again when Open vSwitch has restarted, because guests are cut off till then.
 
-    If that fails, the leader's next check tries again, and reports why.
+    If all attempts fail, the leader's next check tries again, and reports why.
     """
 
     def __init__(self, system: System) -> None:
@@ -116,11 +118,14 @@ class Restorer:
                 self._task = asyncio.create_task(self._restore())
 
     async def _restore(self) -> None:
-        with suppress(AgentError, OSError):
-            async with files.locked(self._system, _path(self._system, "lock")) as lock:
-                if record := await _read(self._system):
-                    names = set(record.get("filters", ())) - {_LINUX}
-                    await _load_all(self._system, record, names, lock)
+        for seconds in _RESTORE_PAUSES:
+            await asyncio.sleep(seconds)
+            with suppress(AgentError, OSError):
+                async with files.locked(self._system, _path(self._system, "lock")) as lock:
+                    record = await _read(self._system)
+                    names = set(record.get("filters", ()) if record else ()) - {_LINUX}
+                    if not (record and await _load_all(self._system, record, names, lock)):
+                        return
 
 
 async def _load_all(
