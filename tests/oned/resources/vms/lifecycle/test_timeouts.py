@@ -1,11 +1,13 @@
 """Each order gets its timeout from TIMEOUTS."""
 
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
 
 from oned.config import parse_config
 from oned.model.calls.template_argument import TemplateArgument
+from tests.oned.resources.support.backup_zone import VAULT, Backups
 from tests.oned.resources.vms.lifecycle.test_life_cycle import Cloud
 
 
@@ -34,3 +36,20 @@ def test_orders_have_the_configured_timeouts(known, setting, expected):
     cloud.admin("vm.detach", 0, int(cloud.vm().spec.vectors("DISK")[-1]["DISK_ID"]))
     note_and_answer("unplug")
     assert tuple(found) == expected
+
+
+@pytest.mark.parametrize(("setting", "expected"), [("COPY = 99", 172800), ("BACKUP = 99", 99)])
+def test_backups_and_restores_have_their_own_timeout(setting, expected):
+    with closing(Backups()) as zone:
+        timeouts = parse_config(f"TIMEOUTS = [ {setting} ]").timeouts
+        zone.config = replace(zone.config, timeouts=timeouts)
+        zone.boot()
+        zone.admin("vm.backup", 0, VAULT, False)
+        orders = [zone.order().order]
+        zone.finish()
+        zone.describe(disks=("disk.0",))
+        zone.act("poweroff")
+        zone.admin("vm.restore", 0, zone.backups()[0], -1, -1)
+        orders.append(zone.order().order)
+    found = [(it["work"]["action"], it["timeout_seconds"]) for it in orders]
+    assert found == [("capture", expected), ("restore-disks", expected)]
