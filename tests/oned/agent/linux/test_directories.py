@@ -29,3 +29,7 @@ async def test_a_fetched_directory_is_open_and_its_disks_are_private(tmp_path):
     await opennebula.facet().fetch({"host": "", "path": str(source)}, ["."], str(target), lock)
     lock.release()
     assert modes(target, target / "disk.0.snap", target / "disk.0.snap/0") == [0o711, 0o711, 0o600]
+
+
+async def test_a_path_with_very_many_parts_is_just_missing(tmp_path):
+    assert not await files.exists(f"{tmp_path}{'/a' * 1500}")

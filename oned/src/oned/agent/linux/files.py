@@ -17,6 +17,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from itertools import accumulate
 from typing import Any, TypeVar
 
 from oned.agent.errors import Failed
@@ -156,10 +157,10 @@ def nearest_existing(path: str) -> str:
 
 def _refresh(directory: str) -> None:
     """Open each directory on the way to this one, from the top."""
-    if (parent := os.path.dirname(directory)) != directory:
-        _refresh(parent)
-        with suppress(OSError):
-            os.close(os.open(directory, os.O_RDONLY | os.O_DIRECTORY))
+    with suppress(OSError):  # The rest of the way is missing.
+        for path in filter(None, accumulate(directory.split("/"), "{}/{}".format)):
+            with suppress(PermissionError):
+                os.close(os.open(path, os.O_RDONLY | os.O_DIRECTORY))
 
 
 def _failure(path: str, error: OSError) -> Failed:
