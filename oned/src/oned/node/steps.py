@@ -55,7 +55,7 @@ class Steps:
             self._loop.call_soon(self._begin)
 
     def schedule_at(self, deadline: float, now: float) -> None:
-        """Have the next step run at ``deadline`` at the latest, instead of the previous one."""
+        """Run a step at ``deadline`` at the latest. This replaces the previous deadline."""
         if deadline == self._timer_at or now + DISTANT_SECONDS < self._timer_at < deadline:
             return
         if self._timer is not None:
