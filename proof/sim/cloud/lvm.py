@@ -32,6 +32,7 @@ class Volume(File):
     Attributes:
         earlier: the megabytes that still have the data of a former volume.
         grown_from_mb: its size before it was last extended.
+        skips_activation: an adoption has set that flag. No simulated boot activates anything.
     """
 
     name: str = ""
@@ -44,6 +45,7 @@ class Volume(File):
     is_read_only: bool = False
     earlier: frozenset[int] = frozenset()
     grown_from_mb: int = 0
+    skips_activation: bool = False
 
     @property
     def image(self) -> DiskImage:

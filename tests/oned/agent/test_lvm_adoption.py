@@ -54,6 +54,8 @@ async def test_only_the_host_of_a_vm_holds_its_pool(pair, is_stored):
     own = (it.removeprefix(guest.disk) for it in pair.volumes() if it.startswith(guest.disk))
     assert sorted(own) == ["", "0_one_backup", "_one_s0", "_one_s1"]
     assert guest.pool.tags == (set() if is_stored else {"onezone.host=a"})
+    assert guest.pool.skips_activation
+    assert pair.volumes()[guest.disk].skips_activation
     assert is_stored or not pair.exists(f"{guest.directory}/.host")
     guest.epoch += 1
     if is_stored:

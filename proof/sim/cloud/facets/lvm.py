@@ -282,8 +282,10 @@ class _Group(_Devices):
         await self._change(f"protect {name}", protect)
 
     async def skip_activation(self, name: str) -> None:
-        """No simulated host activates anything when it boots."""
-        await self._change(f"skip the activation of {name}", partial(self._require, name))
+        def skip() -> None:
+            self._find(name).skips_activation = True
+
+        await self._change(f"skip the activation of {name}", skip)
 
     async def remove(self, name: str) -> None:
         await self._change(f"remove {name}", lambda: self._remove(self._find(name)))
@@ -329,9 +331,6 @@ class _Group(_Devices):
     def _allocate(self) -> None:
         if self._host.health.copies_fail:
             self._host.fail(f"{self._group}: No space left on device")
-
-    def _require(self, name: str) -> None:
-        self._find(name)
 
     def _require_free(self, name: str) -> None:
         if name in self._volumes:

@@ -71,7 +71,8 @@ async def _mark(lvs: Lvs, volume: Lv, *, holds: bool) -> None:
                 held, tag = holding.unit(found, volume), tags.HOST + group.host
                 await group.retag(held.name, [tag], [])
                 found[held.name] = held._replace(tags=held.tags | {tag})
-            await group.skip_activation(lvs.name)
+            for name in filter(None, (volume.pool, lvs.name)):  # 7.0.0 lets pools activate too
+                await group.skip_activation(name)
             await _sort_snapshots(lvs, group, found)
             await group.retag(lvs.name, lvs.new_tags, [])  # last, since it means that all is done
     if volume.pool and not holds:

@@ -77,7 +77,7 @@ class Group(Protocol):
         """For a volume that is writable."""
 
     async def skip_activation(self, name: str) -> None:
-        """Keep hosts from activating a volume of OpenNebula when they boot."""
+        """Keep hosts from activating a volume or pool of OpenNebula when they boot."""
 
     async def remove(self, name: str) -> None:
         """Remove a volume that is not open here, and all with it as pool or external origin."""
