@@ -168,6 +168,8 @@ class Group:
 
     async def write(self, name: str, path: str, disk_format: str, *, is_zero: bool) -> None:
         options = ["-n", "-t", "none", "-O", "raw", *["--target-is-zero"] * is_zero]
+        if path.startswith("/dev/"):  # Writes through a stand-in leave its page cache outdated.
+            options += ["-T", "none"]
         await self._convert("-f", disk_format, *options, path, self.device(name))
         await programs.run("sync", self.device(name), lock=self._lock)
 
