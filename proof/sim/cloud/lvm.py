@@ -84,6 +84,7 @@ class San(Directory):
 
     commands: list[tuple[str, str, int]] = field(default_factory=list)
     violations: list[tuple[str, str]] = field(default_factory=list)
+    sector_bytes: int = 512
 
     def add_group(self, group: str) -> None:
         self.entries[group] = Directory(is_shared=True)

@@ -290,6 +290,10 @@ class _Group(_Devices):
     async def remove(self, name: str) -> None:
         await self._change(f"remove {name}", lambda: self._remove(self._find(name)))
 
+    async def sector_bytes(self, name: str) -> int:
+        self._active(name)
+        return self._san.sector_bytes
+
     async def zero(self, name: str, from_mb: int, to_mb: int) -> None:
         volume = await self._fill(name, to_mb)
         volume.earlier -= frozenset(range(from_mb, to_mb))

@@ -29,7 +29,7 @@ class DomainMove:
     async def run(self) -> None:
         """Try the migration. Whether it raises or not, ``settle`` tells where the VM is."""
         for volume in storage.volumes(self._attempt, self._work["machine"]):
-            self._stays_paused = self._stays_paused or await volume.moves_while_paused()
+            self._stays_paused |= await volume.moves_while_paused()
         await self._attempt.say(f"Connecting to {self._host}")
         lock = await self._stop_earlier_transfer()
         try:

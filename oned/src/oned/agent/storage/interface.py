@@ -129,7 +129,10 @@ class Volume(ABC):
         """After ``prepare_arrival``, if the guest arrives running. The VM's directory exists."""
 
     async def moves_while_paused(self) -> bool:
-        """Whether a migrating guest must wait for ``deactivate`` here, and ``activate`` there."""
+        """Whether a migrating guest must wait for ``deactivate`` here, and ``activate`` there.
+
+        Raises ``Failed`` if the guest cannot move with this volume while it runs.
+        """
         return False
 
     async def save(self, image: Location) -> None:

@@ -118,6 +118,8 @@ class Group(Protocol):
     def device(self, name: str) -> str:
         """The file name under which programs open an active volume."""
 
+    async def sector_bytes(self, name: str) -> int: ...
+
     async def zero(self, name: str, from_mb: int, to_mb: int) -> None: ...
 
     async def write(self, name: str, path: str, disk_format: str, *, is_zero: bool) -> None:

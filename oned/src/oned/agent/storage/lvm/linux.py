@@ -159,6 +159,11 @@ class Group:
     def device(self, name: str) -> str:
         return f"/dev/{self._path(name)}"
 
+    async def sector_bytes(self, name: str) -> int:
+        device = _device_names()[self._mapped(name)]
+        with open(f"/sys/block/{device}/queue/logical_block_size") as file:  # noqa: ASYNC230
+            return int(file.read())
+
     async def zero(self, name: str, from_mb: int, to_mb: int) -> None:
         if from_mb < to_mb:
             # In steps, since the kernel does not interrupt one.

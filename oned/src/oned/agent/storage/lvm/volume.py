@@ -20,6 +20,8 @@ from oned.agent.storage.lvm.content import LvmContent
 from oned.agent.storage.lvm.facet import Lv
 from oned.agent.storage.lvm.lvs import Found, Lvs
 
+_STAND_IN_SECTOR_BYTES = 512
+
 
 class LvmVolume(Volume):
     def __init__(self, attempt: Attempt, machine: Machine, disk: Disk) -> None:
@@ -107,7 +109,15 @@ class LvmVolume(Volume):
             await self._group.link(self._name, self._link)
 
     async def moves_while_paused(self) -> bool:
-        return bool(self._require(await self._lvs.read()).pool)
+        volume = self._require(await self._lvs.read())
+        if volume.pool and volume.is_active:
+            # QEMU aligns its requests to the sectors that a device had when it was opened.
+            if (size := await self._group.sector_bytes(volume.name)) != _STAND_IN_SECTOR_BYTES:
+                raise Failed(
+                    f"{self._lvs.path} is thin, and on a disk with sectors of {size} bytes."
+                    " Migrate the VM without --live"
+                )
+        return bool(volume.pool)
 
     async def activate(self, *, is_open: bool) -> None:
         if self._is_stored:
