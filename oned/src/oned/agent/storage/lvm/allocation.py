@@ -75,8 +75,11 @@ async def fill(lvs: Lvs, name: str, write: Write | None) -> None:
         await write(name)
 
 
-async def clone(lvs: Lvs, image: Lvs, size_mb: int) -> None:
-    """Create the missing volume as a thin clone of a thick image, which becomes read-only."""
+async def clone(lvs: Lvs, image: Lvs, size_mb: int) -> bool:
+    """Create the missing volume as a thin clone of a thick image, which becomes read-only.
+
+    Returns False if only a copy is possible now.
+    """
     await lvs.attempt.say(f"Cloning {image.path}")
     async with holding.alone(image, "copy"), lvs.locked() as (group, found):
         origin = activation.require(image, found)
@@ -84,6 +87,8 @@ async def clone(lvs: Lvs, image: Lvs, size_mb: int) -> None:
         # LVM refuses an active origin for the first clone. A VM here may have it as a CD-ROM.
         is_first = not any(it.origin == origin.name for it in found.values())
         if is_in_the_way := origin.is_active and is_first:
+            if origin.is_open:
+                return False
             await group.deactivate([origin.name])
         if not origin.is_read_only:
             await group.make_read_only(origin.name)
@@ -91,6 +96,7 @@ async def clone(lvs: Lvs, image: Lvs, size_mb: int) -> None:
         await group.create_snapshot(lvs.name, origin.name, lvs.pool, lvs.new_tags)
         if is_in_the_way and origin.is_read_only:
             await group.activate(origin.name)
+    return True
 
 
 async def grow(lvs: Lvs, volume: Lv, size_mb: int) -> Lv:

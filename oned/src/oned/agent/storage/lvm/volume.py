@@ -169,9 +169,8 @@ class LvmVolume(Volume):
     async def _clone(self, image: Lvs) -> None:
         lvs, size_mb = self._lvs, self._disk["size_mb"]
         origin = activation.require(image, await image.read())
-        if self._disk.get("kind") == "thin" and origin.kind == "thick":
-            await allocation.clone(lvs, image, size_mb)
-        else:
+        is_origin = self._disk.get("kind") == "thin" and origin.kind == "thick"
+        if not (is_origin and await allocation.clone(lvs, image, size_mb)):
             await sources.from_image(lvs, image, size_mb)
 
     def _require(self, found: Found) -> Lv:
