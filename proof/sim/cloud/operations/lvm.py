@@ -30,7 +30,7 @@ ON_LVM = {
         *("terminate-hard", "recover-recreate", "disk-attach-off", "disk-detach", "backup"),
         *("image-import", "image-create", "image-clone", "image-delete", "image-flatten"),
         *("disk-snapshot-create", "disk-snapshot-revert", "disk-snapshot-delete"),
-        *("live-migrate-probed", "migrate", "fence"),
+        *("live-migrate-probed", "migrate", "fence", "disk-saveas-interrupted"),
     ),
 }
 """By storage. ``THIN`` shares its copies with ``THICK``, and its pools with ``LVM``."""

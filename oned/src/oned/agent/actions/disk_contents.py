@@ -35,6 +35,8 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
     elif action == "export-disk":
         await content.export(work["image"], work.get("snapshot"))
     else:
+        if image := work.get("image"):
+            await storage.backend(image).release_image(attempt, image)
         return await _settle(content)
     return {"outcome": "done"}
 

@@ -12,7 +12,7 @@ from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.execution.action import Action
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.marketplaces import MARKETPLACES
-from oned.agent.protocol import Location, Result
+from oned.agent.protocol import Location, Result, Work
 from oned.agent.protocol.marketplaces import Publish, Unpublish
 from oned.agent.storage import disks
 
@@ -27,12 +27,13 @@ async def publish(attempt: Attempt, work: Publish) -> Result:
             await _remove_staged(attempt, work["staged"])
         raise
     await _remove_staged(attempt, work["staged"])
+    await _release_source(attempt, work)
     return {"outcome": "done", "details": {"md5": attempt.noted("md5")}}
 
 
 async def _copy(attempt: Attempt, work: Publish) -> None:
-    markets = attempt.system.facet(MARKETPLACES)
     path = await _local_file(attempt, work)
+    markets = attempt.system.facet(MARKETPLACES)
     if not attempt.noted("md5"):
         await attempt.say(f"Computing the checksum of {path}")
         await attempt.note("md5", await attempt.interruptible(markets.md5(path)))
@@ -79,6 +80,7 @@ async def unpublish(attempt: Attempt, work: Unpublish) -> Result:
     system = attempt.system
     await attempt.check()
     await _remove_staged(attempt, work["staged"])
+    await _release_source(attempt, work)
     if "file" not in work:
         delete = system.facet(MARKETPLACES).delete
         await attempt.interruptible(delete(work["bucket"], work["key"], attempt.lock))
@@ -98,6 +100,12 @@ async def _remove_staged(attempt: Attempt, staged: str) -> None:
         await disks.remove_partial(attempt.system, disks.local(staged))
         await attempt.system.remove(staged)
         await attempt.system.sync(dirname(staged))
+
+
+async def _release_source(attempt: Attempt, work: Work) -> None:
+    """An order that cancels a ``Publish`` has its source too."""
+    if source := work.get("source"):
+        await storage.backend(source).release_image(attempt, source)
 
 
 def _mounts(work: Publish) -> Iterable[str]:

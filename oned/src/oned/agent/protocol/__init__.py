@@ -304,7 +304,10 @@ class Create(TypedDict):
 
 
 class Remove(TypedDict):
-    """Delete an image, and what an unfinished copy left of it; done when it is missing."""
+    """Delete an image, and what an unfinished copy left of it; done when it is missing.
+
+    With the key ``original``, that copy may have left the image at this location active.
+    """
 
     action: Literal["remove"]
     path: str

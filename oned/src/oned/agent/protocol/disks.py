@@ -41,7 +41,7 @@ class ChangeDisk(_ChangeOptions):
 
     resize-disk  grow it to its ``size_mb``
     export-disk  copy it or its ``snapshot`` to a new ``image``
-    settle-disk  clean up after another action, and report ``size_mb`` and the ``snapshots``
+    settle-disk  clean up the disk and an export's ``image``; report ``size_mb`` and ``snapshots``
     """
 
     action: Verb

@@ -231,6 +231,9 @@ class Backend(ABC):
         """Let this host read an image with ``export_image``."""
         yield
 
+    async def release_image(self, attempt: Attempt, image: Location) -> None:  # noqa: B027
+        """Give up what an interrupted copy from or to an image has left on this host."""
+
     async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
         """Copy an image to a new file. The default is for images that are files."""
         await attempt.system.copy(image, Location(host="", path=path), attempt.lock)

@@ -76,6 +76,9 @@ class LvmBackend(Backend):
         async with activation.reading(Lvs(attempt, image)):
             yield
 
+    async def release_image(self, attempt: Attempt, image: Location) -> None:
+        await images.release(Lvs(attempt, image))
+
     async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
         lvs = Lvs(attempt, image)
         await lvs.group.read(lvs.name, path, "raw")

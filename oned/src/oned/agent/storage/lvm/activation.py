@@ -70,10 +70,14 @@ async def deactivate(lvs: Lvs, found: Found | None = None) -> None:
     for volume in _related(lvs, found):
         if not holding.is_held(lvs, found, volume):
             await holding.discard(lvs, found, holding.unit(found, volume))
-    if any(holding.is_held(lvs, found, it) for it in _related(lvs, found)):
+    if holds_any(lvs, found):
         async with lvs.locked(checks_epoch=False) as (group, fresh):
             if not lvs.is_outdated(fresh):
                 await holding.release(lvs, group, fresh, _related(lvs, fresh))
+
+
+def holds_any(lvs: Lvs, found: Found) -> bool:
+    return any(holding.is_held(lvs, found, it) for it in _related(lvs, found))
 
 
 @asynccontextmanager

@@ -14,7 +14,7 @@ from oned.agent.protocol import Import, Remove, Result, Work
 from oned.agent.storage import disks
 from oned.agent.storage.files import images
 from oned.agent.storage.interface import Fetch
-from oned.agent.storage.lvm import activation, allocation, sources
+from oned.agent.storage.lvm import activation, allocation, holding, sources, tags
 from oned.agent.storage.lvm.lvs import Lvs
 
 
@@ -64,8 +64,25 @@ async def overwrite(lvs: Lvs, name: str, chain: list[str]) -> None:
 
 
 async def remove(attempt: Attempt, work: Work) -> Result:
-    await allocation.delete(Lvs(attempt, work["volume"]))
+    image = Lvs(attempt, work["volume"])
+    if original := work.get("original"):
+        await release(Lvs(attempt, original))
+    await allocation.delete(image)
+    for left in image.partials(found := await image.read()):
+        host = tags.value(holding.unit(found, left), tags.HOST)
+        raise Failed(
+            f"{image.path} has an unfinished copy, which is active on {host}. Run there:"
+            f" sudo lvremove {image.group_name}/{left.pool or left.name}"
+        )
     return await images.remove(attempt, Remove(action="remove", path=work["path"]))
+
+
+async def release(image: Lvs) -> None:
+    """A cancelled order cannot get the group's lock, so it leaves this to the next one."""
+    if activation.holds_any(image, await image.read()):
+        async with holding.alone(image, "copy"):
+            await allocation.remove_partials(image)
+            await activation.deactivate(image)
 
 
 async def seal(image: Lvs) -> Result:

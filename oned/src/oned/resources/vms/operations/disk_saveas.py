@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
+from oned.agent.protocol.disks import ChangeDisk, Verb
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
@@ -56,11 +57,14 @@ class SaveDiskAs(DiskChange):
         self.image_id = image.oid
         return self.export
 
+    def order(self, run: Run, action: Verb, snapshot: int = -1) -> ChangeDisk:
+        image = images.location(run.call, run.draft.edit(Image, self.image_id))
+        return {**super().order(run, action, snapshot), "image": image}
+
     @step(_STATE, seconds=COPY_SECONDS)
     def export(self, run: Run) -> Work:
         """Copy the data to the image's datastore. A running guest keeps running."""
-        image = images.location(run.call, run.draft.edit(Image, self.image_id))
-        return {**self.order(run, "export-disk", self.snapshot_id), "image": image}
+        return self.order(run, "export-disk", self.snapshot_id)
 
     @export.result
     def exported(self, _run: Run, result: Result) -> Next:
