@@ -28,6 +28,7 @@ ON_LVM = {
     LVM: (
         *_ON_BOTH,
         *("terminate-hard", "recover-recreate", "disk-attach-off", "disk-detach", "backup"),
+        "backup-restored-as-new",
         *("image-import", "image-create", "image-clone", "image-delete", "image-flatten"),
         *("disk-snapshot-create", "disk-snapshot-revert", "disk-snapshot-delete"),
         *("live-migrate-probed", "migrate", "fence", "disk-saveas-interrupted"),

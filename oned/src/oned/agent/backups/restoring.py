@@ -13,7 +13,7 @@ from oned.agent.guests import machines
 from oned.agent.protocol import Disk, Machine, Result
 from oned.agent.protocol.backups import RestoreDisks, RestoreImage
 from oned.agent.storage import disks
-from oned.agent.storage.interface import Replacement
+from oned.agent.storage.interface import Fetched, Replacement
 
 
 async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:
@@ -45,12 +45,14 @@ async def restore_image(attempt: Attempt, work: RestoreImage) -> Result:
     system, path = attempt.system, work["path"]
     archive = transfer.archive_of(attempt, work["repository"])
 
-    async def fetch() -> list[str]:
+    async def fetch() -> Fetched:
         await attempt.say(f"Fetching {work['disk']}")
         await system.remove(scratch := f"{path}.part-chain")
         chain = await transfer.fetch(attempt, archive, work["chain"], work["disk"], scratch)
-        await _check_size(attempt, chain, work["disk"], work["size_mb"])
-        return chain
+        limit_mb = work["size_mb"] + work.get("spare_mb", 0)
+        size_mb = max(work["size_mb"], await _check_size(attempt, chain, work["disk"], limit_mb))
+        await attempt.note("size_mb", size_mb)
+        return Fetched(chain, size_mb)
 
     await system.make_directory(dirname(path))
     try:
@@ -59,7 +61,8 @@ async def restore_image(attempt: Attempt, work: RestoreImage) -> Result:
         await disks.remove_partial(system, disks.local(path))
         raise
     await disks.remove_partial(system, disks.local(path))
-    return {"outcome": "done", "format": work["format"], "size_mb": work["size_mb"]}
+    size_mb = attempt.noted("size_mb") or work["size_mb"]
+    return {"outcome": "done", "format": work["format"], "size_mb": size_mb}
 
 
 async def _open(attempt: Attempt, work: RestoreDisks) -> dict[str, Replacement]:
@@ -103,10 +106,11 @@ async def _capacity_mb(attempt: Attempt, machine: Machine, disk: Disk) -> int:
     return max(disk["size_mb"], await content.size_mb())
 
 
-async def _check_size(attempt: Attempt, chain: list[str], name: str, limit_mb: int) -> None:
+async def _check_size(attempt: Attempt, chain: list[str], name: str, limit_mb: int) -> int:
     size_mb = (await attempt.system.facet(DISK_FILES).describe(chain[-1], "qcow2")).size_mb
     if size_mb > limit_mb:
         raise Failed(f"{name} has {size_mb} MB in the backup. Resize the disk from {limit_mb} MB")
+    return size_mb
 
 
 def _scratch(work: RestoreDisks) -> str:

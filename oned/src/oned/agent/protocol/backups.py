@@ -130,10 +130,14 @@ class RestoreDisks(TypedDict):
 
 class _RestoreImageOptions(TypedDict, total=False):
     volume: Location
+    spare_mb: int
 
 
 class RestoreImage(_RestoreImageOptions):
-    """Create an image at ``path``, or as ``volume``, from one disk of a chain."""
+    """Create an image at ``path``, or as ``volume``, from one disk of a chain.
+
+    That may exceed ``size_mb`` by ``spare_mb``. The image then gets its size.
+    """
 
     action: Literal["restore-image"]
     path: str

@@ -22,8 +22,15 @@ from oned.agent.storage.guest import Guest
 ORPHANS_MAX = 100
 """In the result of a measurement."""
 
-Fetch = Callable[[], Awaitable[list[str]]]
-"""Fetches a chain of backups as local qcow2 files, the full copy first."""
+
+class Fetched(NamedTuple):
+    """A chain of backups as local qcow2 files, the full copy first, and the size that it needs."""
+
+    chain: list[str]
+    size_mb: int
+
+
+Fetch = Callable[[], Awaitable[Fetched]]
 
 
 class Store(Protocol):

@@ -109,6 +109,8 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
                     repository=backups.repository(call, backup),
                     chain=chain,
                 )
+                if spare_mb := backends.of_disk(disk).spare_mb:
+                    work["spare_mb"] = spare_mb
                 files.order(draft, image, datastores.required_target(call, datastore), work)
                 made[number] = image.oid
         template_id = -1
@@ -130,12 +132,11 @@ def _check(backup: Image, datastore: Datastore, only: int) -> None:
 
 def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> Image:
     is_raw = disk.get("FORMAT", disk.get("DRIVER")) == "raw"
-    step_mb = backends.of_disk(disk).size_step_mb
     image = Image(
         name=name,
         type=ImageType.DATABLOCK,
         format=datastore.backend.only_format or ("raw" if is_raw else "qcow2"),
-        size=-(-int(disk["SIZE"]) // step_mb) * step_mb,
+        size=int(disk["SIZE"]),
     )
     image.template.set("FROM_BACKUP_DS", str(backup.datastore_id))
     if prefix := disk.get("DEV_PREFIX"):

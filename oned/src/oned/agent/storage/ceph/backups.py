@@ -57,8 +57,8 @@ async def restore_image(attempt: Attempt, work: Work, fetch: Fetch) -> None:
     image = RbdImage(attempt, work["volume"])
 
     async def write(name: str) -> None:
-        chain = await fetch()
-        await image.cluster.create(name, work["size_mb"])
+        chain, size_mb = await fetch()
+        await image.cluster.create(name, size_mb)
         await _overwrite(attempt, chain, image.cluster.qemu_name(name))
 
     await image.publish(write)

@@ -73,7 +73,7 @@ class FileBackend(Backend):
     async def restore_image(self, attempt: Attempt, work: Work, fetch: Fetch) -> None:
         async def write(temporary: str) -> None:
             flatten = attempt.system.facet(BACKUPS).flatten
-            await flatten(await fetch(), temporary, work["format"], attempt.lock)
+            await flatten((await fetch()).chain, temporary, work["format"], attempt.lock)
 
         if not await disks.is_published(attempt.system, work["path"]):
             await disks.publish(attempt, disks.local(work["path"]), write)

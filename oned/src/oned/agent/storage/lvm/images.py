@@ -47,13 +47,17 @@ async def create(attempt: Attempt, work: Work) -> Result:
 
 
 async def restore(attempt: Attempt, work: Work, fetch: Fetch) -> None:
-    image = Lvs(attempt, work["volume"])
+    image, chain = Lvs(attempt, work["volume"]), list[str]()
 
     async def write(name: str) -> None:
-        await overwrite(image, name, await fetch())
+        await overwrite(image, name, chain or (await fetch()).chain)
 
     if not await allocation.is_published(image):
-        await allocation.publish(image, work["size_mb"], write)
+        # An earlier attempt that knew the size may have left a finished copy.
+        if (size_mb := attempt.noted("volume_mb")) is None:
+            chain, size_mb = await attempt.interruptible(fetch())
+            await attempt.note("volume_mb", size_mb)
+        await allocation.publish(image, size_mb, write)
     await seal(image)
 
 

@@ -94,7 +94,7 @@ class Backend(ABC):
         can_change_persistence: an image can become persistent, and the reverse.
         is_active_on_one_host: a host must give a VM's volumes up before another can have them.
         needs_own_system_datastore: its images work only in a system datastore of this backend.
-        size_step_mb: a volume's size is usually rounded up to a multiple of this.
+        spare_mb: a volume, and so its backup, may be up to this much larger than its SIZE.
         only_format: that of all its images and disks; empty if they may be raw or qcow2.
         thin_formats: the formats of the images that it clones without copying them.
         system_snapshot_formats: the formats of the disks that can hold system snapshots.
@@ -128,7 +128,7 @@ class Backend(ABC):
     can_change_persistence: bool = True
     is_active_on_one_host: bool = False
     needs_own_system_datastore: bool = False
-    size_step_mb: int = 1
+    spare_mb: int = 0
     only_format: str = ""
     thin_formats: tuple[str, ...] = ()
     system_snapshot_formats: tuple[str, ...] = ()

@@ -31,6 +31,7 @@ _SETTINGS = {THIN: types.BOOLEAN}
 _SCHEMA = Schema(_SETTINGS, guarded=(THIN,))
 _NAME = r"[\w+][\w+.-]{0,31}"
 """Short enough for the names of snapshots and unfinished copies."""
+_EXTENT_MB_MAX = 1024
 
 
 def group_of(datastore_id: object) -> str:
@@ -187,7 +188,7 @@ LVM = _Clones(
     needs_own_system_datastore=True,
     only_format="raw",
     thin_formats=("raw",),
-    size_step_mb=4,
+    spare_mb=_EXTENT_MB_MAX,
     has_several_bridges=True,
     volume_item="LV_NAME",
     imports=Imports(survey=SURVEY),
@@ -222,7 +223,7 @@ THIN_COPIES = _Copies(
     is_active_on_one_host=True,
     needs_own_system_datastore=True,
     only_format="raw",
-    size_step_mb=LVM.size_step_mb,
+    spare_mb=_EXTENT_MB_MAX,
     has_image_files=True,
     has_several_bridges=True,
     volume_item=LVM.volume_item,
