@@ -9,7 +9,7 @@ from oned.model.calls.registry import Registry, integer, string
 from oned.model.vm_states import State
 from oned.resources.images.attributes import SIZE
 from oned.resources.vms.backups import settings as backups
-from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Run, right, step
+from oned.resources.vms.lifecycle import ABORT, COMMIT, COPY_SECONDS, Kind, Next, Run, right, step
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.hotplug.methods import start
 from oned.resources.vms.steps.snapshots import checks, methods, records
@@ -49,7 +49,7 @@ class ResizeDisk(DiskChange):
         records.set_size(run.draft, run.vm, self.disk_id, self.size_mb, check=True)
         return self.grow
 
-    @step(_STATE)
+    @step(_STATE, seconds=COPY_SECONDS)
     def grow(self, run: Run) -> Work:
         """Grow the volume. A running guest is notified."""
         return self.order(run, "resize-disk")
