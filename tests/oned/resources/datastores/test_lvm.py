@@ -7,11 +7,12 @@ import pytest
 from oned import fsck
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts.model import MONITORED
 from oned.resources.images import Image
-from oned.resources.vms.lifecycle import work
+from oned.resources.vms.lifecycle import COPY_SECONDS, work
 from oned.resources.vms.model import Vm
 from tests.oned.resources.datastores.test_ceph import (
     add,
@@ -135,6 +136,19 @@ def test_persistence_is_decided_when_a_volume_is_created(zone):
     zone(ALICE, "one.image.persistent", 2, True)  # a file
     with pytest.raises(Failure, match="same DS_MAD"):
         zone(ALICE, "one.image.clone", 0, "copy", THIN_FILES)
+
+
+def test_the_order_that_cancels_a_clone_names_its_original(zone):
+    copy = zone(ALICE, "one.image.clone", 1, "copy", -1)
+    zone(ONEADMIN, "one.image.delete", copy, True)
+    assert open_order(zone, copy).order["work"]["original"]["path"] == "vg-one-100/img-one-1"
+
+
+def test_a_resize_has_the_time_to_zero_a_volume(zone):
+    vm = deploy(zone, "DISK=[IMAGE=thick]")
+    zone(ALICE, "one.vm.diskresize", vm.oid, 0, "20")
+    (row,) = orders.ROWS.find(zone)
+    assert orders.OpenOrder.parse(row.body).order["timeout_seconds"] == COPY_SECONDS
 
 
 def test_each_datastore_measures_where_its_data_is(zone):
