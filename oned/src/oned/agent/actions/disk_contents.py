@@ -36,7 +36,7 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
         await content.export(work["image"], work.get("snapshot"))
     else:
         if image := work.get("image"):
-            await storage.backend(image).release_image(attempt, image)
+            await storage.backend(image).abandon_image(attempt, image)
         return await _settle(content)
     return {"outcome": "done"}
 

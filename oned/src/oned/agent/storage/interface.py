@@ -239,7 +239,10 @@ class Backend(ABC):
         yield
 
     async def release_image(self, attempt: Attempt, image: Location) -> None:  # noqa: B027
-        """Give up what an interrupted copy from or to an image has left on this host."""
+        """Give up an image that an interrupted order was reading on this host."""
+
+    async def abandon_image(self, attempt: Attempt, image: Location) -> None:  # noqa: B027
+        """Clean up after an ``export`` to this image, which a fenced host may have begun."""
 
     async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
         """Copy an image to a new file. The default is for images that are files."""

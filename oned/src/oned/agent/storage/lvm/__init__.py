@@ -18,7 +18,7 @@ from oned.agent.protocol.checks import Stamp
 from oned.agent.protocol.disk_types.lvm import vm_of_volume
 from oned.agent.storage.files.local import LocalStore
 from oned.agent.storage.interface import ORPHANS_MAX, Backend, Store
-from oned.agent.storage.lvm import activation, adoption, diagnosis, images
+from oned.agent.storage.lvm import activation, adoption, allocation, diagnosis, images
 from oned.agent.storage.lvm.content import LvmContent
 from oned.agent.storage.lvm.facet import LVM
 from oned.agent.storage.lvm.lvs import ASIDE, Lvs
@@ -78,6 +78,11 @@ class LvmBackend(Backend):
 
     async def release_image(self, attempt: Attempt, image: Location) -> None:
         await images.release(Lvs(attempt, image))
+
+    async def abandon_image(self, attempt: Attempt, image: Location) -> None:
+        await images.reclaim(lvs := Lvs(attempt, image))
+        await allocation.remove_partials(lvs)
+        await images.release(lvs)
 
     async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
         lvs = Lvs(attempt, image)

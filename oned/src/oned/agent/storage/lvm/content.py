@@ -68,9 +68,7 @@ class LvmContent:
         async with self._active() as volume:
             await self._clean_up()
             if not disk_types.is_file(image):
-                # Another host can have begun this export only if it was fenced since.
-                target = Lvs(self._attempt, image)
-                await holding.evict(target, lambda it: not target.is_owned(it))
+                await images.reclaim(target := Lvs(self._attempt, image))
                 if not await allocation.is_published(target):
                     await self._to_volume(volume, snapshot, target)
                 await images.seal(target)

@@ -85,8 +85,12 @@ async def release(image: Lvs) -> None:
     """A cancelled order cannot get the group's lock, so it leaves this to the next one."""
     if activation.holds_any(image, await image.read()):
         async with holding.alone(image, "copy"):
-            await allocation.remove_partials(image)
             await activation.deactivate(image)
+
+
+async def reclaim(image: Lvs) -> None:
+    """Take the target of a VM's export. Another host can have it only if that was fenced since."""
+    await holding.evict(image, lambda it: not image.is_owned(it))
 
 
 async def seal(image: Lvs) -> Result:
