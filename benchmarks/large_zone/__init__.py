@@ -1,1 +1,1 @@
-"""`make bench WHAT=scale`: 1,250 dummy hosts and 20,000 VMs, compared with an earlier commit."""
+"""`make bench WHAT=scale`: a zone that grows to 100,000 VMs on 5,000 dummy hosts."""

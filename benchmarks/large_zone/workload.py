@@ -1,4 +1,4 @@
-"""Fills a zone of three real servers with hosts and VMs, and measures it."""
+"""Fills a zone of three real servers with hosts and VMs."""
 
 from __future__ import annotations
 
@@ -15,13 +15,15 @@ from typing import Any
 
 from benchmarks.run import say
 from benchmarks.systems.oned import Oned
-from benchmarks.workloads import failover
 from lab.processes import BenchmarkError, wait_until
 from oned.storage.inspection import read_only
 
 CLIENTS = 8
-PAGE = 2000
-"""The number of VMs in the short list."""
+VMS_PER_HOST_MAX = 80
+"""A dummy host has eight CPUs."""
+
+VMS = "vm_pool INDEXED BY vm_pool_access"
+RUNNING = "state = 3 AND lcm_state = 3"
 
 _WAIT_SECONDS = 1800
 _NETWORK = "NAME=net VN_MAD=dummy BRIDGE=br0 AR=[TYPE=IP4, IP=10.0.0.1, SIZE=1000000]"
@@ -36,7 +38,7 @@ class Leader:
     def __init__(self, zone: Oned) -> None:
         name = zone.leader()
         self._port, self._session = zone.port(name), zone.session
-        self._database = zone.directory / name / "var" / "one.db"
+        self.database = zone.directory / name / "var" / "one.db"
 
     def calls(self, method: str, arguments: Sequence[tuple[Any, ...]]) -> list[float]:
         """Make the calls over one connection, and return the seconds that each took."""
@@ -58,13 +60,19 @@ class Leader:
     def rate(self, method: str, arguments: Sequence[tuple[Any, ...]]) -> float:
         """Divide the calls among the clients, and return the calls per second."""
         started = time.monotonic()
-        with ThreadPoolExecutor(CLIENTS) as pool:
+        pool = ThreadPoolExecutor(CLIENTS)
+        try:
             list(pool.map(lambda at: self.calls(method, arguments[at::CLIENTS]), range(CLIENTS)))
+        finally:
+            pool.shutdown(wait=False)  # After an interrupt, the clients end with the zone.
         return len(arguments) / (time.monotonic() - started)
 
+    def column(self, sql: str) -> list[Any]:
+        with read_only(self.database) as database:
+            return [value for (value,) in database.execute(f"SELECT {sql}")]
+
     def select(self, sql: str) -> int:
-        with read_only(self._database) as database:
-            return int(database.execute(f"SELECT {sql}").fetchall()[0][0])
+        return int(self.column(sql)[0])
 
     def wait_for(self, count: int, table: str, condition: str) -> None:
         """Poll the database file, since polling the API would add to the load."""
@@ -75,77 +83,33 @@ class Leader:
 
         wait_until(is_reached, f"{count} rows of {table} with {condition}", _WAIT_SECONDS)
 
-    def entry_kb(self) -> float:
-        """Return the size of the last entry that created a VM."""
-        last = "sqlcmd LIKE '%INSERT INTO vm_pool%' ORDER BY log_index DESC LIMIT 1"
-        return self.select(f"length(sqlcmd) FROM logdb WHERE {last}") / 1000
-
-
-def run(zone: Oned, *, hosts: int, vms: int, kills: int) -> dict[str, float]:
-    """Return the figures of a zone that has just been started."""
-    values = {"empty failover": _failover_seconds(zone, kills)}
-    term, leader = _term(zone), Leader(zone)
-    add_infrastructure(leader, hosts)
-    values |= _start_vms(leader, vms)
-    values |= {
-        "page": leader.milliseconds(7, "vmpool.info", -2, 0, PAGE - 1, -1),
-        "list": leader.milliseconds(5, "vmpool.info", -2, -1, -1, -1),
-        "vm": leader.milliseconds(500, "vm.info", 0),
-        "hosts": leader.milliseconds(21, "hostpool.info") * 125 / hosts,
-        "body": leader.select("length(body) FROM vm_pool WHERE oid = 0") / 1000,
-        "memory": max(map(peak_mb, zone.pids().values())),
-        "terms": _term(zone) - term,
-    }
-    return values | {"failover": _failover_seconds(zone, kills)}
-
 
 def add_infrastructure(leader: Leader, hosts: int) -> None:
-    """Create dummy hosts, and the image and network that every VM uses."""
+    """Create what is missing of the dummy hosts, and of the image and network of every VM."""
     say(f"adding {hosts} hosts")
-    leader.calls("datastore.allocate", [("NAME=store DS_MAD=dummy TM_MAD=dummy", 0)])
-    leader.calls("vn.allocate", [(_NETWORK, 0)])
+    if not leader.select("count(*) FROM datastore_pool WHERE oid = 100"):
+        leader.calls("datastore.allocate", [("NAME=store DS_MAD=dummy TM_MAD=dummy", 0)])
+    if not leader.select("count(*) FROM network_pool"):
+        leader.calls("vn.allocate", [(_NETWORK, 0)])
     leader.wait_for(1, "datastore_pool", "oid = 100 AND body NOT LIKE '%<TOTAL_MB>0<%'")
-    leader.calls("image.allocate", [("NAME=image TYPE=OS SIZE=1024 FORMAT=qcow2", 100)])
-    leader.rate("host.allocate", [(f"host-{it}", "dummy", "dummy", 0) for it in range(hosts)])
+    if not leader.select("count(*) FROM image_pool"):
+        leader.calls("image.allocate", [("NAME=image TYPE=OS SIZE=1024 FORMAT=qcow2", 100)])
+    present = set(leader.column("name FROM host_pool"))
+    names = [name for it in range(hosts) if (name := f"host-{it}") not in present]
+    leader.rate("host.allocate", [(name, "dummy", "dummy", 0) for name in names])
     leader.wait_for(1, "image_pool", "body LIKE '%<STATE>1<%'")
     leader.wait_for(hosts, "host_pool", "body LIKE '%<STATE>2<%'")
 
 
-def allocate(leader: Leader, count: int) -> float:
-    """Create VMs on hold, and return how many a second."""
-    return leader.rate("vm.allocate", [(_VM, True)] * count)
+def allocate(leader: Leader, count: int, *, hold: bool = True) -> float:
+    """Create VMs, and return how many a second."""
+    return leader.rate("vm.allocate", [(_VM, hold)] * count)
 
 
 def release(leader: Leader, ids: range) -> None:
     """Release VMs, and wait until they and all with lower IDs are running."""
     leader.rate("vm.action", [("release", oid) for oid in ids])
-    leader.wait_for(ids.stop, "vm_pool INDEXED BY vm_pool_access", "state = 3 AND lcm_state = 3")
-
-
-def _start_vms(leader: Leader, vms: int) -> dict[str, float]:
-    allocate(leader, 1)
-    values = {"first entry": leader.entry_kb()}
-    for fifth in range(5):
-        count = len(range(1, vms)[fifth::5])
-        rate = values[f"fifth {fifth + 1}"] = allocate(leader, count)
-        say(f"created {count} VMs, {rate:.0f} a second")
-    values["last entry"] = leader.entry_kb()
-    started = time.monotonic()
-    release(leader, range(vms))
-    values["running"] = vms / (time.monotonic() - started)
-    say(f"started {vms} VMs, {values['running']:.0f} a second")
-    return values
-
-
-def _failover_seconds(zone: Oned, kills: int) -> float:
-    gaps = failover.kills(zone, kills)
-    if gaps.failed:
-        raise BenchmarkError("no write was acknowledged after the leader was killed")
-    return median(gaps.seconds)
-
-
-def _term(zone: Oned) -> int:
-    return max(int(status["term"]) for status in map(zone.status, zone.listed()) if status)
+    leader.wait_for(ids.stop, VMS, RUNNING)
 
 
 def peak_mb(pid: int) -> float:

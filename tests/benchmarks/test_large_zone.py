@@ -1,27 +1,46 @@
 """The workload of `make bench WHAT=scale` runs; its speed is not tested."""
 
+import json
+
 import pytest
 
-from benchmarks.large_zone import paired
-from benchmarks.large_zone.__main__ import judge, measure
-from benchmarks.tables import Table
+from benchmarks.large_zone import paired, report, stages, workload
 from lab.history import ROOT
+from lab.processes import BenchmarkError
+
+SIZE = stages.Size(hosts=5, vms=50, kills=1, rest_seconds=0.1)
 
 
 @pytest.mark.integration
-def test_a_small_run_fills_the_table(monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", "")  # restored afterwards
-    values = measure(ROOT, hosts=5, vms=50, kills=1)
-    judge(table := Table("", ("",) * 5), values, values)
-    verdicts = {row[0]: row[-1] for row in table.rows}
-    assert 9.5 < values["body"] < 12
-    assert verdicts["log entry of the last VM, kB"] == "met"
-    assert verdicts["release to RUNNING, VMs/s"] == "**missed**"
+def test_an_interrupted_run_continues_and_fills_the_table(tmp_path, monkeypatch):
+    allocate = workload.allocate
+
+    def interrupt_in_the_middle(leader, count, *, hold=True):
+        if hold:
+            return allocate(leader, count)
+        allocate(leader, 3, hold=False)
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):  # noqa: PT012
+        patch.setattr(workload, "allocate", interrupt_in_the_middle)
+        stages.run(tmp_path, SIZE)
+    kept = json.loads((tmp_path / "figures.json").read_text())
+    assert list(kept)[-1] == "small failover"
+    with pytest.raises(BenchmarkError, match="another size"):
+        stages.run(tmp_path, SIZE._replace(vms=60))
+
+    figures = stages.run(tmp_path, SIZE)
+    assert kept.items() < figures.items()
+    assert 9.5 < figures["full reads"]["body"] < 12
+    figures["create 5"]["rate"] = 0.79 * figures["create 1"]["rate"]
+    verdicts = {row[0]: row[-1] for row in report.table(figures).rows}
+    assert verdicts["`vm.allocate`/s"] == "**missed**"
+    assert verdicts["peak memory of a server, MB"] == "met"
 
 
 @pytest.mark.integration
 def test_cpu_time_is_measured_for_each_call(monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", "")
+    monkeypatch.setenv("PYTHONPATH", "")  # restored afterwards
     (costs,) = paired.run([ROOT], hosts=5, vms=paired.TURNS)
     assert len(costs) == 5
     assert all(cost > 0 for cost in costs.values())
