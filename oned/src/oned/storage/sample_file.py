@@ -9,8 +9,9 @@ from __future__ import annotations
 import json
 import shutil
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from itertools import chain
 from pathlib import Path
 from typing import TypeAlias
 
@@ -25,6 +26,8 @@ DISK_SHARE = 0.1
 
 PERIOD_SECONDS = 120
 _PERIODS_PER_READ = 30
+_ROWS_PER_INSERT = 190
+"""Their parameters stay below 999, the limit of SQLite before 3.32."""
 
 Position: TypeAlias = tuple[int, int, int, int]
 """Period, kind, id and time."""
@@ -48,7 +51,8 @@ _SIZE = """SELECT (page_count - freelist_count) * page_size
 FROM pragma_page_count, pragma_freelist_count, pragma_page_size"""
 _SERIES = """SELECT data FROM samples WHERE period IN (SELECT value FROM json_each(?))
 AND kind = ? AND oid = ? AND time > ? ORDER BY period, kind, oid, time"""
-_KEEP_NEWEST = """INSERT INTO newest VALUES (?, ?, ?, ?) ON CONFLICT (kind, oid)
+_ADD = "INSERT OR IGNORE INTO samples VALUES {}"
+_KEEP_NEWEST = """INSERT INTO newest VALUES {} ON CONFLICT (kind, oid)
 DO UPDATE SET time = excluded.time, data = excluded.data WHERE excluded.time > time"""
 _NEWEST = "SELECT data FROM newest WHERE kind = ? AND oid = ? AND time > ?"
 _PAGE = """SELECT data FROM samples WHERE (period, kind, oid, time) > (?, ?, ?, ?)
@@ -64,6 +68,14 @@ def position(sample: Sample) -> Position:
 def position_before(time: float) -> Position:
     """Return a position that precedes all samples from this time on."""
     return int(time // PERIOD_SECONDS), -1, 0, 0
+
+
+def _insert(database: sqlite3.Connection, sql: str, rows: Sequence[tuple[object, ...]]) -> None:
+    """Insert many rows with each statement: after each, this thread takes the event loop's GIL."""
+    for start in range(0, len(rows), _ROWS_PER_INSERT):
+        some = rows[start : start + _ROWS_PER_INSERT]
+        marks = f"({', '.join('?' * len(some[0]))})"
+        database.execute(sql.format(", ".join([marks] * len(some))), [*chain(*some)])
 
 
 class SampleFile:
@@ -101,13 +113,14 @@ class SampleFile:
         Periods outside the times in ``keep`` are dropped, too: they have expired, or a clock was
         wrong.
         """
-        rows = [(*position(each), msgspec.msgpack.encode(each)) for each in samples]
+        # In the order of the key, each page is written once, however small SQLite's cache is.
+        rows = sorted([(*position(each), msgspec.msgpack.encode(each)) for each in samples])
         with self._transaction() as database:
-            database.executemany("INSERT OR IGNORE INTO samples VALUES (?, ?, ?, ?, ?)", rows)
+            _insert(database, _ADD, rows)
             database.execute(
                 "DELETE FROM newest WHERE time NOT BETWEEN ? AND ?", (keep.start, keep.stop)
             )
-            database.executemany(_KEEP_NEWEST, (row[1:] for row in rows))
+            _insert(database, _KEEP_NEWEST, [row[1:] for row in rows])
             database.execute("REPLACE INTO progress VALUES (?, ?)", (self._history, complete_until))
             database.execute("DELETE FROM samples WHERE period > ?", (keep.stop // PERIOD_SECONDS,))
             disk = shutil.disk_usage(self._path)

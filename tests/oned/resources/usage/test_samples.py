@@ -1,6 +1,8 @@
 """From libvirt's counters to the monitoring methods, and the file that keeps the samples."""
 
 import asyncio
+import random
+import sqlite3
 from contextlib import closing
 
 import msgspec
@@ -11,7 +13,7 @@ from oned.config import parse_config
 from oned.errors import StorageError
 from oned.model.samples import HOST, HostSample
 from oned.resources.usage import sampling
-from oned.storage.sample_file import SampleFile
+from oned.storage.sample_file import SampleFile, position_before
 from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.usage.test_accounting import accounted, after, listed
 from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT, Cloud
@@ -170,3 +172,22 @@ def test_a_damaged_file_is_replaced(file, tmp_path):
         save(file, [1])
     save(file, [2])
     assert times(file) == [2]
+
+
+def test_many_samples_are_saved_in_the_order_of_their_key_by_few_statements(tmp_path, monkeypatch):
+    statements, connect = [], sqlite3.connect
+
+    def traced(*arguments, **options):
+        (connection := connect(*arguments, **options)).set_trace_callback(statements.append)
+        return connection
+
+    monkeypatch.setattr(sqlite3, "connect", traced)
+    samples = [HostSample(oid, time, *[0] * 6) for oid in range(1000) for time in (10, 40)]
+    with closing(SampleFile(tmp_path / "samples")) as file:
+        file.save(random.Random(1).sample(samples, 2000), keep=range(100), complete_until=5)
+        added = [each for each in statements if "INTO samples" in each]
+        assert len(statements) < 60
+        assert "VALUES (0, 0, 0, 10," in added[0]
+        assert "(0, 0, 999, 40," in added[-1]
+        assert file.page(position_before(0), 5000) == samples
+        assert [file.newest(HOST, oid, 0) for oid in range(1000)] == samples[1::2]
