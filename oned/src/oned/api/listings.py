@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator
 from contextlib import closing
+from dataclasses import replace
 from itertools import islice
 
 from oned.api.xmlrpc import PIECE
@@ -45,14 +46,22 @@ class LongList:
         yield f"{listing.ending}</{root}>"
 
     def short(self) -> str | None:
-        """Return the whole list, or None if its rows are longer than one chunk."""
+        """Return the whole list, or None if its rows are longer than one chunk.
+
+        From then on, a long page begins with the object that it begins with now.
+        """
         listing = self._listing
         with closing(self._reader.scan(*listing.chosen.objects())) as rows:
             found, is_last = chunk(rows)
         if not is_last:
+            self._listing = replace(listing, chosen=listing.chosen.starting_at(found[0][0]))
             return None
         root = listing.chosen.kind.pool_root
         return f"<{root}>{listing.show(found)}{listing.ending}</{root}>"
+
+    def size(self) -> int:
+        """Return the bytes of its stored bodies."""
+        return int(self._reader.rows(*self._listing.chosen.size())[0][0] or 0)
 
 
 class LongStream:
@@ -113,11 +122,9 @@ def read(listing: Listing | Stream, reader: Reader) -> str | LongList | LongStre
     short = found.short()
     if short is not None:
         return short
-    if listing.has_parts:
-        ((size,),) = reader.rows(*listing.chosen.size())
-        if int(size or 0) > LIST_MAX:
-            raise internal_error(
-                f"The list has {int(size or 0) >> 20} MiB, and an answer {LIST_MAX >> 20} at most:"
-                " ask for a part of it, by its range of IDs or as a page"
-            )
+    if listing.has_parts and (size := found.size()) > LIST_MAX:
+        raise internal_error(
+            f"The list has {size >> 20} MiB, and an answer {LIST_MAX >> 20} at most:"
+            " ask for a part of it, by its range of IDs or as a page"
+        )
     return found

@@ -18,6 +18,8 @@ GROUP, MINE, ALL, MINE_AND_GROUP = -4, -3, -2, -1
 
 FROM_START = TO_END = -1
 
+_PAGE = " LIMIT ? OFFSET ?"
+
 
 class Chosen(NamedTuple):
     """The selection of a list: a subquery on the index, with its parameters.
@@ -43,6 +45,15 @@ class Chosen(NamedTuple):
             f"CROSS JOIN {self.source or table} AS each ON each.oid = id{order}",
             self.parameters,
         )
+
+    def starting_at(self, first: Value) -> Chosen:
+        """Replace a page's offset, which takes time to count, by the id that it has led to."""
+        if self.page != _PAGE:
+            return self
+        *others, limit, _offset = self.parameters
+        bound = "oid >= ?" if self.order == "ASC" else "oid <= ?"
+        condition = f"{self.condition or ' WHERE 1'} AND {bound}"
+        return self._replace(condition=condition, parameters=(*others, first, limit, 0))
 
     def ids(self) -> Statement:
         """Build the query for the ids alone, in ascending order."""
@@ -140,7 +151,7 @@ def choose(
             conditions.append("oid <= ?")
             parameters.append(end)
     else:
-        page = " LIMIT ? OFFSET ?"
+        page = _PAGE
         parameters += [-end, max(start, 0)]
     condition = f" WHERE {' AND '.join(conditions)}" if conditions else ""
     return Chosen(kind, condition, page, _order(call), tuple(parameters))

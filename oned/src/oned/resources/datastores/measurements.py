@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import re
 from contextlib import suppress
 
 from oned.agent.protocol import Measure, Result
@@ -16,9 +18,10 @@ from oned.resources.datastores import buckets, repositories
 from oned.resources.datastores.model import Datastore
 from oned.template import Template
 
-_LIVE_VMS = rows.loose(
-    "vm_pool", "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
-)
+_ID = re.compile("[0-9]{1,10}")
+_LIVE = "SELECT json_group_array(oid) FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
+_LIVE_VMS = rows.loose("vm_pool", _LIVE)
+_LIVE_AMONG = rows.loose("vm_pool", f"{_LIVE} AND oid IN (SELECT value FROM json_each(?))")  # noqa: S608
 
 
 def settings(datastore: Datastore) -> Template:
@@ -53,7 +56,8 @@ def record(call: Call, oid: int, result: Result) -> None:
         datastore.set_space(buckets.space(call, datastore) if is_counted else result["space"])
     if datastore.is_system or datastore.is_backup or datastore.backend.shows_errors:
         if orphans := set(result.get("orphans", ())):
-            live = set(map(str, _live_vms(call)))  # They may be newer than the query.
+            named = [int(it) for it in map(datastore.backend.vm_of, orphans) if _ID.fullmatch(it)]
+            live = set(map(str, _live_vms(call, named)))  # They may be newer than the query.
             orphans = {it for it in orphans if datastore.backend.vm_of(it) not in live}
         findings = {"ERROR": result.get("message", ""), "ORPHANS": ", ".join(sorted(orphans))}
         for name, text in findings.items():
@@ -65,5 +69,8 @@ def record(call: Call, oid: int, result: Result) -> None:
         save(call, datastore)
 
 
-def _live_vms(call: Call) -> list[int]:
-    return [int(oid or 0) for (oid,) in call.reader.rows(*_LIVE_VMS(State.DONE.value[0]))]
+def _live_vms(call: Call, among: list[int] | None = None) -> list[int]:
+    done = State.DONE.value[0]
+    query = _LIVE_VMS(done) if among is None else _LIVE_AMONG(done, json.dumps(sorted(among)))
+    found: list[int] = json.loads(str(call.reader.rows(*query)[0][0]))
+    return found

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from oned.model import activation
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
@@ -13,6 +14,7 @@ from oned.model.calls.registry import Parameter, Registry, Type, boolean, intege
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, sealing, verbs
 from oned.model.common.resource import Resource, at_most
+from oned.model.pools.objects import MODELS
 from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
@@ -22,9 +24,14 @@ from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOV
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
 
-_VM_LIKE = rows.search(
-    "vm_pool", "SELECT oid FROM vm_pool WHERE state != ? AND body LIKE ? LIMIT 1"
+# The index picks the VMs, because reading all bodies of a large zone takes seconds.
+_VM_LIKE = """SELECT oid FROM vm_pool INDEXED BY vm_pool_access
+WHERE state != ? AND CASE WHEN {} THEN body LIKE ? END LIMIT 1"""
+_UNPLACED_LIKE = rows.search(
+    "vm_pool",
+    _VM_LIKE.format("NOT EXISTS (SELECT 1 FROM placements WHERE vm = oid AND role = 'home')"),
 )
+_AMONG_LIKE = rows.search("vm_pool", _VM_LIKE.format("oid IN (SELECT value FROM json_each(?))"))
 _PLACED = rows.search("placements", "SELECT vm FROM placements WHERE ds_id = ? LIMIT 1")
 _ORDER_LIKE = rows.search(
     orders.TABLE, "SELECT name FROM open_orders WHERE body LIKE ? OR body LIKE ? LIMIT 1"
@@ -36,7 +43,7 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
     if datastore.images:
         return f"Datastore {datastore.oid} is not empty."
     if datastore.is_system:
-        question = _VM_LIKE(State.DONE.value[0], f"%<DS_ID>{datastore.oid}</DS_ID>%")
+        question = _UNPLACED_LIKE(State.DONE.value[0], f"%<DS_ID>{datastore.oid}</DS_ID>%")
         for (vm_id,) in call.reader.rows(*_PLACED(datastore.oid)) or call.reader.rows(*question):
             return f"Datastore {datastore.oid} has the disks of VM {vm_id}."
     return None
@@ -112,7 +119,9 @@ def _check_no_dependents(call: Call, datastore: Datastore) -> None:
         return
     # The keys of a DISK are stored in alphabetical order.
     disk = f"%<DATASTORE_ID><![CDATA[{datastore.oid}]]>%<LN_TARGET><![CDATA[NONE]]>%"
-    for (vm_id,) in call.reader.rows(*_VM_LIKE(State.DONE.value[0], disk)):
+    images = MODELS[ObjectType.IMAGE].load_all(call.reader, datastore.images)
+    users = sorted({vm for image in images for vm in image.reference_sets()["IMAGE/VMS"]})
+    for (vm_id,) in call.reader.rows(*_AMONG_LIKE(State.DONE.value[0], str(users), disk)):
         raise internal_error(
             f"Cannot update template. Datastore {datastore.oid} must stay shared while VM {vm_id}"
             " uses its images."

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from oned.model.calls.call import Call
+from oned.model.calls.slices import QUERY, Steps
 from oned.resources.hosts.model import MONITORED, Host
 
 _BOOKED = (
-    "SELECT host_id, memory_kb, cpu, COUNT(*) FROM placements"
-    " WHERE cluster_id = ? AND role = 'home' GROUP BY 1, 2, 3"
+    "SELECT memory_kb, cpu FROM placements"
+    " WHERE vm IN (SELECT value FROM json_each(?)) AND host_id = ? AND role = 'home'"
 )
 
 
@@ -20,12 +21,8 @@ class Size(NamedTuple):
     cpu: int
 
 
-def without_room(call: Call, cluster_id: int, hosts: Sequence[Host]) -> dict[int, int]:
+def without_room(call: Call, hosts: Sequence[Host]) -> Steps[dict[int, int]]:
     """Count for each host the VMs that would find no CPU or memory if it failed."""
-    booked: defaultdict[int, dict[Size, int]] = defaultdict(dict)
-    for row in call.reader.rows(_BOOKED, (cluster_id,)):
-        host_id, memory_kb, cpu, count = (int(value or 0) for value in row)
-        booked[host_id][Size(memory_kb, cpu)] = count
     offers = sorted(
         (
             (Size(it.free.memory_kb, it.free.cpu), it.oid, it.vm_mad)
@@ -34,13 +31,14 @@ def without_room(call: Call, cluster_id: int, hosts: Sequence[Host]) -> dict[int
         ),
         reverse=True,
     )
-    return {
-        host.oid: pack(
-            booked[host.oid],
-            (free for free, oid, vm_mad in offers if oid != host.oid and vm_mad == host.vm_mad),
-        )
-        for host in hosts
-    }
+    left = {}
+    for host in hosts:
+        rows = call.reader.rows(_BOOKED, (str(sorted(host.vms)), host.oid))
+        booked = Counter(Size(int(memory_kb or 0), int(cpu or 0)) for memory_kb, cpu in rows)
+        others = (free for free, oid, vm_mad in offers if oid != host.oid and vm_mad == host.vm_mad)
+        left[host.oid] = pack(booked, others)
+        yield QUERY + len(offers)  # In a full cluster, it tries all of them.
+    return left
 
 
 def pack(counts: Mapping[Size, int], free: Iterable[Size]) -> int:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from oned.agent.protocol import UNSAFE_MOUNT
 from oned.model.access.permissions import Right
-from oned.model.calls import access
+from oned.model.calls import access, long_changes
 from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
+from oned.model.calls.slices import QUERY, Steps
 from oned.model.common import verbs
 from oned.model.pools import xml
 from oned.resources.clusters import Cluster
@@ -62,26 +65,29 @@ def _availability(call: Call, oid: int) -> str:
     cluster = call.load_authorized(Cluster, oid, Right.USE)
     if not call.has(fences.FENCES.level):
         return "<HA/>"
-    hosts = Host.load_all(call.reader, cluster.hosts)
-    left = headroom.without_room(call, oid, hosts)
+    return call.sliced(("ha", oid), partial(_describe, oid, sorted(cluster.hosts)))
+
+
+def _describe(oid: int, host_ids: list[int], call: Call) -> Steps[str]:
+    hosts: list[Host] = []
+    yield from long_changes.for_each(call, Host, host_ids, hosts.append)
+    left = yield from headroom.without_room(call, hosts)
     summary = {
         "POLICY": policy.of_cluster(call, oid),
         "BLOCKLIST": BOOLEAN.format(policy.allows_blocklist(call, oid)),
         "CAN_LOSE_A_HOST": BOOLEAN.format(not any(left.values())),
     }
-    records = [
-        xml.record(
-            "HOST",
-            {
+    records = []
+    for host in hosts:
+        if not access.refusal(call.caller, access.needs(Right.USE, host, Host.KIND), call.rules):
+            fields = {
                 "ID": host.oid,
                 "NAME": host.name,
                 "VMS": len(host.vms),
                 "WITHOUT_ROOM": left[host.oid],
                 **{name: host.template.get(name) for name in ("FENCE_AGENT", "FENCE_STATE")},
                 "UNSAFE_MOUNTS": BOOLEAN.format(UNSAFE_MOUNT in host.template.get("WARNING")),
-            },
-        )
-        for host in hosts
-        if not access.refusal(call.caller, access.needs(Right.USE, host, Host.KIND), call.rules)
-    ]
+            }
+            records.append(xml.record("HOST", fields))
+        yield QUERY
     return f"<HA>{xml.record('SUMMARY', summary)}{''.join(records)}</HA>"

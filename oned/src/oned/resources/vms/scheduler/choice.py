@@ -146,7 +146,7 @@ def choose(
     Raises:
         NoPlacement: none fits.
     """
-    hosts = _some(hosts, "No hosts enabled to run VMs")
+    hosts = _some(_full_ones_last(request.needs, hosts), "No hosts enabled to run VMs")
     for condition in _CONDITIONS:
         hosts = _some(filter(partial(condition.holds, request), hosts), condition.for_all)
     stores: list[DatastoreOffer] = []
@@ -172,6 +172,17 @@ def examine(request: Request, host: HostOffer, datastores: Sequence[DatastoreOff
     if isinstance(result, Placement):
         return result
     raise NoPlacement(result or "Its cluster has no suitable system datastore")
+
+
+def _full_ones_last(needs: Capacity, hosts: Iterable[HostOffer]) -> Iterator[HostOffer]:
+    """Thousands of full hosts may rank first. They matter only for the reason why none fits."""
+    full = []
+    for host in hosts:
+        if needs.cpu > host.free.cpu or needs.memory_kb > host.free.memory_kb:
+            full.append(host)
+        else:
+            yield host
+    yield from full
 
 
 def _fit(request: Request, host: HostOffer, stores: list[DatastoreOffer]) -> Placement | str:
