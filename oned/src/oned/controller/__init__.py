@@ -5,7 +5,7 @@ themselves: decisions are functions of ``oned.resources``, and take the same pat
 
 ``controller`` starts the loops as ``tasks`` in each term. ``sample_relay`` runs on every server.
 
-- orders: ``sender``, ``recorder``, ``slots``, ``links``, ``drivers``
+- orders: ``sender``, ``recorder``, ``slots``, ``links``, ``pace``, ``drivers``
 - hosts: ``monitor``, ``host_fencing``, ``evacuator``, ``firewalls``, ``zombies``
 - placement: ``scheduler``, ``rescheduler``, ``planner``
 - queued work: ``backups``, ``scheduled_actions``, ``guest_commands``, ``network_updater``,

@@ -1,7 +1,8 @@
 """The SSH driver, which runs ``oned.agent`` on hosts.
 
 - ``driver``: imports the rest once a zone has hosts
-- ``login``: the key, known hosts and the SSH handshake
+- ``login``: the key, the settings and the SSH handshake
+- ``known_hosts``: finds the keys of one host
 - ``launch``: installs and starts the agent
 - ``connection``: calls to the agent, and liveness checks
 - ``replies``: validates the agent's replies

@@ -9,7 +9,7 @@ import socket
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
-from functools import lru_cache, partial
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -18,18 +18,28 @@ import asyncssh
 from oned import textfiles
 from oned.controller.drivers.interface import LoginRefused, Silent, Unreachable
 from oned.controller.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advice
+from oned.controller.drivers.ssh.known_hosts import KnownHosts
 from oned.controller.drivers.ssh.replies import one_line
+from oned.controller.pace import Pace
 from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
 
 LOGIN_SECONDS = 9.0
 SPACING_SECONDS = 0.005
-"""The minimum time between the starts of two handshakes, which keeps the event loop responsive."""
+"""The time between the starts of two handshakes, which keeps the event loop responsive."""
 _RESOLVERS = 8
 _HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
 # Diffie-Hellman in large groups would block the event loop for longer than a heartbeat.
-_KEY_EXCHANGES = "mlkem*,curve25519-*,ecdh-sha2-nistp*"
+# These are lists, because the library would expand wildcards three times for each login.
+_KEY_EXCHANGES = (
+    *("mlkem768x25519-sha256", "mlkem768nistp256-sha256", "mlkem1024nistp384-sha384"),
+    *("curve25519-sha256", "curve25519-sha256@libssh.org"),
+    *("ecdh-sha2-nistp521", "ecdh-sha2-nistp384", "ecdh-sha2-nistp256"),
+)
 # AES-GCM needs one OpenSSL call per packet, and is by far the cheapest.
-_CIPHERS = "aes*-gcm@openssh.com,chacha20-poly1305@openssh.com,aes*-ctr"
+_CIPHERS = (
+    *("aes256-gcm@openssh.com", "aes128-gcm@openssh.com", "chacha20-poly1305@openssh.com"),
+    *("aes256-ctr", "aes192-ctr", "aes128-ctr"),
+)
 
 
 class _Settings(NamedTuple):
@@ -66,18 +76,19 @@ class _Dialer:
 class Login:
     def __init__(self, directory: Path, seconds: float = LOGIN_SECONDS) -> None:
         self._directory, self._seconds = directory, seconds
-        self._turn = asyncio.Lock()
+        self._pace = Pace(SPACING_SECONDS)
+        self._reader = ThreadPoolExecutor(1, "ssh-settings")
+        self._known_hosts = KnownHosts(b"")
         self._dialer = _Dialer(seconds)
 
     async def connect(self, host: str) -> asyncssh.SSHClientConnection:
         """Log in to a host whose key is known, or raise ``Unreachable``."""
         if not _HOST.fullmatch(host):
             raise Unreachable(f"{host!r} is neither a host name nor an IP address.")
-        # A new leader connects to all hosts at once. Spacing the handshakes leaves time for
-        # heartbeats, and unlike a pool of slots it cannot be blocked by dead hosts.
-        async with self._turn:
-            options, advice, is_known = await asyncio.to_thread(self._read_settings, host)
-            await asyncio.sleep(SPACING_SECONDS)
+        await self._pace.wait()
+        options, advice, is_known = await asyncio.get_running_loop().run_in_executor(
+            self._reader, self._read_settings, host
+        )
         try:
             async with asyncio.timeout(self._seconds):
                 is_direct = not (options.tunnel or options.proxy_command)
@@ -123,7 +134,9 @@ class Login:
         except (OSError, ValueError) as error:
             raise Unreachable(f"Cannot use the SSH settings in {directory}: {error}") from None
         port = None if options.port == DEFAULT_PORT else options.port
-        trusted = _parse(known_hosts).match(options.host_key_alias or options.host, "", port)
+        if known_hosts != self._known_hosts.content:
+            self._known_hosts = KnownHosts(known_hosts)
+        trusted = self._known_hosts.match(options.host_key_alias or options.host, port)
         user = str(options.config.get("User", DEFAULT_USER))
         options.update(known_hosts=trusted, username=user)
         return _Settings(options, Advice(directory, options.host, options.port, user), any(trusted))
@@ -165,15 +178,3 @@ def _options(host: str, key: asyncssh.SSHKey, config: Path) -> asyncssh.SSHClien
         compression_algs=None,
         request_pty=False,
     )
-
-
-@lru_cache(maxsize=1)
-def _parse(known_hosts: bytes) -> asyncssh.SSHKnownHosts:
-    parsed = asyncssh.SSHKnownHosts()
-    # Entries are ASCII. Dropping all else also reads a UTF-16 file to which `ssh-keyscan >>` has
-    # appended, and comments in any encoding.
-    for line in known_hosts.replace(b"\0", b"").decode("ascii", errors="ignore").splitlines():
-        # As in OpenSSH, one bad line does not lock the zone out of all its hosts.
-        with suppress(ValueError):
-            parsed.load(line)
-    return parsed

@@ -1,0 +1,29 @@
+"""Spreads work that would otherwise begin all at once."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+
+BURST = 4
+"""Callers that pass at once after a quiet time, or after the event loop was late."""
+
+
+class Pace:
+    """Lets one caller pass every ``seconds``, in order of arrival.
+
+    Unlike a pool of slots, it cannot be blocked by work that hangs. A queue also advances by at
+    most one caller in each iteration of the event loop, so a busy server takes on less.
+    """
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
+        self._last = -math.inf
+        self._turn = asyncio.Lock()
+
+    async def wait(self) -> None:
+        async with self._turn:
+            now = asyncio.get_running_loop().time()
+            self._last = max(self._last, now - BURST * self._seconds) + self._seconds
+            if self._last > now + self._seconds / 2:
+                await asyncio.sleep(self._last - now)
