@@ -11,6 +11,7 @@ import json
 import os
 import sys
 import traceback
+from collections.abc import Callable
 from typing import Any
 
 from oned.agent import patience
@@ -18,6 +19,7 @@ from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
 from oned.agent.linux import Linux
 from oned.agent.protocol import Result, wire
+from oned.agent.system import System
 
 SILENCE_SECONDS = 60
 """A leader pings every few seconds. sshd alone may take hours to notice that it was cut off."""
@@ -30,7 +32,13 @@ class Server:
 
     _agent: Agent
 
-    def __init__(self, requests: asyncio.StreamReader, replies: asyncio.WriteTransport) -> None:
+    def __init__(
+        self,
+        requests: asyncio.StreamReader,
+        replies: asyncio.WriteTransport,
+        system: Callable[[], System] = Linux,
+    ) -> None:
+        self._system = system
         self._requests = requests
         self._replies = replies
         self._orders: dict[int, asyncio.Task[None]] = {}
@@ -97,11 +105,16 @@ class Server:
         if name == "ask":
             return await self._agent.ask(arguments["query"])
         if name == "reports":
+            sent = None
             async for report in self._agent.reports(**arguments):
-                self._send({"id": number, "report": report})
+                short = report.copy()
+                if report.get("inventory") == sent:
+                    short.pop("inventory", None)
+                sent = report.get("inventory")
+                self._send({"id": number, "report": short})
         assert name == "accept"
         patience.FACTORS.update(arguments.get("patience", {}))
-        self._agent = Agent(Linux(), arguments["token"])
+        self._agent = Agent(self._system(), arguments["token"])
         await self._agent.accept()
         return {"outcome": "done"}
 

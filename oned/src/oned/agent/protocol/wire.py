@@ -10,6 +10,8 @@ A request has an ``id``, the name of its ``call`` and that call's arguments. Eac
     cancel                                              none: ends call ``id``, unless it is a run
     ping                                                an empty reply
 
+A report leaves out the inventory, its largest part, if that is the same as in the one before it.
+
 Both ends are always of the same version, so unlike ``protocol`` this may change freely.
 """
 

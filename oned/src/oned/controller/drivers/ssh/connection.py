@@ -12,6 +12,7 @@ import asyncssh
 import msgspec
 
 from oned.agent.protocol import Order, Query, Report, Result, Token, wire
+from oned.agent.protocol.inventory import Inventory
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import NoAnswer, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import replies
@@ -20,6 +21,8 @@ from oned.controller.drivers.ssh.uploads import Uploads
 PING_SECONDS = 3.0
 UNANSWERED_MAX = 2
 """Count pings rather than seconds, so that a leader that was paused does not blame its hosts."""
+PING_TICK_SECONDS = 0.05
+"""The pings of all connections fall on multiples of this, so that they share their wake-ups."""
 UNSENT_BYTES_MAX = 2 * wire.REQUEST_BYTES_MAX
 _READ_BYTES_PER_SECOND = 2 * wire.REPLY_BYTES_MAX
 _READ_PAUSE_SECONDS = 0.001
@@ -39,6 +42,7 @@ class _Call:
 
     progress: Callable[[str], None] | None
     reply: wire.Reply | None = None
+    inventory: Inventory | None = None
     changed: asyncio.Event = field(default_factory=asyncio.Event)
 
 
@@ -153,23 +157,25 @@ class AgentConnection:
     async def _ping(self) -> None:
         """Ping the agent, not sshd, which also answers while the agent hangs."""
         most = round((UNANSWERED_MAX + 1) * self._timeouts.factor("ssh")) - 1
-        await asyncio.sleep(PING_SECONDS)
+        await _until_next_ping()
         while self._unanswered < most:
             self._unanswered += 1
             self._send(id=0, call="ping")
-            await asyncio.sleep(PING_SECONDS)
+            await _until_next_ping()
         self._lose("no answer")
 
     async def _read(self) -> None:
-        is_greeted = False
+        is_greeted, now, due = False, asyncio.get_running_loop().time, 0.0
         try:
             while line := await self._process.stdout.readline():
+                # Throttle, so that a host that floods its output cannot monopolise the event loop.
+                if (early := due - now()) > 0:
+                    await asyncio.sleep(early)
+                due = now() + _READ_PAUSE_SECONDS + len(line) / _READ_BYTES_PER_SECOND
                 if is_greeted:
                     self._receive(replies.parse(line))
                 else:
                     is_greeted = line.endswith(wire.GREETING)
-                # Throttle, so that a host that floods its output cannot monopolise the event loop.
-                await asyncio.sleep(_READ_PAUSE_SECONDS + len(line) / _READ_BYTES_PER_SECOND)
             await self._process.wait_closed()
             if (status := self._process.returncode) is not None:
                 text = self._lost(f"the agent ended with status {status} ({await self._stderr})")
@@ -186,6 +192,10 @@ class AgentConnection:
         if "fenced" in reply:
             self._fail(lambda: TokenRejected(f"{self._host}: {reply['fenced']}"))
         elif call := self._calls.get(reply.get("id", 0)):
+            if (report := reply.get("report")) and (
+                found := report.get("inventory", call.inventory)
+            ):
+                report["inventory"] = call.inventory = found
             if "progress" not in reply:
                 call.reply = reply
                 call.changed.set()
@@ -211,6 +221,10 @@ class AgentConnection:
         for call in self._calls.values():
             call.changed.set()
         self._process.channel.abort()
+
+
+async def _until_next_ping() -> None:
+    await asyncio.sleep(PING_SECONDS - asyncio.get_running_loop().time() % PING_TICK_SECONDS)
 
 
 async def last_line(output: asyncssh.SSHReader[bytes]) -> str:

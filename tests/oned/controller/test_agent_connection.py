@@ -1,0 +1,102 @@
+"""The leader's pings, its throttle on replies, and the stream of reports, on a simulated clock."""
+
+import asyncio
+from itertools import pairwise
+from types import SimpleNamespace
+
+import pytest
+
+from oned.agent.protocol import wire
+from oned.agent.serve import Server
+from oned.controller.drivers.dummy import INVENTORY
+from oned.controller.drivers.ssh import connection, replies
+from proof.sim.clock import Clock
+from proof.sim.cloud import system
+from proof.sim.cloud.hypervisor import Hypervisor
+from proof.sim.loop import Agenda, Loop
+
+
+@pytest.fixture
+def loop():
+    errors = []
+    made = Loop(agenda := Agenda(), Clock(), failed=errors.append)
+
+    def run(work, seconds):
+        task, end = made.create_task(work), agenda.now + seconds
+        while agenda.run_one(end):
+            assert not errors
+        return task.result()
+
+    yield SimpleNamespace(run=run, time=made.time)
+    made.bury()
+
+
+def connect(written):
+    """Return a connection, and the output of its agent, which says nothing by itself."""
+    process = SimpleNamespace(
+        stdin=SimpleNamespace(write=written),
+        stdout=asyncio.StreamReader(),
+        stderr=asyncio.StreamReader(),
+        channel=SimpleNamespace(get_write_buffer_size=lambda: 0, abort=lambda: written(None)),
+    )
+    process.stdout.feed_data(wire.GREETING)
+    return connection.AgentConnection("node", process, None), process.stdout
+
+
+def test_connections_share_the_times_of_their_pings_and_end_within_ten_seconds(loop):
+    pings, ends = [], []
+
+    async def connect_many():
+        for _ in range(100):
+            connect(lambda line: (pings if line else ends).append(round(loop.time(), 2)))
+            await asyncio.sleep(0.001)
+
+    loop.run(connect_many(), 10)
+    assert (len(pings), len(ends)) == (200, 100)
+    assert len(set(pings)) <= 8
+    assert min(ends) > 8.5
+
+
+def test_a_flood_of_replies_is_throttled_and_a_lone_one_is_not(loop, monkeypatch):
+    times, parse = [], replies.parse
+    monkeypatch.setattr(replies, "parse", lambda line: times.append(loop.time()) or parse(line))
+
+    async def flood():
+        _, output = connect(lambda _: None)
+        await asyncio.sleep(1)
+        output.feed_data(b'{"id":0}\n' * 100)
+        return loop.time()
+
+    assert loop.run(flood(), 2) == pytest.approx(times[0], abs=0.0005)
+    assert len(times) == 100
+    assert min(later - earlier for earlier, later in pairwise(times)) >= 0.001
+
+
+def test_an_inventory_is_sent_when_it_changes_and_survives_a_skipped_report(loop, monkeypatch):
+    lines, smaller = [], {**INVENTORY, "devices": []}
+
+    async def listen():
+        requests, host = asyncio.StreamReader(), Hypervisor("node", asyncio.get_running_loop())
+        leader, output = connect(lambda line: requests.feed_data(line or b""))
+        transport = SimpleNamespace(
+            write=lambda line: (
+                lines.append(line),
+                output.feed_data(line.removeprefix(wire.GREETING)),
+            ),
+            is_closing=lambda: False,
+            get_write_buffer_size=lambda: 0,
+            close=lambda: None,
+        )
+        server = Server(requests, transport, lambda: system.SimSystem(host))
+        serving = asyncio.create_task(server.serve())
+        await leader.accept({"history": "zone", "term": 1})
+        reports = leader.reports(hypervisor="kvm", datastores="/d", interval_seconds=10)
+        found = [await anext(reports), await anext(reports)]
+        monkeypatch.setattr(system, "INVENTORY", smaller)
+        await asyncio.sleep(24)
+        found.append(await anext(reports))
+        serving.cancel()
+        return [report["inventory"] for report in found]
+
+    assert loop.run(listen(), 37) == [INVENTORY, INVENTORY, smaller]
+    assert [b'"inventory"' in it for it in lines if b'"report"' in it] == [True, False, True, False]
