@@ -140,6 +140,7 @@ class _Leadership:
         for row in scheduling.waiting(self._database.reader):
             self._scheduler.follow(*row)
         self.host_fencer.is_loaded = True
+        self._tasks.start("firewalls", self._firewalls.load)
         self._tasks.start("new VMs", self._scheduler.place_new)
         self._tasks.start("scheduling windows", self._scheduler.close_windows)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)

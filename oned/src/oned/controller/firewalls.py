@@ -73,12 +73,19 @@ class Firewalls:
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
         self._changes, self._links, self._tasks = changes, links, tasks
-        self._hosts: dict[int, _Firewall] = {}
+        hosts = enforcement.hosts(changes.services.database.reader)
+        self._hosts = {host_id: _Firewall() for host_id in hosts}
+        self._unstarted = set(hosts)
         self._serials = count()
         self._next_slice = asyncio.Lock()
         self._compiled: WeakValueDictionary[Key, Group | Addresses] = WeakValueDictionary()
-        for host_id in enforcement.hosts(changes.services.database.reader):
-            self._outdate(host_id)
+
+    async def load(self) -> None:
+        """Start to reconcile the hosts, one at a time. Orders get their rules before that, too."""
+        for host_id in sorted(self._unstarted):
+            if host_id in self._unstarted:
+                self._start(host_id)
+                await pause()
 
     def follow(self, change: RowChange) -> None:
         """Handle a change to a row of ``TABLES``."""
@@ -102,10 +109,14 @@ class Firewalls:
                 firewall.sent_over = None
             await self._send(host_id, firewall, connection)
 
+    def _start(self, host_id: int) -> None:
+        self._unstarted.discard(host_id)
+        self._hosts.setdefault(host_id, _Firewall())
+        self._tasks.start(("firewall", host_id), partial(self._reconcile, host_id))
+
     def _outdate(self, host_id: int) -> None:
-        if host_id not in self._hosts:
-            self._hosts[host_id] = _Firewall()
-            self._tasks.start(("firewall", host_id), partial(self._reconcile, host_id))
+        if host_id not in self._hosts or host_id in self._unstarted:
+            self._start(host_id)
         self._hosts[host_id].is_outdated = True
         self._hosts[host_id].changed.set()
 
@@ -162,7 +173,7 @@ class Firewalls:
         if host is None or host.target is None:
             await self._confirm_groups(host_id, {})
             return False
-        async with self._links.to(host.target) as connection:
+        async with self._links.to(host.target, can_wait=True) as connection:
             wanted = await self._send(host_id, firewall, connection)
         ruleset, generations, unconfirmed = wanted
         if firewall.error and ruleset["ports"]:

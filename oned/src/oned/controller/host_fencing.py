@@ -64,6 +64,8 @@ class HostFencer:
         if host and host.state != OFFLINE and (target := host.target):
             self._members[oid] = _Member(host.cluster_id, target.driver)
             self._clusters[host.cluster_id].add(oid)
+            if former is None:
+                self._silence.untried.add(oid)
         else:
             self._silence.end(oid)
 
@@ -77,8 +79,9 @@ class HostFencer:
             self._check_now(oid)
 
     def note_answer(self, oid: int) -> None:
-        if oid in self._silence.since:
-            self._silence.end(oid)
+        was_silent = oid in self._silence.since
+        self._silence.end(oid)
+        if was_silent:
             self._check_now(oid)
 
     def note_silence(self, oid: int, *, is_confirmed: bool) -> None:

@@ -16,9 +16,10 @@ from oned.controller.drivers.interface import (
     NoAnswer,
     Unreachable,
 )
+from oned.controller.pace import Pace
 from oned.controller.slots import Slots
 from oned.controller.tasks import Tasks
-from oned.model.tables.orders import Target
+from oned.model.tables.orders import DUMMY, Target
 
 RECONNECT_SECONDS = (0.1, 5.0)
 """First and longest pause after a connection has failed."""
@@ -26,6 +27,12 @@ RECONNECT_SECONDS = (0.1, 5.0)
 REFUSED_SECONDS = 11.0
 """The pause after a refused login. OpenSSH's PerSourcePenalties add 5 seconds for each, and one
 machine may be known by two names: as a host and in a BRIDGE_LIST."""
+
+BACKGROUND_SECONDS = 0.018
+"""Between a new leader's first logins to hosts for which nothing waits. A login and the first
+report cost about half of this, so that clients keep the rest."""
+DUMMY_SECONDS = 0.003
+"""The same for dummy hosts, which need no login, but would all report in the same instant."""
 
 ASK_AGAIN_SECONDS = 2.0
 
@@ -47,6 +54,7 @@ class _Link:
     connection: Connection | None = None
     error: str = "leadership was lost"
     users: int = 0
+    is_queued: bool = False
     tried: asyncio.Event = field(default_factory=asyncio.Event)
 
     def close(self) -> None:
@@ -65,12 +73,19 @@ class Links:
         self._links: dict[Target, _Link] = {}
         self._pauses: dict[Target, float] = {}
         self._failures: dict[Target, type[Unreachable]] = {}
+        self._attempted: set[Target] = set()
+        self._queues = {
+            name: Pace(DUMMY_SECONDS if name == DUMMY else BACKGROUND_SECONDS) for name in drivers
+        }
         self._queries = Slots(per_user=QUERIES_PER_USER)
         self.is_closed = False
 
     @asynccontextmanager
-    async def to(self, target: Target) -> AsyncIterator[Connection]:
+    async def to(self, target: Target, *, can_wait: bool = False) -> AsyncIterator[Connection]:
         """Yield the connection to a host. ``Unreachable`` or a timeout in the block drops it.
+
+        With ``can_wait``, the term's first login to the host queues behind those to other hosts,
+        until another caller needs it. Later logins never queue: that could get a host fenced.
 
         Raises:
             Unreachable: callers may retry immediately, because the backoff is applied here.
@@ -78,7 +93,10 @@ class Links:
         link = self._links.get(target)
         if link is None:
             link = self._links[target] = _Link()
-            self._tasks.start(("connection", target), partial(self._keep, target, link))
+            self._open(target, link, is_queued=can_wait and target not in self._attempted)
+            self._attempted.add(target)
+        elif link.is_queued and not can_wait:
+            self._open(target, link, is_queued=False)
         link.users += 1
         try:
             await link.tried.wait()
@@ -140,8 +158,15 @@ class Links:
         for target, link in list(self._links.items()):
             self._drop(target, link)
 
+    def _open(self, target: Target, link: _Link, *, is_queued: bool) -> None:
+        link.is_queued = is_queued
+        self._tasks.start(("connection", target), partial(self._keep, target, link))
+
     async def _keep(self, target: Target, link: _Link) -> None:
         """Connect, and close the connection when it is idle."""
+        if link.is_queued:
+            await self._queues[target.driver].wait()
+            link.is_queued = False
         first, longest = RECONNECT_SECONDS
         pause = self._pauses.get(target, 0.0)
         self._pauses[target] = min(max(2 * pause, first), longest)

@@ -66,6 +66,8 @@ class Monitor:
         self._settling: set[int] = set()
         """VMs whose last order may be newer than their host's report."""
         self._refreshing: dict[int, asyncio.Event] = {}
+        self._losing = asyncio.Lock()
+        """Held to mark the VMs of a lost host, so that many lost hosts do not delay the others."""
 
     def follow_host(self, oid: int, host: Host | None) -> None:
         """Handle a changed or deleted host. A host in INIT is asked for a report immediately."""
@@ -147,26 +149,30 @@ class Monitor:
     async def _listen(self, host: Host, target: Target) -> None:
         interval, timeouts = self._config.monitoring_interval_host_seconds, self._config.timeouts
         late = LATE_SECONDS * max(timeouts.factor(it) for it in ("ssh", "libvirt", "mount"))
-        async with self._links.to(target) as connection:
+        async with self._links.to(target, can_wait=True) as connection:
             self._host_fencer.note_answer(host.oid)
             stream = connection.reports(
                 hypervisor=host.vm_mad,
                 datastores=str(self._config.datastore_location),
                 interval_seconds=interval,
             )
+            stored = None
             while True:
                 async with asyncio.timeout(interval + late):
                     report = await anext(stream)
+                # Only reports change these rows, and their tables come with a zone level.
+                facts = self._changes.services.level, *map(report.get, ("inventory", "addresses"))
+                is_new, stored = facts != stored, facts
                 self._tasks.cancel(("lost", host.oid))
                 await self._notice_reboot(host.oid, report)
                 self._reports[host.oid] = self._changes.services.now(), report
                 self._samples.publish(self._changes.read(sampling.take, host.oid, report))
-                if found := report.get("inventory"):
+                if is_new and (found := report.get("inventory")):
                     await self._changes.decide(inventory.record, host.oid, found)
                 await self._zombies.follow(host.oid, target, report)
                 await self._changes.decide(reports.record, host.oid, report)
                 self._end_refresh(host.oid)
-                if addresses := report.get("addresses"):
+                if is_new and (addresses := report.get("addresses")):
                     await self._changes.decide(records.record_addresses, host.oid, addresses)
                 await self._compare(host.oid, 0)
 
@@ -186,8 +192,9 @@ class Monitor:
         await asyncio.sleep(after_seconds)
         await self._changes.decide(reports.record_error, oid, reason)
         self._end_refresh(oid)
-        for vm_id in self._changes.read(monitoring.suspects, oid, None):
-            await self._changes.decide(monitoring.compare, vm_id, oid, None)
+        async with self._losing:
+            for vm_id in self._changes.read(monitoring.suspects, oid, None):
+                await self._changes.decide(monitoring.compare, vm_id, oid, None)
 
     async def _compare(self, oid: int, after_seconds: float) -> None:
         await asyncio.sleep(after_seconds)

@@ -17,27 +17,39 @@ class Silence:
     Attributes:
         since: the monotonic time at which each lost its connection.
         confirmed: those that have also failed to accept a new one.
+        untried: those from which this leader has had neither an answer nor a failure yet.
     """
 
     def __init__(self, delay_seconds: float) -> None:
         self.since: dict[int, float] = {}
         self.confirmed: set[int] = set()
+        self.untried: set[int] = set()
+        self._undecided: set[int] = set()
         self._delay_seconds = delay_seconds
         self._suspended_until: dict[int, float] = {}
 
     def note(self, oid: int, now: float, *, is_confirmed: bool) -> None:
         self.since.setdefault(oid, now)
+        self.untried.discard(oid)
         if is_confirmed:
             self.confirmed.add(oid)
 
     def end(self, oid: int) -> None:
         self.since.pop(oid, None)
         self.confirmed.discard(oid)
+        self.untried.discard(oid)
 
     def review(self, cluster: int, members: Collection[int], now: float) -> None:
-        """Suspend fencing if at least two, and most, of these hosts fell silent together."""
+        """Suspend fencing if at least two, and most, of these hosts fell silent together.
+
+        Fencing also waits while the untried hosts could make up that majority.
+        """
         times = sorted(self.since[oid] for oid in members if oid in self.since)
         needed = max(2, len(members) // 2 + 1)
+        if len(times) < needed <= len(times) + len(self.untried.intersection(members)):
+            self._undecided.add(cluster)
+        else:
+            self._undecided.discard(cluster)
         spans = zip(times, times[needed - 1 :], strict=False)
         if any(last - first <= WINDOW_SECONDS for first, last in spans):
             self._suspended_until[cluster] = now + CALM_SECONDS
@@ -47,4 +59,4 @@ class Silence:
 
     def may_fence(self, oid: int, cluster: int, now: float) -> bool:
         is_overdue = oid in self.confirmed and now >= self.since[oid] + self._delay_seconds
-        return is_overdue and not self.is_suspended(cluster, now)
+        return is_overdue and cluster not in self._undecided and not self.is_suspended(cluster, now)

@@ -1,0 +1,191 @@
+"""A new leader's loops with many hosts, on a simulated clock. Their decisions run on ``Known``."""
+
+import asyncio
+from contextlib import closing
+from itertools import pairwise
+from types import SimpleNamespace
+
+import pytest
+
+from oned.controller import host_fencing, links, monitor, pace
+from oned.controller.drivers import dummy
+from oned.controller.drivers.interface import Silent
+from oned.controller.firewalls import Firewalls
+from oned.controller.tasks import Tasks
+from oned.model.tables.orders import DUMMY, SSH, Target
+from oned.resources.hosts import inventory
+from oned.resources.hosts.model import Host
+from oned.resources.reactions.fencing import phases
+from oned.resources.secgroups import enforcement
+from oned.resources.vms.guest import monitoring
+from oned.resources.vms.scheduler.offers import Offers
+from proof.sim.clock import Clock
+from proof.sim.loop import Agenda, Loop
+from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
+
+HOSTS = 40
+COMMIT_SECONDS = 0.002
+
+
+class Leader:
+    """It is also its own ``Changes`` and driver. The names of hosts are ``node`` and their ID."""
+
+    def __init__(self, known):
+        self.known, self.agenda, self.errors = known, Agenda(), []
+        self.loop = Loop(self.agenda, Clock(), failed=self.errors.append)
+        self.services = SimpleNamespace(
+            config=known.config,
+            observed=known.observed,
+            database=SimpleNamespace(reader=known),
+            sources=SimpleNamespace(now=self.loop.time),
+            now=lambda: known.now,
+            zone_disabled=False,
+            level=4,
+        )
+        self.logins, self.decisions, self.down = [], [], set()
+        self.tasks = Tasks(lambda: 0)
+        self.links = links.Links({SSH: self, DUMMY: self}, {"history": "h", "term": 1}, self.tasks)
+
+    async def connect(self, host, _token):
+        self.logins.append((oid := int(host.removeprefix("node")), self.agenda.now))
+        if oid in self.down:
+            raise Silent("no route")
+        return dummy.DummyConnection(host)
+
+    def read(self, look, *arguments):
+        return look(new_call(self.known, ONEADMIN), *arguments)
+
+    async def decide(self, decision, *arguments):
+        self.decisions.append((decision, arguments, self.agenda.now))
+        self.known.decide(decision, *arguments)
+        await asyncio.sleep(COMMIT_SECONDS)
+
+    def add_hosts(self, driver="kvm"):
+        for oid in range(HOSTS):
+            self.known(ONEADMIN, "one.host.allocate", f"node{oid}", driver, driver, -1)
+
+    def monitor(self):
+        fencer = host_fencing.HostFencer(self, Offers(), self.tasks)
+        watcher = monitor.Monitor(self, self.links, self.tasks, fencer)
+        for oid in range(HOSTS):
+            for each in (watcher, fencer):
+                self.loop.call_soon(each.follow_host, oid, Host.load(self.known, oid))
+        fencer.is_loaded = True
+
+    def use(self, oid):
+        async def connect():
+            async with self.links.to(target(oid)):
+                pass
+
+        self.loop.create_task(connect())
+
+    def wait(self, seconds):
+        end = self.agenda.now + seconds
+        self.loop.call_later(seconds, lambda: None)
+        while self.agenda.run_one(end):
+            assert not self.errors
+
+
+def target(oid):
+    return Target(SSH, f"node{oid}")
+
+
+@pytest.fixture
+def leader():
+    with closing(Known()) as known:
+        yield (made := Leader(known))
+        made.loop.bury()
+
+
+@pytest.mark.parametrize(
+    ("driver", "seconds"), [("kvm", links.BACKGROUND_SECONDS), ("dummy", links.DUMMY_SECONDS)]
+)
+def test_logins_for_monitoring_are_spread_evenly(leader, driver, seconds):
+    leader.add_hosts(driver)
+    leader.monitor()
+    leader.wait(5)
+    hosts, times = zip(*leader.logins, strict=True)
+    gaps = [later - earlier for earlier, later in pairwise(times)]
+    expected = [0] * (pace.BURST - 1) + [seconds] * (HOSTS - pace.BURST)
+    assert hosts == tuple(range(HOSTS))
+    assert gaps == pytest.approx(expected, abs=0.001)
+
+
+def test_an_inventory_is_compared_again_only_if_it_or_the_level_has_changed(leader, monkeypatch):
+    def compared_within(seconds):
+        leader.decisions.clear()
+        leader.wait(seconds)
+        return sum(it is inventory.record for it, _, _ in leader.decisions)
+
+    leader.add_hosts()
+    leader.monitor()
+    assert [compared_within(15), compared_within(30)] == [HOSTS, 0]
+    leader.services.level += 1
+    assert compared_within(30) == HOSTS
+    monkeypatch.setattr(dummy, "INVENTORY", {**dummy.INVENTORY, "devices": []})
+    assert compared_within(30) == HOSTS
+
+
+def test_a_host_that_is_needed_leaves_the_queue_and_gets_one_login(leader):
+    leader.add_hosts()
+    leader.monitor()
+    leader.wait(0.1)
+    leader.use(HOSTS - 1)
+    leader.use(HOSTS - 1)
+    leader.wait(0.001)
+    assert leader.logins[-1][0] == HOSTS - 1
+    leader.wait(5)
+    assert sorted(oid for oid, _ in leader.logins) == list(range(HOSTS))
+    assert leader.known.observed.hosts.keys() == set(range(HOSTS))
+
+
+def test_a_second_attempt_does_not_queue(leader):
+    leader.add_hosts()
+    leader.down = {0}
+    leader.monitor()
+    leader.wait(links.RECONNECT_SECONDS[0] + 0.01)
+    assert [oid for oid, _ in leader.logins].count(0) == 2
+    assert len(leader.logins) < HOSTS / 2
+
+
+@pytest.mark.parametrize(("down", "is_fenced"), [(range(HOSTS * 3 // 4), False), ([0], True)])
+def test_hosts_in_the_queue_may_be_part_of_an_outage(leader, monkeypatch, down, is_fenced):
+    """The queue outlasts HA_FENCE_DELAY here, as it does with a thousand hosts."""
+    monkeypatch.setitem(leader.links._queues, SSH, pace.Pace(0.5))
+    leader.add_hosts()
+    leader.down = set(down)
+    leader.monitor()
+    leader.wait(HOSTS * 0.5)
+    assert any(it is phases.advance for it, _, _ in leader.decisions) == is_fenced
+
+
+def test_the_vms_of_lost_hosts_are_marked_one_at_a_time(leader, monkeypatch):
+    monkeypatch.setattr(monitoring, "suspects", lambda _call, _oid, _report: [0, 1])
+    monkeypatch.setattr(monitoring, "compare", lambda *_: None)
+    monkeypatch.setitem(leader.links._queues, SSH, pace.Pace(0))
+    leader.add_hosts()
+    leader.down = set(range(HOSTS))
+    leader.monitor()
+    leader.wait(0.5)
+    marks = [(at, host) for it, (*_, host, _), at in leader.decisions if it is monitoring.compare]
+    assert {host for _, host in marks} == leader.down
+    assert min(later[0] - earlier[0] for earlier, later in pairwise(marks)) > COMMIT_SECONDS / 2
+
+
+def test_an_order_gets_its_rules_first_while_other_rule_sets_queue(leader, monkeypatch):
+    monkeypatch.setattr(enforcement, "hosts", lambda _reader: list(range(HOSTS)))
+    leader.add_hosts()
+    firewalls, asked = Firewalls(leader, leader.links, leader.tasks), []
+
+    async def ask(query):
+        asked.append(query["query"])
+        return {"outcome": "done"}
+
+    leader.loop.create_task(firewalls.precede_order(7, SimpleNamespace(ask=ask), again=False))
+    leader.wait(1)
+    assert (asked, leader.logins) == (["enforce"], [])
+    leader.loop.create_task(firewalls.load())
+    leader.wait(0.01)
+    assert len(leader.logins) == pace.BURST
+    leader.wait(5)
+    assert len(leader.logins) == HOSTS
