@@ -85,6 +85,7 @@ bench.throughput = $(RUN) benchmarks
 bench.compare    = $(RUN) benchmarks.compare $(or $(AGAINST),HEAD)
 bench.stability  = $(RUN) benchmarks.stability
 bench.scale      = $(RUN) benchmarks.large_zone
+bench.fleet      = $(RUN) benchmarks.fleet
 bench.cloud      = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.cloud
 bench.migration  = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.migration
 bench.firewall   = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.firewall
@@ -92,7 +93,7 @@ bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.imp
 bench.federation = $(RUN) benchmarks.federation
 bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), compare, stability, scale, cloud, migration, firewall, import, federation, console or operator
+bench: deps ## measure WHAT=throughput (default), compare, stability, scale, fleet, cloud, migration, firewall, import, federation, console or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)
