@@ -46,7 +46,7 @@ def table(figures: Figures) -> Table:
     compare("`onedb fsck`, MB", *both("fsck", "own memory"))
     compare("failover, s", *both("failover", "seconds"))
     empty, full = (figures[f"{stage} failover"]["seconds"] for stage in (EMPTY, FULL))
-    compare("failover beside an empty zone's, s", empty, full, "≤", 1.5)
+    compare("failover, s; on the left without VMs or hosts", empty, full, "≤", 1.5)
     steps = [values for name, values in figures.items() if name != "size"]
     memory, elections = max(it["memory"] for it in steps), sum(it["elections"] for it in steps)
     found.add(

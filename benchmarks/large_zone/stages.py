@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -35,6 +36,7 @@ Figures = dict[str, Values]
 """The figures of each finished step, by its name."""
 
 _HOLD = 2
+_ROUNDS = 30
 _CATCH_UP_SECONDS = 900
 _ONEDB = Path(sys.executable).with_name("onedb")
 
@@ -109,7 +111,7 @@ def _steps(size: Size) -> Iterator[tuple[str, Callable[[_Zone], Values]]]:
             yield f"create {fifth}", partial(_create, vms=vms)
             yield f"start {fifth}", partial(_start, vms=vms)
             yield f"{stage} rest", partial(_rest, seconds=size.rest_seconds)
-            yield f"{stage} reads", partial(_read, vms=vms, page=min(PAGE, size.vms // FIFTHS))
+            yield f"{stage} reads", partial(_read, vms=vms, size=size)
             yield f"{stage} backup", _back_up
             yield f"{stage} fsck", _check
             yield f"{stage} catch-up", _catch_up
@@ -158,12 +160,21 @@ def _rest(zone: _Zone, seconds: float) -> Values:
     return {"cpu": _cpu_percent(zone, seconds)}
 
 
-def _read(zone: _Zone, vms: int, page: int) -> Values:
-    leader = Leader(zone)
+def _read(zone: _Zone, vms: int, size: Size) -> Values:
+    """Pages are read throughout a monitoring interval, because the leader's load varies in it."""
+    leader, length = Leader(zone), min(PAGE, size.vms // FIFTHS)
+    pages = {
+        "range": (vms - length, vms - 1),
+        "first page": (0, -length),
+        "last page": (vms - length, -length),
+    }
+    times = defaultdict[str, list[float]](list)
+    for _ in range(_ROUNDS):
+        for name, bounds in pages.items():
+            times[name].append(leader.milliseconds(3, "vmpool.info", -2, *bounds, -1))
+        time.sleep(size.rest_seconds / _ROUNDS * 0.75)  # The reads take the rest.
     return {
-        "range": leader.milliseconds(51, "vmpool.info", -2, vms - page, vms - 1, -1),
-        "first page": leader.milliseconds(51, "vmpool.info", -2, 0, -page, -1),
-        "last page": leader.milliseconds(51, "vmpool.info", -2, vms - page, -page, -1),
+        **{name: median(each) for name, each in times.items()},
         "list": leader.milliseconds(3, "vmpool.info", -2, -1, -1, -1),
         "vm": leader.milliseconds(500, "vm.info", 0),
         "hosts": leader.milliseconds(11, "hostpool.info"),
