@@ -25,7 +25,6 @@ PREPARATIONS = {
     "host lab": "-m lab.hostlab prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
     "full hosts": "-m lab.hostlab prepare-full",
-    "NFS server": "-m lab.hostlab prepare-nfs",
     "Ceph": "-m lab.hostlab prepare-ceph",
     "NFS": "-m lab.hostlab prepare-nfs",
     "Open vSwitch": "-m lab.hostlab prepare-ovs",
@@ -86,6 +85,12 @@ def _files(directory: str, names: str) -> tuple[str, ...]:
 def _on_kind(name: str, tests: tuple[str, ...], *needs: str) -> Part:
     # On two cores, a second worker makes tests miss deadlines of a few seconds.
     return Part(name, tests, needs=("network tools", "cluster images", *needs), workers_per_cpu=0)
+
+
+def _on_full_hosts(name: str, tests: tuple[str, ...], *needs: str) -> Part:
+    # Two emulated hosts take most of two cores.
+    needs = ("network tools", "host lab", "full hosts", *needs)
+    return Part(name, tests, needs=needs, workers_per_cpu=0)
 
 
 QUICK = (
@@ -246,12 +251,7 @@ SLOW = (
         needs=("host lab", "UEFI guest"),
         workers_per_cpu=1,
     ),
-    Part(
-        "apparmor",
-        ("tests/cloud/test_apparmor.py",),
-        needs=("network tools", "host lab", "full hosts"),
-        workers_per_cpu=0,
-    ),
+    _on_full_hosts("apparmor", ("tests/cloud/test_apparmor.py",)),
     Part(
         "vm-backups",
         (
@@ -271,54 +271,35 @@ SLOW = (
         needs=("host lab", "Ceph"),
         workers_per_cpu=1,
     ),
-    Part(
-        "nfs",
-        _files("tests/cloud", "nfs"),
-        needs=("network tools", "host lab", "full hosts", "NFS"),
-        workers_per_cpu=0,
+    _on_full_hosts("nfs", _files("tests/cloud", "nfs"), "NFS"),
+    _on_full_hosts(
+        "nfs-faults",
+        (
+            "tests/cloud/test_nfs.py::test_a_guest_of_opennebula",
+            "tests/cloud/test_nfs.py::test_a_hanging_server",
+            "tests/cloud/test_nfs.py::test_a_guest_restarts",
+        ),
+        "NFS",
     ),
-    Part(
-        "lvm-guests",
-        ("tests/cloud/test_lvm_guests.py",),
-        needs=("network tools", "host lab", "full hosts"),
-        workers_per_cpu=0,
+    _on_full_hosts("lvm-guests", ("tests/cloud/test_lvm_guests.py",)),
+    _on_full_hosts(
+        "lvm-faults",
+        (
+            "tests/cloud/test_lvm_guests.py::test_a_live_migration",
+            "tests/cloud/test_lvm_guests.py::test_guests_restart",
+        ),
     ),
-    Part(
-        "lvm-moving-in",
-        _files("tests/cloud", "lvm_lock lvm_moving_in"),
-        needs=("network tools", "host lab", "full hosts"),
-        workers_per_cpu=0,
-    ),
-    Part(
-        "lvm",
-        ("tests/cloud/test_storage_contract.py::*[real-lvm",),
-        needs=("network tools", "host lab", "full hosts"),
-        workers_per_cpu=0,
-    ),
-    Part(
-        "lvm-copies",
-        ("tests/cloud/test_storage_contract.py::*[real-fs_lvm",),
-        needs=("network tools", "host lab", "full hosts"),
-        workers_per_cpu=0,
-    ),
-    Part(
-        "lvm-volumes",
-        ("tests/cloud/test_lvm.py",),
-        needs=("network tools", "host lab", "full hosts"),
-        workers_per_cpu=0,
-    ),
+    _on_full_hosts("lvm-moving-in", _files("tests/cloud", "lvm_moving_in")),
+    _on_full_hosts("lvm", ("tests/cloud/test_storage_contract.py::*[real-lvm",)),
+    _on_full_hosts("lvm-copies", ("tests/cloud/test_storage_contract.py::*[real-fs_lvm",)),
+    _on_full_hosts("lvm-volumes", _files("tests/cloud", "lvm lvm_lock")),
     Part(
         "host-check",
         _files("tests/cloud", "host_check"),
         needs=("network tools", "host lab", "Open vSwitch"),
         workers_per_cpu=0,
     ),
-    Part(
-        "full-host-check",
-        _files("tests/cloud", "full_host_check"),
-        needs=("network tools", "host lab", "full hosts", "NFS server"),
-        workers_per_cpu=0,
-    ),
+    _on_full_hosts("full-host-check", _files("tests/cloud", "full_host_check"), "NFS"),
     Part(
         "moving-in",
         (
@@ -332,7 +313,7 @@ SLOW = (
     Part(
         "networks",
         (
-            *_files("tests/cloud", "firewall routers tenant_networks vlan_kernel"),
+            *_files("tests/cloud", "firewall routers tenant_networks"),
             "tests/cloud/test_network_contract.py::*[real-",
             "tests/cloud/test_packet_filter.py::*switch-",
             "tests/cloud/test_switch_filter.py",
@@ -340,12 +321,7 @@ SLOW = (
         needs=("host lab", "Open vSwitch", "Debian guest"),
         workers_per_cpu=1,
     ),
-    Part(
-        "full-networks",
-        ("tests/cloud/test_full_networks.py",),
-        needs=("network tools", "host lab", "full hosts"),
-        workers_per_cpu=0,
-    ),
+    _on_full_hosts("full-networks", ("tests/cloud/test_full_networks.py",)),
     Part(
         "marketplaces",
         ("tests/cloud/test_marketplaces.py",),
