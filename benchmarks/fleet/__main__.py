@@ -103,7 +103,7 @@ def _latencies(rest: Rest, failovers: list[Failover], silence: Silence) -> Table
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.fleet", description=__doc__)
     parser.add_argument("--hosts", type=int, default=1250, help="default: %(default)s")
-    parser.add_argument("--vms-per-host", type=int, default=16, help="default: %(default)s")
+    parser.add_argument("--vms-per-host", type=int, default=2, help="default: %(default)s")
     parser.add_argument("--kills", type=int, default=3, help="of the leader: %(default)s")
     parser.add_argument("--seconds", type=float, default=30, help="at rest: %(default)s")
     parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")

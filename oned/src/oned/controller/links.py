@@ -28,9 +28,9 @@ REFUSED_SECONDS = 11.0
 """The pause after a refused login. OpenSSH's PerSourcePenalties add 5 seconds for each, and one
 machine may be known by two names: as a host and in a BRIDGE_LIST."""
 
-BACKGROUND_SECONDS = 0.018
-"""Between a new leader's first logins to hosts for which nothing waits. A login and the first
-report cost about half of this, so that clients keep the rest."""
+BACKGROUND_SECONDS = 0.022
+"""Between a new leader's first logins to hosts for which nothing waits. It is as long as reaching
+1,250 hosts in 30 seconds allows, so that clients keep as much of the event loop as possible."""
 DUMMY_SECONDS = 0.003
 """The same for dummy hosts, which need no login, but would all report in the same instant."""
 

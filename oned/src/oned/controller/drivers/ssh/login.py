@@ -27,6 +27,8 @@ LOGIN_SECONDS = 9.0
 SPACING_SECONDS = 0.005
 """The time between the starts of two handshakes, which keeps the event loop responsive."""
 _RESOLVERS = 8
+_READERS = 4
+"""Threads that read the settings. On a busy server, one would mostly wait for the GIL."""
 _HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
 # Diffie-Hellman in large groups would block the event loop for longer than a heartbeat.
 # These are lists, because the library would expand wildcards three times for each login.
@@ -77,7 +79,7 @@ class Login:
     def __init__(self, directory: Path, seconds: float = LOGIN_SECONDS) -> None:
         self._directory, self._seconds = directory, seconds
         self._pace = Pace(SPACING_SECONDS)
-        self._reader = ThreadPoolExecutor(1, "ssh-settings")
+        self._reader = ThreadPoolExecutor(_READERS, "ssh-settings")
         self._known_hosts = KnownHosts(b"")
         self._dialer = _Dialer(seconds)
 
@@ -134,9 +136,9 @@ class Login:
         except (OSError, ValueError) as error:
             raise Unreachable(f"Cannot use the SSH settings in {directory}: {error}") from None
         port = None if options.port == DEFAULT_PORT else options.port
-        if known_hosts != self._known_hosts.content:
-            self._known_hosts = KnownHosts(known_hosts)
-        trusted = self._known_hosts.match(options.host_key_alias or options.host, port)
+        if known_hosts != (index := self._known_hosts).content:
+            index = self._known_hosts = KnownHosts(known_hosts)
+        trusted = index.match(options.host_key_alias or options.host, port)
         user = str(options.config.get("User", DEFAULT_USER))
         options.update(known_hosts=trusted, username=user)
         return _Settings(options, Advice(directory, options.host, options.port, user), any(trusted))
