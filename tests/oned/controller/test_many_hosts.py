@@ -139,6 +139,17 @@ def test_a_host_that_is_needed_leaves_the_queue_and_gets_one_login(leader):
     assert leader.known.observed.hosts.keys() == set(range(HOSTS))
 
 
+def test_the_queue_waits_for_as_many_turns_as_urgent_logins_have_taken(leader):
+    leader.add_hosts()
+    leader.monitor()
+    for oid in range(HOSTS // 2, HOSTS):
+        leader.use(oid)
+    leader.wait((HOSTS // 2 - pace.BURST) * links.BACKGROUND_SECONDS)
+    assert HOSTS // 2 <= len(leader.logins) <= HOSTS // 2 + pace.BURST + 1
+    leader.wait((HOSTS // 2 + 1) * links.BACKGROUND_SECONDS)
+    assert len(leader.logins) == HOSTS
+
+
 def test_a_second_attempt_does_not_queue(leader):
     leader.add_hosts()
     leader.down = {0}

@@ -92,11 +92,11 @@ class Links:
         """
         link = self._links.get(target)
         if link is None:
-            link = self._links[target] = _Link()
-            self._open(target, link, is_queued=can_wait and target not in self._attempted)
+            link = self._links[target] = _Link(is_queued=target not in self._attempted)
             self._attempted.add(target)
+            self._open(target, link, can_wait=can_wait)
         elif link.is_queued and not can_wait:
-            self._open(target, link, is_queued=False)
+            self._open(target, link, can_wait=False)
         link.users += 1
         try:
             await link.tried.wait()
@@ -158,8 +158,10 @@ class Links:
         for target, link in list(self._links.items()):
             self._drop(target, link)
 
-    def _open(self, target: Target, link: _Link, *, is_queued: bool) -> None:
-        link.is_queued = is_queued
+    def _open(self, target: Target, link: _Link, *, can_wait: bool) -> None:
+        if link.is_queued and not can_wait:
+            link.is_queued = False
+            self._queues[target.driver].take()  # or urgent logins would come on top of the rest
         self._tasks.start(("connection", target), partial(self._keep, target, link))
 
     async def _keep(self, target: Target, link: _Link) -> None:

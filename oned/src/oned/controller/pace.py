@@ -23,7 +23,11 @@ class Pace:
 
     async def wait(self) -> None:
         async with self._turn:
-            now = asyncio.get_running_loop().time()
-            self._last = max(self._last, now - BURST * self._seconds) + self._seconds
-            if self._last > now + self._seconds / 2:
-                await asyncio.sleep(self._last - now)
+            if (early := self.take()) > self._seconds / 2:
+                await asyncio.sleep(early)
+
+    def take(self) -> float:
+        """Use up the next turn, which delays the queue. Returns the seconds until it is due."""
+        now = asyncio.get_running_loop().time()
+        self._last = max(self._last, now - BURST * self._seconds) + self._seconds
+        return self._last - now
