@@ -259,7 +259,7 @@ class Controller:
             for name, driver in drivers.items()
         }
         self._execute = execute
-        self._tasks = Tasks(changes.services.sources.now)
+        self._tasks = Tasks(changes.services.sources.now, changes.services.turns)
         self._term: Term | None = None
         self._leadership: _Leadership | None = None
         self._are_drivers_ready = False

@@ -22,11 +22,12 @@ class Tasks:
     """Runs one task per key, and retries each until it returns or is cancelled.
 
     They take turns, since thousands may be ready at once and must not delay Raft's heartbeats. One
-    account keeps them in order of arrival, so the scheduler cannot outrun its own orders.
+    account keeps them in order of arrival, so the scheduler cannot outrun its own orders. Their
+    rounds are short while one of the ``clients`` is a modest user, whose write needs several.
     """
 
-    def __init__(self, now: Callable[[], float] = SYSTEM.now) -> None:
-        self._turns = Turns(now)
+    def __init__(self, now: Callable[[], float] = SYSTEM.now, clients: Turns | None = None) -> None:
+        self._turns = Turns(now, clients)
         self._current: dict[Hashable, asyncio.Task[None]] = {}
         self._unfinished: set[asyncio.Task[None]] = set()
 

@@ -120,19 +120,22 @@ class _Queue:
 
 
 class Turns:
-    """The scheduler of turns. One for each server.
+    """The scheduler of turns. A server has one for all its clients.
 
     Attributes:
         exclusive: held by the call whose exclusive work is running, or is about to be used.
+        favour_until: the time until which a modest user counts as active.
     """
 
-    def __init__(self, clock: Callable[[], float]) -> None:
+    def __init__(self, clock: Callable[[], float], clients: Turns | None = None) -> None:
+        """Background work names the turns of the ``clients``, whose modest users it must favour."""
+        self._clients = clients or self
         self.exclusive = asyncio.Lock()
         self._long_call_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._clock = clock
         self._accounts: dict[Hashable, Account] = {}
         self._modest, self._greedy = _Queue(), _Queue()
-        self._favour_until = self._rest_until = -math.inf
+        self.favour_until = self._rest_until = -math.inf
         self._rest: asyncio.TimerHandle | None = None
         self._last_account: Account | None = None
         self._shared_until = -math.inf
@@ -215,10 +218,10 @@ class Turns:
             self._last_account, self._shared_until = work.account, now + FAVOUR_SECONDS
         if not work.account.is_greedy(now):
             if work.is_authenticated:
-                self._favour_until = now + FAVOUR_SECONDS
+                self.favour_until = now + FAVOUR_SECONDS
         elif started < self._shared_until:
             rested = max(self._rest_until, started) + weight * seconds / GREEDY_SHARE
-            self._rest_until = min(rested, self._favour_until)
+            self._rest_until = min(rested, self.favour_until)
         self._spent += seconds
         self._end_round()
         return seconds
@@ -260,7 +263,7 @@ class Turns:
         if (rest := self._rest_until - now) > 0:
             self._rest = asyncio.get_running_loop().call_later(rest, self._end_rest)
             return
-        if now >= min(self._favour_until, self._shared_until):
+        if now >= min(self._clients.favour_until, self._shared_until):
             left += BATCH_SECONDS - ROUND_SECONDS
         self._greedy.wake(max(left, _SHORTEST))  # at least one: nobody starves
         self._end_round()
