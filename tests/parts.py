@@ -275,9 +275,9 @@ SLOW = (
     _on_full_hosts(
         "nfs-faults",
         (
-            "tests/cloud/test_nfs.py::test_a_guest_of_opennebula",
-            "tests/cloud/test_nfs.py::test_a_hanging_server",
-            "tests/cloud/test_nfs.py::test_a_guest_restarts",
+            "tests/cloud/test_nfs.py::test_a_guest_of_opennebula_is_adopted",
+            "tests/cloud/test_nfs.py::test_a_hanging_server_affects_only_its_datastores",
+            "tests/cloud/test_nfs.py::test_a_guest_restarts_when_its_fenced_host_has_lost_its_lease",
         ),
         "NFS",
     ),
@@ -285,8 +285,8 @@ SLOW = (
     _on_full_hosts(
         "lvm-faults",
         (
-            "tests/cloud/test_lvm_guests.py::test_a_live_migration",
-            "tests/cloud/test_lvm_guests.py::test_guests_restart",
+            "tests/cloud/test_lvm_guests.py::test_a_live_migration_outlasts_the_leader",
+            "tests/cloud/test_lvm_guests.py::test_guests_restart_when_their_host_is_fenced",
         ),
     ),
     _on_full_hosts("lvm-moving-in", _files("tests/cloud", "lvm_moving_in")),
