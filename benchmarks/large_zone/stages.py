@@ -91,7 +91,7 @@ def run(directory: Path, size: Size, *, again: bool = False) -> Figures:
             if name not in figures:
                 term, values = zone.term(), step(zone)
                 elections = zone.term() - term - values.get("kills", 0)
-                figures[name] = values | {"elections": elections, "memory": zone.peak_mb()}
+                figures[name] = {**values, "elections": elections, "memory": zone.peak_mb()}
                 say(f"{name}: {', '.join(f'{key} {it:.4g}' for key, it in figures[name].items())}")
                 (unfinished := path.with_suffix(".new")).write_text(json.dumps(figures, indent=1))
                 unfinished.replace(path)
