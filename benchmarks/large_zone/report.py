@@ -43,7 +43,6 @@ def table(figures: Figures) -> Table:
     compare("a new server catches up, s", *both("catch-up", "seconds"), "≤", 6)
     compare("`onedb backup`, s", *both("backup", "seconds"), "≤", 6)
     compare("`onedb fsck`, s", *both("fsck", "seconds"), "≤", 6)
-    compare("`onedb fsck`, MB", *both("fsck", "own memory"))
     compare("failover, s", *both("failover", "seconds"))
     empty, full = (figures[f"{stage} failover"]["seconds"] for stage in (EMPTY, FULL))
     compare("failover, s; on the left without VMs or hosts", empty, full, "≤", 1.5)

@@ -195,11 +195,9 @@ def _check(zone: _Zone) -> Values:
 def _onedb(zone: _Zone, *words: str) -> Values:
     environment = os.environ | {"ONE_AUTH": str(zone.directory / "one_auth")}
     started = time.monotonic()
-    with subprocess.Popen([_ONEDB, *words], env=environment, stdout=sys.__stderr__) as process:
-        _, status, usage = os.wait4(process.pid, 0)
-    if status:
+    if subprocess.call([_ONEDB, *words], env=environment, stdout=sys.__stderr__):
         raise BenchmarkError(f"onedb {' '.join(words)} has failed")
-    return {"seconds": time.monotonic() - started, "own memory": usage.ru_maxrss * 1024 / 1e6}
+    return {"seconds": time.monotonic() - started}
 
 
 def _catch_up(zone: _Zone) -> Values:

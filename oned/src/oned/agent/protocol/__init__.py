@@ -303,10 +303,14 @@ class Create(TypedDict):
     disk: Disk
 
 
-class Remove(TypedDict):
+class _RemoveOptions(TypedDict, total=False):
+    original: Location
+
+
+class Remove(_RemoveOptions):
     """Delete an image, and what an unfinished copy left of it; done when it is missing.
 
-    With the key ``original``, that copy may have left the image at this location active.
+    That copy may have left its ``original`` active.
     """
 
     action: Literal["remove"]

@@ -108,11 +108,11 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
             target = datastores.required_target(call, call.load(Datastore, found.datastore_id))
         image = draft.edit(Image, oid)
         image.state = State.DELETE
-        work: Work = Remove(action="remove", path=image.source)
+        work = Remove(action="remove", path=image.source)
         if image.cloning_id != NO_OID:
             original = call.view(Image, image.cloning_id)
             if original.backend.is_active_on_one_host:
-                work = {**work, "original": location(call, original)}
+                work["original"] = location(call, original)
         order(draft, image, target, work, _FORCED if force else "", staged=uploads.staged(copying))
 
 
