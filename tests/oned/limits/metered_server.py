@@ -14,10 +14,9 @@ import threading
 import time
 from pathlib import Path
 
-import uvloop
-
 import oned
 from oned.__main__ import main
+from oned.net import event_loop
 from oned.storage.reading import Reading
 
 MILLISECOND = 5000
@@ -91,7 +90,7 @@ def _timed_turn(handle, original=asyncio.Handle._run):
 
 
 if __name__ == "__main__":
-    uvloop.run = asyncio.run  # whose turns can be wrapped
+    event_loop.run = asyncio.run  # whose turns can be wrapped
     if os.environ.get("METER") == "cpu":
         asyncio.Handle._run = _timed_turn
     else:

@@ -9,7 +9,6 @@ import os
 import signal
 
 import structlog
-import uvloop
 
 from oned import private
 from oned.config import Config, Environment
@@ -19,7 +18,7 @@ from oned.errors import (
 )
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.leader_hooks.floating import FloatingAddresses
-from oned.net import pki
+from oned.net import event_loop, pki
 from oned.net.listener import raise_descriptor_limit
 from oned.node import Metrics, Node
 from oned.server import assembly, database, identity, stopping, stored_settings
@@ -55,7 +54,7 @@ def run(config: Config, environment: Environment) -> int:
     private.mend(environment.var)
     raise_descriptor_limit()
     try:
-        return uvloop.run(_serve(config, environment))
+        return event_loop.run(_serve(config, environment))
     except OnedError as error:
         if config.log.system != "std":  # with "std", the caller prints it
             _log.error("this server does not start", error=str(error))
