@@ -1,5 +1,5 @@
 """From the leader's death to the first acknowledged write through the floating address, as a client
-outside of the cluster sees it. `make failover` repeats it 20 times.
+outside of the cluster sees it. `make failover` repeats it 20 times for each traffic policy.
 """
 
 from __future__ import annotations
@@ -33,11 +33,22 @@ def kill_and_measure(
     return seconds
 
 
+@pytest.fixture(params=["Local", "Cluster"])
+def routed_zone(floating_zone: onezones.Zone, request: pytest.FixtureRequest):
+    """The floating zone with each traffic policy. Other tests get it back with the default."""
+    kube.step(f"externalTrafficPolicy: {request.param}")
+    floating_zone.patch(endpoint={"externalTrafficPolicy": request.param})
+    floating_zone.wait_until_ready(3)
+    yield floating_zone
+    floating_zone.patch(endpoint={"externalTrafficPolicy": None})
+    floating_zone.wait_until_ready(3)
+
+
 def test_from_kill_to_first_write(
-    floating_zone: onezones.Zone, request: pytest.FixtureRequest
+    routed_zone: onezones.Zone, request: pytest.FixtureRequest
 ) -> None:
     """Half of the failovers take no more than three seconds."""
-    zone = floating_zone
+    zone = routed_zone
     with (
         RouteWatch(zone) as watch,
         floating.Neighbour(floating.address(zone)) as heard,
