@@ -16,7 +16,7 @@ from oned.controller.tasks import Tasks
 from oned.model import activation
 from oned.model.calls.slices import Paced
 from oned.model.tables.row_changes import RowChange
-from oned.resources.hosts.model import Host
+from oned.resources.hosts import outlines
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Addresses, Compiler, Group, Key
@@ -169,7 +169,7 @@ class Firewalls:
     async def _round(self, host_id: int, firewall: _Firewall) -> bool:
         """Send the rule set, and record the answer. Return whether the host has filtered NICs."""
         decide = self._changes.decide
-        host = self._changes.read(lambda call: Host.load(call.reader, host_id))
+        host = self._changes.read(lambda call: outlines.load(call.reader, host_id))
         if host is None or host.target is None:
             await self._confirm_groups(host_id, {})
             return False

@@ -31,8 +31,9 @@ from oned.telemetry.admin import AdminServer
 
 EXIT_FAILED = 1
 
-GC_THRESHOLDS = (10_000, 20, 50)
-"""Higher than Python's defaults: a call creates hundreds of objects, but hardly any cycles."""
+GC_THRESHOLDS = (10_000, 5, 200)
+"""Higher than Python's defaults: a call creates hundreds of objects, but hardly any cycles. The
+middle one bounds the pauses of a new leader, whose connections to hosts are all young."""
 
 WARNINGS_SHOWN = 5
 """Limits the log noise: OpenNebula's default oned.conf has sixty settings without effect here."""

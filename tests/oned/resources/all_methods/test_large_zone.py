@@ -80,7 +80,7 @@ def parsed_hosts(monkeypatch):
 def test_the_host_for_a_datastore_is_found_without_parsing_all(zone, parsed_hosts):
     store = zone.shared_datastore()
     assert zone.decide(datastores.target, store).host == "dummy-storage"
-    assert len(parsed_hosts) == 1
+    assert not parsed_hosts
     changes = {500: {"cluster_id": 100}, 600: {"state": ERROR}, 700: {}, 800: {}}
     zone.write([zone.host(oid, vm_mad="kvm", **it).update() for oid, it in changes.items()])
     chosen = [zone.decide(datastores.target, store, turn).host for turn in range(3)]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
 
 from oned.model.calls.call import Call
@@ -11,10 +10,11 @@ from oned.model.tables import rows
 from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.datastores import measurements, repositories
 from oned.resources.datastores.model import Datastore
+from oned.resources.hosts import outlines
 from oned.resources.hosts.model import MONITORED, Host
 from oned.template import types
 
-_HOSTS = rows.loose(Host.KIND.table, "SELECT name, body FROM host_pool ORDER BY oid")
+_HOSTS = rows.loose(Host.KIND.table, "SELECT body FROM host_pool ORDER BY oid")
 _NAMED = rows.loose(Host.KIND.table, "SELECT body FROM host_pool WHERE name = ?")
 DUMMY_STORAGE = Target(DUMMY, "dummy-storage")
 
@@ -37,29 +37,17 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
         return None
     working: list[Target] = []
     drivers = set()
-    for name, host in _hosts(call):
+    for (body,) in call.reader.rows(*_HOSTS()):
+        host = outlines.parse(str(body))  # Thousands of whole bodies would hold up the event loop.
         if host.cluster_id in datastore.clusters:
             drivers.add(host.vm_mad)
             if host.state == MONITORED and host.vm_mad != DUMMY:
-                working.append(Target(SSH, name))
+                working.append(Target(SSH, host.name))
             if len(working) > turn:
                 break
     if working:
         return working[turn % len(working)]
     return DUMMY_STORAGE if datastore.is_system and drivers == {DUMMY} else None
-
-
-def _hosts(call: Call) -> Iterator[tuple[str, Host]]:
-    """Yield each host's name, and a host that has its state, drivers and cluster.
-
-    Parsing every one of thousands would hold up the event loop.
-    """
-    parsed: dict[str, Host] = {}
-    for name, body in call.reader.rows(*_HOSTS()):
-        shared = str(body).partition("<HOST_SHARE>")[0].partition("</NAME>")[2]
-        if shared not in parsed:
-            parsed[shared] = Host.parse(str(body))
-        yield str(name), parsed[shared]
 
 
 def _choose_bridge(call: Call, names: list[str], turn: int) -> str:

@@ -41,6 +41,12 @@ _NO_CAPACITY = dict.fromkeys((*_SHARE, *_DISK), 0) | {"VMS_THREAD": 1}
 _DRIVER = types.Choice(*DRIVERS)
 
 
+def target_of(name: str, vm_mad: str) -> Target | None:
+    """Return where a host's orders go; None if there is no driver for its VM_MAD."""
+    driver = DRIVERS.get(vm_mad)
+    return Target(driver, name) if driver else None
+
+
 def _write_share(share: dict[str, int]) -> str:
     numbers = "".join([f"<{name}>{share[name]}</{name}>" for name in _SHARE])
     disk = xml.record("DATASTORES", {name: share[name] for name in _DISK})
@@ -93,9 +99,7 @@ class Host(PoolObject):
 
     @property
     def target(self) -> Target | None:
-        """None if there is no driver for its VM_MAD."""
-        driver = DRIVERS.get(self.vm_mad)
-        return Target(driver, self.name) if driver else None
+        return target_of(self.name, self.vm_mad)
 
     @property
     def free(self) -> Capacity:

@@ -10,8 +10,7 @@ from oned.agent.protocol.usage import DomainUsage
 from oned.model.calls.call import Call
 from oned.model.samples import Sample, VmSample
 from oned.model.vm_states import ACTIVE
-from oned.resources.hosts import reports
-from oned.resources.hosts.model import Host
+from oned.resources.hosts import outlines, reports
 from oned.resources.vms.lifecycle.placements import Role
 
 DISKS_MAX = 64
@@ -28,13 +27,13 @@ WHERE oid IN (SELECT value FROM json_each(?)) AND state = ? AND coalesce(host_id
 
 def take(call: Call, host_id: int, report: Report) -> list[Sample]:
     """Return the samples of a host and of the VMs whose home it is. It reads no VM's body."""
-    if (usage := report.get("usage")) is None:
+    host = outlines.load(call.reader, host_id)
+    if host is None or (usage := report.get("usage")) is None:
         return []
-    host = call.load(Host, host_id)
     is_dummy = host.vm_mad == "dummy"
     clock_ms = call.now * 1000 if is_dummy else usage["clock_ms"]
     samples: list[Sample] = [reports.sample(host_id, call.now, report)]
-    wanted = Role.HOME.value, json.dumps(sorted(host.vms)), ACTIVE, host_id
+    wanted = Role.HOME.value, json.dumps(host.vms), ACTIVE, host_id
     for row in call.reader.rows(_GUESTS, wanted):
         oid, cpu, memory_kb = (int(each or 0) for each in row)
         last = call.reader.observed.samples.vms.get(oid)

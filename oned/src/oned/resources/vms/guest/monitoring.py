@@ -8,7 +8,7 @@ from oned.agent.protocol import Report
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.vm_states import State
-from oned.resources.hosts.model import Host
+from oned.resources.hosts import outlines
 from oned.resources.vms import lifecycle
 from oned.resources.vms.lifecycle import engine, store, work
 from oned.resources.vms.model import Vm
@@ -25,7 +25,8 @@ _STATES = (
 
 def suspects(call: Call, host_id: int, report: Report | None) -> list[int]:
     """The VMs to ``compare``. This reads no VM's body, since it runs for each report."""
-    vms = json.dumps(sorted(call.load(Host, host_id).vms))
+    host = outlines.load(call.reader, host_id)
+    vms = json.dumps(host.vms if host else [])
     return [
         int(oid or 0)
         for oid, *state in call.reader.rows(_STATES, (vms,))
