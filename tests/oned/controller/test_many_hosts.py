@@ -200,3 +200,32 @@ def test_an_order_gets_its_rules_first_while_other_rule_sets_queue(leader, monke
     assert len(leader.logins) == pace.BURST
     leader.wait(5)
     assert len(leader.logins) == HOSTS
+
+
+def test_an_order_does_not_wait_for_the_builds_of_other_hosts(leader, monkeypatch):
+    built, build = [], enforcement.build
+
+    def counted(call, host_id, compiler):
+        yield 0
+        built.append(host_id)
+        return (yield from build(call, host_id, compiler))
+
+    async def order_amid_the_builds():
+        while not built:
+            await asyncio.sleep(0)
+        async with leader.links.to(target(HOSTS - 1)) as connection:
+            await firewalls.precede_order(HOSTS - 1, connection, again=False)
+
+    monkeypatch.setattr(enforcement, "hosts", lambda _reader: list(range(HOSTS)))
+    monkeypatch.setattr(enforcement, "build", counted)
+    leader.add_hosts()
+    for oid in range(HOSTS):
+        leader.use(oid)
+    leader.wait(1)
+    firewalls = Firewalls(leader, leader.links, leader.tasks)
+    for oid in range(HOSTS):  # as after a change to a group that all hosts use
+        leader.loop.call_soon(firewalls._outdate, oid)
+    leader.loop.create_task(order_amid_the_builds())
+    leader.wait(1)
+    assert sorted(built) == list(range(HOSTS))
+    assert built.index(HOSTS - 1) < 5

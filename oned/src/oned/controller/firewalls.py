@@ -6,7 +6,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import chain, count
+from itertools import count
 from weakref import WeakValueDictionary
 
 from oned.agent.protocol.rulesets import Enforce
@@ -77,7 +77,7 @@ class Firewalls:
         self._hosts = {host_id: _Firewall() for host_id in hosts}
         self._unstarted = set(hosts)
         self._serials = count()
-        self._next_slice = asyncio.Lock()
+        self._next_build, self._next_slice = asyncio.Lock(), asyncio.Lock()
         self._compiled: WeakValueDictionary[Key, Group | Addresses] = WeakValueDictionary()
 
     async def load(self) -> None:
@@ -142,7 +142,7 @@ class Firewalls:
         call, former = self._changes.read(lambda it: it), firewall.compiler
         firewall.compiler = Compiler(call, self._compiled)
         paced = Paced(enforcement.build(call, host_id, firewall.compiler))
-        for _ in chain([None], paced):
+        for _ in paced:
             async with self._next_slice:  # one build per loop iteration, however many hosts wait
                 await pause()
         del former  # it kept its objects in the weak cache until now
@@ -174,6 +174,10 @@ class Firewalls:
             await self._confirm_groups(host_id, {})
             return False
         async with self._links.to(host.target, can_wait=True) as connection:
+            if firewall.is_outdated:
+                # Queue outside the host's lock, so that its orders do not wait for other hosts.
+                async with self._next_build:
+                    await pause()
             wanted = await self._send(host_id, firewall, connection)
         ruleset, generations, unconfirmed = wanted
         if firewall.error and ruleset["ports"]:
