@@ -17,7 +17,7 @@ class Plan:
         clients: numbers of concurrent writers, one row each.
         seconds: duration of one row's measurement.
         warm_up: seconds before that.
-        kills: leaders that are killed with SIGKILL, for oned and for each other system.
+        kills: leaders that are killed with SIGKILL, for oned on SQLite and for each other system.
         stops: leaders that are stopped with SIGTERM, likewise.
         lags: entries by which a follower is behind.
         state_bytes: size of the state in a snapshot.

@@ -119,7 +119,7 @@ def _one(system: System, measured: Measured, plan: Plan, only: set[str], directo
         measured.reads[system] = reads.run(system, plan)
     if "failover" in only and not system.writes(system.leader(), 1).grpc_path:
         say(f"{system.name}: failover")
-        peer = not isinstance(system, Oned)
+        peer = system.name != Oned.name
         measured.failover[system] = failover.run(
             system, kill=plan.kills[peer], stop=plan.stops[peer]
         )
