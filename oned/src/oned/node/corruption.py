@@ -39,6 +39,9 @@ SHARE = 0.02
 ANSWER_SECONDS = 2.0
 """How long the leader waits for digests, and a server for the index that it was asked for."""
 
+SETTLE_SECONDS = 1.0
+"""A new leader waits this long, so that digests do not slow down the calls that waited for it."""
+
 MARGINS = (0, 16, 128, 1024)
 """How far ahead of the log to set the index, in successive attempts. A busy log needs more."""
 
@@ -110,6 +113,7 @@ class CorruptionCheck:
         self._is_comparing = self._has_mismatch = False
         self._ranges, self._ranges_before = 0, len(tables.REPLICATED)
         self._next = self._cost = 0.0
+        self._term = 0
 
     # --- as any server ---------------------------------------------------------------------
 
@@ -212,7 +216,10 @@ class CorruptionCheck:
 
     def reconcile(self, now: float) -> None:
         """Start the next comparison if it is due. Called while this server leads."""
-        is_wanted = self._pass_seconds > 0 and len(self._replica.core.voters) > 1
+        core = self._replica.core
+        if core.term != self._term:
+            self._term, self._next = core.term, max(self._next, now + SETTLE_SECONDS)
+        is_wanted = self._pass_seconds > 0 and len(core.voters) > 1
         if is_wanted and now >= self._next and not self._is_comparing:
             self._is_comparing = True
             self._steps.spawn(self._compare_next())

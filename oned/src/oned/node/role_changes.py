@@ -139,7 +139,8 @@ class RoleChanges:
         """Transfer leadership, so that a shutdown does not cost an election timeout."""
         core = self._replica.core
         if core.leadership is not None and len(core.voters) > 1:
-            taken = await self.transfer(None)
+            term = core.term  # A leader without a majority also steps down, but in its own term.
+            taken = await self.transfer(None) and self._replica.core.term > term
             _log.info("leadership transferred" if taken else "nobody took over leadership")
 
     def resign(self) -> None:
