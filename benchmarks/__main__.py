@@ -13,7 +13,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from benchmarks import machine, targets
+from benchmarks import chart, machine, targets
 from benchmarks.plan import FULL, QUICK
 from benchmarks.run import WORKLOADS, all_systems, run
 from lab.processes import BenchmarkError
@@ -32,7 +32,7 @@ def arguments() -> argparse.ArgumentParser:
     parser.add_argument(
         "--dir", type=Path, help="where databases are made; its disk is what is measured"
     )
-    parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
+    parser.add_argument("--write-table", action="store_true", help="and the manual's picture")
     return parser
 
 
@@ -57,6 +57,7 @@ def main() -> None:
     print(text)
     if asked.write_table:
         save(BENCHMARKS / "throughput.md", text)
+        save(chart.PATH, chart.draw(results.values))
     minutes = (time.monotonic() - started) / 60
     print(
         f"benchmarks: {met} targets met, {len(missed)} missed"

@@ -6,12 +6,13 @@ import dataclasses
 import shutil
 import socket
 import time
+import xml.etree.ElementTree as ET
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from benchmarks import compare, federation, targets
+from benchmarks import chart, compare, federation, targets
 from benchmarks.generator import HttpCalls
 from benchmarks.measure import Generator
 from benchmarks.plan import QUICK
@@ -140,3 +141,13 @@ def test_a_comparison_names_the_medians_that_are_more_than_a_tenth_worse() -> No
     _, worse = compare.judge([old] * 3, [new, old, new])
     assert worse == ["writes oned 64", "writes p99 oned 64", "stop failed"]
     assert not compare.judge([old] * 3, [old, new, old])[1]
+
+
+def test_chart_scales_each_panel_and_omits_what_was_not_measured():
+    rates = {"oned 1": 300, "oned 64": 2000, "etcd, JSON 1": 600, "etcd, JSON 64": 1000}
+    picture = ET.fromstring(chart.draw({f"writes {name}": it for name, it in rates.items()}))
+    bars = [it.get("width") for it in picture.findall("{*}rect")][1:]
+    texts = [it.text for it in picture.findall("{*}text")]
+    assert bars == ["100", "200", "200", "100"]
+    assert "2,000" in texts
+    assert "dqlite" not in texts
