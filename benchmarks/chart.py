@@ -23,9 +23,10 @@ def draw(values: Values) -> str:
     """Return one panel for each number of clients, with the systems that were measured."""
     systems = [it for it in _SYSTEMS if all(f"writes {it} {n}" in values for n in _PANELS)]
     width, height = _NAMES + _PANEL * len(_PANELS), _TOP + _ROW * len(systems) + 10
+    size = f'width="{width}" height="{height}" viewBox="0 0 {width} {height}"'
+    font = 'font-family="sans-serif" font-size="14" fill="#1f2328"'
     parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}"'
-        f' viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="14" fill="#1f2328">',
+        f'<svg xmlns="http://www.w3.org/2000/svg" {size} {font}>',
         '<rect width="100%" height="100%" fill="#fff"/>',
     ]
     for row, name in enumerate(systems):
