@@ -44,8 +44,8 @@ FLOATING_FAILOVER = 3
 
 DRAIN_GAP = 3
 """The longest time without an acknowledged write when the leader's node is drained, and while all
-servers are replaced: late told from never. docs/reference/performance.md has what was measured; on
-a busy machine the network's own parts move an address up to two seconds later.
+servers are replaced. It is usually below a second, but on a busy machine kube-proxy and MetalLB
+move an address up to two seconds later.
 """
 
 DRAIN = 120
