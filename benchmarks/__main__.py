@@ -32,7 +32,9 @@ def arguments() -> argparse.ArgumentParser:
     parser.add_argument(
         "--dir", type=Path, help="where databases are made; its disk is what is measured"
     )
-    parser.add_argument("--write-table", action="store_true", help="and the manual's picture")
+    parser.add_argument(
+        "--write-table", action="store_true", help="into benchmarks/results, with a chart in docs"
+    )
     return parser
 
 

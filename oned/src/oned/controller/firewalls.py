@@ -77,7 +77,10 @@ class Firewalls:
         self._hosts = {host_id: _Firewall() for host_id in hosts}
         self._unstarted = set(hosts)
         self._serials = count()
-        self._next_build, self._next_slice = asyncio.Lock(), asyncio.Lock()
+        self._next_build = asyncio.Lock()
+        """Paces the starts of background builds. The build for an order starts at once."""
+        self._next_slice = asyncio.Lock()
+        """Paces the later slices of all builds."""
         self._compiled: WeakValueDictionary[Key, Group | Addresses] = WeakValueDictionary()
 
     async def load(self) -> None:
@@ -143,7 +146,7 @@ class Firewalls:
         firewall.compiler = Compiler(call, self._compiled)
         paced = Paced(enforcement.build(call, host_id, firewall.compiler))
         for _ in paced:
-            async with self._next_slice:  # one build per loop iteration, however many hosts wait
+            async with self._next_slice:  # one slice per loop iteration, however many hosts wait
                 await pause()
         del former  # it kept its objects in the weak cache until now
         return paced.result
