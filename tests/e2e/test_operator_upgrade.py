@@ -27,7 +27,7 @@ from tools.envs import clusters
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
-NEWER = "0.4.999"
+NEWER = "0.5.999"
 LAST, LAST_TAG, LAST_LEVEL = history.RELEASES["0.3"], "0.3.0-dev", 4
 TAG = yaml.safe_load((clusters.CHART / "Chart.yaml").read_text())["appVersion"]
 FINALIZERS = "onezones.onezone.dev/finalizers"

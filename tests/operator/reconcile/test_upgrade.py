@@ -67,7 +67,7 @@ NUMBERS = st.builds(Version, st.integers(0, 3), st.integers(0, 5), st.integers(0
 @given(running=NUMBERS, wanted=NUMBERS)
 def test_no_path_skips_a_version_or_goes_back(running, wanted):
     if judge_path(running, wanted) is None and running.major == wanted.major:
-        same_format = running.major == 0 and 2 <= wanted.minor < running.minor <= 4
+        same_format = running.major == 0 and 2 <= wanted.minor < running.minor <= 5
         assert same_format or 0 <= wanted.minor - running.minor <= 1
 
 

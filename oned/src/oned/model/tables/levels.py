@@ -31,6 +31,8 @@ class Level(IntEnum):
     """Operations, placements, leases and references as rows; data migrations."""
     SAFEGUARDS = 5
     """The identity of devices, the authors of templates, VMs' UUIDs, federation and standbys."""
+    FITNESS = 6
+    """A leader that is kept despite its impairments, and a confirmed clock."""
 
 
 FIRST = min(Level).value
