@@ -16,7 +16,7 @@ KNOWN: dict[type, tuple[str, str]] = {
     Raft: (
         """server_id term voted_for log initialised options role leader_id commit applied
         leadership writes random last_contact election_deadline pre_campaign granted outbox""",
-        "reads promised_until promised_round hurried_until by_transfer",
+        "reads promised_until promised_round hurried_until by_transfer campaigns_last",
     ),
     Writes: (
         """durable messages _stored_hard_state _durable_hard_state _handed_out _under_way

@@ -20,6 +20,7 @@ from oned.cli.command import exit_code
 from oned.clock_and_rng import SYSTEM
 from oned.config import Config
 from oned.errors import NotLeader, Rejected
+from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, decode, encode
 from oned.raft.types import (
     Configuration,
@@ -152,6 +153,9 @@ class Database:
 
     def lagging(self, level):
         return ()
+
+    def overview(self):
+        return Overview("zone-0")
 
     def troubles(self):
         return []

@@ -140,6 +140,7 @@ class RaftSettings:
         broadcast_timeout_ms: time between heartbeats.
         corruption_check_seconds: shortest time in which all tables are compared with those of
             the other servers; 0 means never.
+        auto_transfer: whether an impaired leader hands over to a fitter server.
         xmlrpc_timeout_ms: has no effect.
     """
 
@@ -150,6 +151,7 @@ class RaftSettings:
     broadcast_timeout_ms: int = single("BROADCAST_TIMEOUT_MS", kinds.MILLISECONDS, 150)
     corruption_check_seconds: int = single("CORRUPTION_CHECK", types.Integer(0), 60)
     xmlrpc_timeout_ms: int = single("XMLRPC_TIMEOUT_MS", types.Integer(0), 1000)
+    auto_transfer: bool = single("AUTO_TRANSFER", types.BOOLEAN, True)
 
 
 @dataclass(frozen=True, slots=True)

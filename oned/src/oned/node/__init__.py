@@ -5,7 +5,7 @@
 - shared state and scheduling: ``replica``, ``server_status``, ``settings``, ``steps``, ``runtime``
 - peers: ``transport``, ``connections``, ``peer_handler``, ``mailbox``, ``sample_channel``
 - waiting callers: ``pending_proposals``, ``pending_reads``
-- leadership: ``role_changes``, ``elections``, ``leaderless``
+- leadership: ``role_changes``, ``elections``, ``leaderless``, ``fitness``
 - membership: ``admission``, ``lineage``, ``membership``, ``adoption``, ``removal``, ``levels``
 - the database: ``group_commit``, ``database_jobs``, ``recovery``, ``corruption``, ``digests``,
   ``snapshots``, ``exports``

@@ -11,7 +11,10 @@ from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, StorageError
+from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, Reader, encode
 from oned.node.admission import Admission
 from oned.node.adoption import Adoption
@@ -19,6 +22,7 @@ from oned.node.connections import Connections
 from oned.node.corruption import CorruptionCheck
 from oned.node.database_jobs import DatabaseJobs
 from oned.node.driver import Driver
+from oned.node.fitness.watch import FitnessWatch
 from oned.node.group_commit import GroupCommit
 from oned.node.leaderless import Leaderless
 from oned.node.levels import Levels
@@ -79,6 +83,14 @@ class Node:
         self._connections = Connections()
         self.mailbox = Mailbox(self._replica, self._connections)
         self.samples = SampleChannel(self._replica, self._connections)
+        self.fitness = FitnessWatch(
+            self._replica,
+            self._status,
+            self._connections,
+            settings=settings,
+            runtime=runtime,
+            transfer=self.transfer_leadership,
+        )
         self._make_roles()
         self._make_membership(runtime)
         self._make_database(runtime, snapshot_directory)
@@ -99,6 +111,7 @@ class Node:
             mailbox=self.mailbox,
             proposals=self._proposals,
             reads=self._reads,
+            successor=self.fitness.successor,
             leaderless=Leaderless(self._replica, self._connections, self.settings.name),
             observers=self.observers,
             metrics=self._metrics,
@@ -191,6 +204,7 @@ class Node:
             corruption=self.corruption,
             snapshots=self.snapshots,
             samples=self.samples,
+            fitness=self.fitness.exchange,
             database_failed=self._database_failed,
         )
         self._driver = Driver(
@@ -238,6 +252,7 @@ class Node:
         self._recovery.recall()
         if peers is not None:
             await peers.start()
+        self.fitness.start()
         self._steps.schedule()
 
     def restart(self) -> None:
@@ -253,6 +268,7 @@ class Node:
 
     async def stop(self) -> None:
         """Transfer leadership if possible, then stop."""
+        await self.fitness.stop()
         await self.roles.hand_over()
         self._status.stop()
         self._steps.stop()
@@ -373,8 +389,11 @@ class Node:
 
     def successor(self) -> ServerId | None:
         """See ``oned.transactions.database.ReplicatedDatabase.successor``."""
-        leadership = self._replica.core.leadership
-        return None if leadership is None else leadership.successor()
+        return self.fitness.successor()
+
+    def overview(self) -> Overview:
+        """See ``oned.transactions.database.ReplicatedDatabase.overview``."""
+        return self.fitness.overview()
 
     def lagging(self, level: int) -> tuple[str, ...]:
         """See ``oned.transactions.database.ReplicatedDatabase.lagging``."""
@@ -399,7 +418,7 @@ class Node:
 
     def report(self) -> dict[str, Any]:
         """Return ``/status``: see docs/reference/admin-api.md."""
-        return self._report.of_all()
+        return self._report.of_all() | {"fitness": msgspec.to_builtins(self.overview())}
 
     # --- callbacks of the parts ---------------------------------------------------
 

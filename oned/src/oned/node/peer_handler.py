@@ -6,12 +6,14 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import suppress
 
 from oned.errors import PeerError, StorageError
+from oned.fitness.reports import FitnessReport
 from oned.model import activation
 from oned.model.tables import levels
 from oned.node.admission import Admission, not_a_member
 from oned.node.adoption import Adoption
 from oned.node.connections import Connections
 from oned.node.corruption import CorruptionCheck
+from oned.node.fitness.exchange import Exchange
 from oned.node.lineage import Lineage, Refusal
 from oned.node.mailbox import Mailbox
 from oned.node.membership import Membership
@@ -63,6 +65,7 @@ class PeerHandler:
         corruption: CorruptionCheck,
         snapshots: Snapshots,
         samples: SampleChannel,
+        fitness: Exchange,
         database_failed: Callable[[StorageError], None],
     ) -> None:
         self._replica = replica
@@ -80,6 +83,7 @@ class PeerHandler:
         self._corruption = corruption
         self._snapshots = snapshots
         self._samples = samples
+        self._fitness = fitness
         self._database_failed = database_failed
         self._reached: tuple[Configuration | None, tuple[bytes, ...]] = _NOT_CONNECTED
 
@@ -123,6 +127,7 @@ class PeerHandler:
             return
         self._check_lineage(link)
         self._membership.greeted(link)
+        self._fitness.greeted(link)
         core = self._replica.core
         member = core.configuration.named(link.name)
         if member is not None:
@@ -158,6 +163,8 @@ class PeerHandler:
     def frame_received(self, link: Link, frame: Frame) -> None:
         if isinstance(frame, Adopt):
             self._steps.spawn(self._adoption.received(link, frame))
+        elif isinstance(frame, FitnessReport):
+            self._fitness.received(link, frame)
         elif self._status.trouble is not None:
             return
         elif isinstance(frame, DigestRequest | DigestReply | DigestVerdict):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 
 import structlog
 
@@ -42,6 +43,7 @@ class RoleChanges:
         mailbox: Mailbox,
         proposals: PendingProposals,
         reads: PendingReads,
+        successor: Callable[[], ServerId | None],
         leaderless: Leaderless,
         observers: Observers,
         metrics: Metrics,
@@ -52,6 +54,7 @@ class RoleChanges:
         self._mailbox = mailbox
         self._proposals = proposals
         self._reads = reads
+        self._successor = successor
         self._leaderless = leaderless
         self._observers = observers
         self._metrics = metrics
@@ -122,7 +125,7 @@ class RoleChanges:
         """See ``oned.transactions.database.ReplicatedDatabase.transfer_leadership``."""
         core = self._replica.core
         try:
-            core.transfer(self._now(), to)
+            core.transfer(self._now(), self._successor() if to is None else to)
         except NotLeading:
             return False
         self._steps.schedule()
@@ -150,7 +153,7 @@ class RoleChanges:
         """
         core = self._replica.core
         if core.leadership is not None:
-            successor = core.leadership.successor()
+            successor = self._successor()
             core.step_down(self._now())
             if successor is not None:
                 self._mailbox.send([TimeoutNow(core.term, core.server_id, successor)])

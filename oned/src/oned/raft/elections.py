@@ -87,6 +87,8 @@ def on_leader_gone(state: State, now: float) -> None:
     expired = max(now, state.promised_until)
     state.hurried_until = expired + state.options.election_timeout
     before = sum(voter < state.server_id for voter in state.voters - {state.leader_id})
+    if state.campaigns_last:
+        before += len(state.voters)
     deadline = expired + state.options.heartbeat * (FIRST_TURN + NEXT_TURN * before)
     state.election_deadline = min(state.election_deadline, deadline)
 

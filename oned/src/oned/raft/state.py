@@ -34,6 +34,7 @@ class State:
         election_deadline: when it campaigns, unless it hears a leader first.
         granted: the servers that have granted their vote, or their pre-vote if ``pre_campaign``.
         by_transfer: whether the leader asked for this campaign.
+        campaigns_last: set by the driver, to leave elections to other voters if they can win them.
     """
 
     def __init__(
@@ -71,6 +72,7 @@ class State:
         self.election_deadline = NEVER
         self.pre_campaign = False
         self.by_transfer = False
+        self.campaigns_last = False
         self.granted: set[ServerId] = set()
         self.outbox: list[Message] = []
         self.wait_for_leader(now)
@@ -133,7 +135,7 @@ class State:
         """
         hurried = now < self.hurried_until and not patiently
         timeout = self.options.heartbeat if hurried else self.options.election_timeout
-        deadline = now + timeout * (1 + self.random())
+        deadline = now + timeout * (1 + self.campaigns_last + self.random())
         self.election_deadline = max(deadline, self.promised_until)
 
     def commit_to(self, index: Index) -> None:

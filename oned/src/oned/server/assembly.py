@@ -15,9 +15,6 @@ from oned.api.server import ApiServer
 from oned.config import Config, Environment
 from oned.console.routes import Console
 from oned.controller import Controller
-from oned.controller.drivers.builtin import drivers
-from oned.controller.drivers.hook_executor import HookExecutor
-from oned.controller.drivers.ssh.driver import SshDriver
 from oned.controller.sample_relay import SampleRelay
 from oned.federation.metrics import Metrics as FederationMetrics
 from oned.federation.port.service import FOLLOWED, Port
@@ -35,9 +32,17 @@ from oned.node import Metrics, Node, Observers, Settings
 from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
-from oned.server import database, original_probe, service_files, standby, stored_settings
+from oned.server import (
+    cloud_assembly,
+    database,
+    original_probe,
+    service_files,
+    standby,
+    stored_settings,
+)
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
+from oned.server.probes import catalogue as probes
 from oned.storage.sample_file import SampleFile
 from oned.storage.store import Store
 from oned.telemetry import logs
@@ -178,10 +183,8 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     )
     archiver = Archiver(node, config.archive)
     ArchiveMetrics(metrics.registry, archiver.report)
-    certificates = [peers.certificates] if peers else []
     api_certificates = _api_certificates(config)
-    if api_certificates is not None:
-        certificates.append(api_certificates)
+    certificates = [each for each in (peers and peers.certificates, api_certificates) if each]
 
     def report() -> dict[str, object]:
         return {
@@ -210,7 +213,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     )
     api.add_route(original_probe.PATH, partial(original_probe.answer, node))
     follow_activation()
-    cloud = _build_controller(api, config, environment, metrics)
+    cloud = cloud_assembly.build(node, api, config, environment, metrics)
     follower = standby.Follower(node, api.changes, archiver)
     standby.Metrics(metrics.registry, follower.report)
     feed = Feed(lambda tables: setattr(store, "followed", tables))
@@ -220,6 +223,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     observers.changed = feed.applied
     sample_file = SampleFile(environment.var / "monitoring.db")
     samples = SampleRelay(api.changes.services, node.samples, sample_file)
+    node.fitness.add(*probes.build(node, api, hooks, config, environment))
     node.samples.deliver = samples.received
     return Parts(
         store,
@@ -236,36 +240,6 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         federation,
         follower,
     )
-
-
-def _build_controller(
-    api: ApiServer, config: Config, environment: Environment, metrics: telemetry.Metrics
-) -> Controller:
-    own_files = (
-        environment.var,
-        environment.auth_file,
-        environment.key_file,
-        environment.log_file,
-        config.path,
-        config.peer.directory,
-    )
-    api.changes.services.streams = ssh = SshDriver(
-        environment.ssh_directory, timeouts=config.timeouts
-    )
-    commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
-    cloud = Controller(
-        api.changes,
-        drivers(environment.ssh_directory, own_files, config.timeouts),
-        commands.execute,
-        ssh.run_script,
-        original_probe.ask,
-        endpoint=environment.server_endpoint,
-        checks_hosts=True,
-    )
-    controller.Metrics(
-        metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values
-    )
-    return cloud
 
 
 def _build_federation(

@@ -7,6 +7,7 @@ from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import Protocol
 
+from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, Reader
 from oned.raft.types import Configuration, Follower, RaftStatus, ServerId, Term
 from oned.storage.export import Export
@@ -98,6 +99,10 @@ class ReplicatedDatabase(Protocol):
 
     def level_change(self) -> asyncio.Future[None] | None:
         """Return the level change in progress, if any. Writes must wait for it."""
+        ...
+
+    def overview(self) -> Overview:
+        """Return this server's view of each member's fitness to lead."""
         ...
 
     def troubles(self) -> list[str]:

@@ -12,6 +12,7 @@ from typing import Protocol, TypeAlias, TypeVar, cast
 
 from oned.agent.protocol import Query, Result
 from oned.config import Config
+from oned.fitness.overview import Overview
 from oned.model.access.callers import ONEADMIN, Caller
 from oned.model.access.permissions import Permissions, Right
 from oned.model.access.rules import Rules
@@ -60,6 +61,10 @@ class Servers(Protocol):
 
     def lagging(self, level: int) -> tuple[str, ...]:
         """Name the servers that do not support a zone level."""
+        ...
+
+    def overview(self) -> Overview:
+        """Return this server's view of each member's fitness to lead."""
         ...
 
     def troubles(self) -> list[str]:

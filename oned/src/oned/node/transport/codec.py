@@ -12,6 +12,7 @@ from typing import TypeAlias, get_type_hints
 import msgspec
 
 from oned.errors import PeerError
+from oned.fitness.reports import FitnessReport
 from oned.raft.messages import (
     AppendReply,
     AppendRequest,
@@ -33,7 +34,10 @@ DIGESTS = "digests"
 SAMPLES = "samples"
 """The peer exchanges monitoring samples."""
 
-SUPPORTS: tuple[str, ...] = (DIGESTS, SAMPLES)
+FITNESS = "fitness"
+"""The peer exchanges reports on its fitness to lead."""
+
+SUPPORTS: tuple[str, ...] = (DIGESTS, SAMPLES, FITNESS)
 """The optional features of the protocol that this server supports.
 
 A server closes the connection on an unknown frame, and ignores unknown fields of a known one. A new
@@ -176,7 +180,14 @@ class SampleData:
 
 
 Frame: TypeAlias = (
-    Hello | Adopt | DigestRequest | DigestReply | DigestVerdict | SampleData | Message
+    Hello
+    | Adopt
+    | DigestRequest
+    | DigestReply
+    | DigestVerdict
+    | SampleData
+    | FitnessReport
+    | Message
 )
 
 _KINDS: tuple[type, ...] = (
@@ -193,6 +204,7 @@ _KINDS: tuple[type, ...] = (
     DigestReply,
     DigestVerdict,
     SampleData,
+    FitnessReport,
 )
 _NUMBERS = {kind: bytes((number,)) for number, kind in enumerate(_KINDS)}
 _DECODERS: tuple[msgspec.msgpack.Decoder[Frame], ...] = tuple(
@@ -239,7 +251,12 @@ def _check(frame: Frame) -> None:
     for name in _INTEGERS[type(frame)]:
         if not NO_SERVER <= getattr(frame, name) <= NUMBER_MAX:
             raise PeerError(f"{type(frame).__name__}: {name} is out of range")
-    if isinstance(frame, AppendRequest):
+    if isinstance(frame, FitnessReport):
+        timing, ages = frame.timing, [each.age_seconds for each in frame.transfers]
+        times = (timing.sent, timing.wall, timing.echo or 0.0, timing.held, frame.uptime, *ages)
+        if not all(abs(each) <= NUMBER_MAX for each in times):
+            raise PeerError("FitnessReport: a time is out of range")
+    elif isinstance(frame, AppendRequest):
         if not 0 <= frame.lease <= LEASE_SECONDS_MAX:
             raise PeerError("AppendRequest: lease is out of range")
         index, term = frame.prev_index, frame.prev_term

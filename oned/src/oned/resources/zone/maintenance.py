@@ -13,14 +13,15 @@ from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.calls.effects import AllowRestart, TransferLeadership
 from oned.model.calls.failures import action_error
-from oned.model.calls.registry import Registry, Where, boolean, integer
+from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer
 from oned.model.pools import xml
 from oned.model.tables import attributes, levels
 from oned.model.zones import Zone
 from oned.raft.types import Configuration, Follower, Role, ServerId
+from oned.resources.zone import fitness
 
 BEST = -1
-"""In place of a server's ID: the server that could take over soonest."""
+"""In place of a server's ID: the fittest server that could take over at once."""
 
 LAG_ENTRIES_MAX = 512
 """The entries in one request. Writes would wait while a server that lags more catches up."""
@@ -36,7 +37,7 @@ def register(registry: Registry) -> None:
     registry.write(
         "one.zone.transferleader",
         _transfer_leader,
-        *(integer("id"), integer("server_id")),
+        *(integer("id"), integer("server_id"), Parameter("despite", Type.STRING, default="")),
         when_disabled=True,
         rights=_NEEDED,
         summary="Transfer leadership to a server, or to the best one with -1 (not in OpenNebula)",
@@ -117,8 +118,8 @@ def _restart_server(call: Call, oid: int, number: int) -> int:
     return number
 
 
-def _transfer_leader(call: Call, oid: int, number: int) -> int:
-    """Return the ID of the new leader."""
+def _transfer_leader(call: Call, oid: int, number: int, despite: str = "") -> int:
+    """Return the ID of the new leader, which stays ``despite`` these impairments."""
     if oid != call.zone_id:
         raise action_error("Leadership has to be transferred through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
@@ -128,7 +129,10 @@ def _transfer_leader(call: Call, oid: int, number: int) -> int:
         raise action_error("This server is alone in its zone: nobody else can lead")
     if status.role is not Role.LEADER:
         raise NotLeader("leadership was lost while the call waited")
+    if despite and number == BEST:
+        raise action_error("Name the server that is to lead despite its impairments")
     if number == status.server_id:
+        fitness.choose_leader(call, front.configuration().get(status.server_id), despite)
         return number
     target = front.successor() if number == BEST else ServerId(number)
     fault = refusal(
@@ -139,6 +143,7 @@ def _transfer_leader(call: Call, oid: int, number: int) -> int:
     )
     if fault or target is None:
         raise action_error(fault)
+    fitness.choose_leader(call, front.configuration().get(target), despite)
     call.effect = TransferLeadership(target, any_will_do=number == BEST)
     return target
 

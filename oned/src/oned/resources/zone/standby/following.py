@@ -21,13 +21,19 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.federation import membership
 from oned.model.standby import Standby
-from oned.model.tables import attributes, counters, levels, recognition, rows
+from oned.model.tables import attributes, counters, kept_leader, levels, recognition, rows
 from oned.model.tables.entry import Statement, Value
 from oned.model.tables.row_changes import subject
 from oned.model.zones import Zone
 from oned.resources.zone.restores import copies
 
-_OWN_ATTRIBUTES = (activation.COPY, standby.NAME, recognition.ATTRIBUTE, levels.HELD.name)
+_OWN_ATTRIBUTES = (
+    activation.COPY,
+    standby.NAME,
+    recognition.ATTRIBUTE,
+    levels.HELD.name,
+    kept_leader.NAME,
+)
 
 
 class Archived(NamedTuple):

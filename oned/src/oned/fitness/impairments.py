@@ -1,0 +1,162 @@
+"""All impairments. Status, metrics, the console, conditions and the manual come from this list."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from enum import IntEnum
+
+DETAIL_LENGTH = 500
+NAMES_SHOWN = 8
+
+
+class Severity(IntEnum):
+    NOTICE = 0
+    """Reported, but no reason to change the leader."""
+    DEGRADED = 1
+    """Under this leader, some things would fail or be slow."""
+    CRITICAL = 2
+    """Under this leader, the zone would be of little use."""
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """An impairment that a server has now.
+
+    It carries its severity and remedy, because the peer that shows it may be of an older release.
+
+    Attributes:
+        detail: a phrase that follows the server's name, such as "has no link on eth1".
+    """
+
+    name: str
+    severity: int
+    detail: str
+    remedy: str
+
+
+@dataclass(frozen=True, slots=True)
+class Impairment:
+    """Something that can keep a server from doing a leader's job.
+
+    Attributes:
+        probe: when a server has it, for the manual.
+        after_seconds: how long a probe must find it before it counts.
+    """
+
+    name: str
+    severity: Severity
+    probe: str
+    remedy: str
+    after_seconds: float = 0.0
+
+    def found(self, detail: str) -> Finding:
+        """Return a finding. ``detail`` is public, so it must contain no secret."""
+        return Finding(self.name, int(self.severity), detail[:DETAIL_LENGTH], self.remedy)
+
+
+ADDRESS = Impairment(
+    "address",
+    Severity.CRITICAL,
+    "It could not hold the floating IP or write the leader's EndpointSlice, or its leader hook"
+    " cannot run",
+    "Repair the link, the permission or the hook that the message names.",
+)
+
+DATABASE = Impairment(
+    "database",
+    Severity.CRITICAL,
+    "Its database cannot be written",
+    "Free or repair the disk. The server then recovers by itself.",
+)
+
+NO_HOSTS = Impairment(
+    "no_hosts",
+    Severity.CRITICAL,
+    "It reaches none of the hosts that another server reaches",
+    "Repair this server's route to the hosts, or its SSH files.",
+)
+
+HOSTS = Impairment(
+    "hosts",
+    Severity.DEGRADED,
+    "It cannot reach some hosts that another server reaches",
+    "Check the route and the firewall between this server and these hosts.",
+)
+
+CLOCK = Impairment(
+    "clock",
+    Severity.DEGRADED,
+    "Its clock differs from the majority's by more than 5 s",
+    "Synchronise this server's clock, for example with chrony.",
+)
+
+PEERS = Impairment(
+    "peers",
+    Severity.DEGRADED,
+    "It has no contact with a server that a third one has contact with",
+    "Check the route and the firewall between these servers, on the peer port.",
+    after_seconds=2.0,
+)
+
+CPU = Impairment(
+    "cpu",
+    Severity.DEGRADED,
+    "Timers wake it 30 ms late and ten times later than a peer, and its own work is not the cause",
+    "Stop what competes for this server's CPU or memory, or raise its limits.",
+)
+
+DISK_SPEED = Impairment(
+    "disk_speed",
+    Severity.DEGRADED,
+    "Four syncs in a row each take 50 ms, and ten times as long as a peer's",
+    "Stop what else uses this server's disk, or replace the disk.",
+)
+
+DISK_SPACE = Impairment(
+    "disk_space",
+    Severity.DEGRADED,
+    "The database's disk has less than 10 % and less than 4 GiB free, or almost no inodes",
+    "Free space on this server's disk, or enlarge it.",
+)
+
+KEY = Impairment(
+    "key",
+    Severity.DEGRADED,
+    "It lacks a key that the zone uses, or has another one",
+    "Copy the key from a server that has it, for example with 'onezone serversync'.",
+)
+
+HOOK_SCRIPT = Impairment(
+    "hook_script",
+    Severity.DEGRADED,
+    "It lacks the script of a hook that runs on the leader",
+    "Copy the script from a server that has it, for example with 'onezone serversync'.",
+)
+
+SETTINGS = Impairment(
+    "settings",
+    Severity.NOTICE,
+    "Its oned.conf differs from a peer's in settings that decide calls",
+    "Give all servers the same values, and restart them. This is expected during a rollout.",
+)
+
+ALL = {
+    each.name: each
+    for each in (
+        *(ADDRESS, DATABASE, NO_HOSTS, HOSTS, CLOCK, PEERS, CPU),
+        *(DISK_SPEED, DISK_SPACE, KEY, HOOK_SCRIPT, SETTINGS),
+    )
+}
+
+
+def impairing(findings: Iterable[Finding]) -> list[Finding]:
+    """Return the findings that count against a server, which notices do not."""
+    return [each for each in findings if each.severity > Severity.NOTICE]
+
+
+def listed(names: Iterable[str]) -> str:
+    """Join names for a finding's detail, and abbreviate a long list."""
+    ordered = sorted(names)
+    more = len(ordered) - NAMES_SHOWN
+    return ", ".join(ordered[:NAMES_SHOWN]) + (f" and {more} more" if more > 0 else "")

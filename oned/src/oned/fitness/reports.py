@@ -1,0 +1,60 @@
+"""What a server tells its peers each second, outside the log."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from oned.fitness.impairments import Finding
+
+INTERVAL_SECONDS = 1.0
+FRESH_SECONDS = 3.5
+"""An older report says nothing about its sender."""
+
+
+@dataclass(frozen=True, slots=True)
+class PastTransfer:
+    """An attempt at an automatic transfer. All servers pass it on, so that each leader knows it.
+
+    Attributes:
+        key: identifies it in the zone.
+    """
+
+    key: str
+    age_seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class Timing:
+    """The readings from which the receiver derives the round trip, and the sender's date.
+
+    Attributes:
+        sent: the sender's monotonic clock.
+        wall: the sender's own wall clock.
+        echo: ``sent`` of the last report from the receiver, if there was one.
+        held: the seconds since that report arrived.
+    """
+
+    sent: float
+    wall: float
+    echo: float | None = None
+    held: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class FitnessReport:
+    """A server's verdict on itself, and the facts that its peers need for theirs.
+
+    Attributes:
+        uptime: the seconds for which its probes have run.
+        hears: the peers from which it has a fresh report.
+        facts: MessagePack, by the name of the probe.
+        stays: why it still leads although it is impaired; else empty.
+    """
+
+    timing: Timing
+    uptime: float = 0.0
+    findings: tuple[Finding, ...] = ()
+    hears: tuple[str, ...] = ()
+    facts: dict[str, bytes] = field(default_factory=dict)
+    transfers: tuple[PastTransfer, ...] = ()
+    stays: str = ""

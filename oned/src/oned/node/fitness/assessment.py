@@ -1,0 +1,99 @@
+"""Runs a server's probes. One that fails finds nothing, and cannot harm the server."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from typing import Any
+
+import msgspec
+import structlog
+
+from oned.errors import StorageError
+from oned.fitness import impairments
+from oned.fitness.impairments import Finding
+from oned.fitness.probe import FACTS_BYTES, Probe
+from oned.fitness.reports import FitnessReport
+
+RESTART_SECONDS = 5.0
+FINDINGS_MAX = 32
+
+_log = structlog.get_logger()
+
+
+class Assessment:
+    """This server's verdict on itself.
+
+    Attributes:
+        findings: the most severe first.
+        facts: what its probes share, encoded.
+    """
+
+    def __init__(self) -> None:
+        self.findings: tuple[Finding, ...] = ()
+        self.facts: dict[str, bytes] = {}
+        self.probes: list[Probe[Any]] = []
+        self._since: dict[str, float] = {}
+        self._errors: dict[str, str] = {}
+
+    async def run(self, probe: Probe[Any]) -> None:
+        """Do a probe's background work."""
+        while True:
+            with self._guarded(probe):
+                await probe.run()
+                return
+            await asyncio.sleep(RESTART_SECONDS)
+
+    def renew(
+        self, now: float, known: Iterable[Finding], peers: Mapping[str, FitnessReport]
+    ) -> None:
+        """Ask all probes, and add their findings to those that are ``known``."""
+        found, self.facts = list(known), {}
+        for probe in self.probes:
+            with self._guarded(probe):
+                if (facts := probe.facts()) is not None:
+                    self._share(probe, msgspec.msgpack.encode(facts))
+                found += probe.judge(_decoded(probe, peers))
+        self._since = {it.name: self._since.get(it.name, now) for it in found}
+        lasting = [
+            it
+            for it in found
+            if now - self._since[it.name] >= impairments.ALL[it.name].after_seconds
+        ]
+        before = {it.name for it in self.findings}
+        self.findings = tuple(sorted(lasting, key=lambda it: -it.severity)[:FINDINGS_MAX])
+        self._log_changes(before)
+
+    def _share(self, probe: Probe[Any], data: bytes) -> None:
+        if len(data) > FACTS_BYTES:
+            raise ValueError(f"its facts exceed {FACTS_BYTES} bytes")
+        self.facts[probe.name] = data
+
+    def _log_changes(self, before: set[str]) -> None:
+        for each in self.findings:
+            if each.name not in before:
+                _log.warning(f"this server {each.detail}", impairment=each.name, remedy=each.remedy)
+        for name in sorted(before - {it.name for it in self.findings}):
+            _log.info("an impairment has ended", impairment=name)
+
+    @contextmanager
+    def _guarded(self, probe: Probe[Any]) -> Iterator[None]:
+        try:
+            yield
+        except StorageError:
+            pass  # the store has reported it, and it is an impairment of its own
+        except Exception as error:  # noqa: BLE001 (one probe must not stop the others)
+            if self._errors.get(probe.name) != type(error).__name__:
+                self._errors[probe.name] = type(error).__name__
+                _log.exception("a probe has failed", probe=probe.name)
+
+
+def _decoded(probe: Probe[Any], peers: Mapping[str, FitnessReport]) -> dict[str, Any]:
+    """Return the peers' facts for a probe, except those in another release's form."""
+    decoded: dict[str, Any] = {}
+    for name, report in peers.items():
+        if probe.shares is not None and probe.name in report.facts:
+            with suppress(msgspec.DecodeError):
+                decoded[name] = msgspec.msgpack.decode(report.facts[probe.name], type=probe.shares)
+    return decoded

@@ -1,0 +1,111 @@
+"""Carries fitness reports between members, and remembers the last of each. Frames may be lost."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import NamedTuple
+
+from oned.fitness.choice import TRANSFERS_MAX, WINDOW_SECONDS
+from oned.fitness.clocks import ZoneClock
+from oned.fitness.reports import FRESH_SECONDS, FitnessReport, PastTransfer, Timing
+from oned.node.connections import Connections
+from oned.node.replica import Replica
+from oned.node.runtime import Runtime
+from oned.node.transport.codec import FITNESS
+from oned.node.transport.links import Link
+
+BACKLOG_BYTES = 8 << 20
+"""A peer with this much queued data gets no report."""
+
+
+class _Heard(NamedTuple):
+    report: FitnessReport
+    at: float
+
+
+class Exchange:
+    """Exchanges reports with the members that support it. Others would close the connection.
+
+    Args:
+        own: returns this server's report, with the timing that it is given.
+
+    Attributes:
+        transfers: when the zone's last automatic transfers were attempted, by their keys.
+    """
+
+    def __init__(
+        self,
+        replica: Replica,
+        connections: Connections,
+        runtime: Runtime,
+        *,
+        clock: ZoneClock,
+        own: Callable[[Timing], FitnessReport],
+    ) -> None:
+        self._replica, self._connections = replica, connections
+        self._now, self._wall = runtime.now, runtime.wall
+        self._clock, self._own = clock, own
+        self._heard: dict[str, _Heard] = {}
+        self.transfers: dict[str, float] = {}
+
+    def fresh(self) -> dict[str, FitnessReport]:
+        """Return the current report of each connected member that has sent one."""
+        now = self._now()
+        return {
+            name: heard.report
+            for name, heard in sorted(self._heard.items())
+            if now - heard.at < FRESH_SECONDS and self._link(name) is not None
+        }
+
+    def is_unknown(self, name: str) -> bool:
+        """Whether a member is connected, but of a release that reports no fitness."""
+        link = self._connections.link(name)
+        return link is not None and not link.refused and not link.supports(FITNESS)
+
+    def broadcast(self) -> None:
+        """Send all members the report, and forget what is no longer of use."""
+        now, members = self._now(), self._replica.core.configuration.members
+        self._heard = {it.name: self._heard[it.name] for it in members if it.name in self._heard}
+        last = sorted(self.transfers.items(), key=lambda it: it[1])[-TRANSFERS_MAX:]
+        self.transfers = {key: at for key, at in last if now - at < WINDOW_SECONDS}
+        for member in members:
+            self._send(member.name)
+
+    def greeted(self, link: Link) -> None:
+        """Do not keep a peer that has just started waiting for its first report."""
+        if link.name not in self.fresh():
+            self._send(link.name)
+
+    def received(self, link: Link, report: FitnessReport) -> None:
+        if link.refused or self._link(link.name) is None:
+            return
+        now, timing = self._now(), report.timing
+        is_first = link.name not in self.fresh()
+        self._heard[link.name] = _Heard(report, now)
+        for each in report.transfers[:TRANSFERS_MAX]:
+            self.transfers.setdefault(each.key, now - max(each.age_seconds, 0.0))
+        if (
+            timing.echo is not None
+            and -1 < (trip := now - timing.echo - timing.held) < FRESH_SECONDS
+        ):
+            one_way = max(trip, 0.0) / 2
+            self._clock.hear(link.name, timing.wall + one_way, one_way)
+        if is_first or timing.echo is None:
+            self._send(link.name)  # so that it can measure the round trip
+
+    def _link(self, name: str) -> Link | None:
+        link = self._connections.link(name)
+        is_member = self._replica.core.configuration.named(name) is not None
+        return link if link and is_member and not link.refused and link.supports(FITNESS) else None
+
+    def _send(self, name: str) -> None:
+        link = self._link(name)
+        if link is None or link.queued_bytes >= BACKLOG_BYTES:
+            return
+        now = self._now()
+        timing = Timing(now, self._wall())
+        if (heard := self._heard.get(name)) is not None and now - heard.at < FRESH_SECONDS:
+            timing = replace(timing, echo=heard.report.timing.sent, held=now - heard.at)
+        transfers = tuple(PastTransfer(key, now - at) for key, at in self.transfers.items())
+        link.send(replace(self._own(timing), hears=tuple(self.fresh()), transfers=transfers))

@@ -1,0 +1,246 @@
+"""Assesses this server once a second, and makes it hand over if it leads and another is fitter."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
+from typing import Any
+
+import structlog
+
+from oned.errors import StorageError
+from oned.fitness import choice, contact
+from oned.fitness.choice import Choice, Rival, Situation
+from oned.fitness.clocks import ZoneClock
+from oned.fitness.impairments import DATABASE, Finding, impairing
+from oned.fitness.overview import Overview, Server, Shown, State
+from oned.fitness.probe import Probe
+from oned.fitness.reports import INTERVAL_SECONDS, FitnessReport, Timing
+from oned.model.tables import kept_leader
+from oned.node.connections import Connections
+from oned.node.fitness.assessment import Assessment
+from oned.node.fitness.exchange import Exchange
+from oned.node.replica import Replica
+from oned.node.runtime import Runtime
+from oned.node.server_status import ServerStatus
+from oned.node.settings import Settings
+from oned.raft import quorum
+from oned.raft.timing import NOT_YET
+from oned.raft.types import ServerId
+from oned.resources.zone.maintenance import LAG_ENTRIES_MAX
+
+_log = structlog.get_logger()
+
+
+class FitnessWatch:
+    """This server's knowledge of who could lead.
+
+    Args:
+        transfer: transfers leadership, and returns whether this server has stepped down.
+    """
+
+    def __init__(
+        self,
+        replica: Replica,
+        status: ServerStatus,
+        connections: Connections,
+        *,
+        settings: Settings,
+        runtime: Runtime,
+        transfer: Callable[[ServerId], Awaitable[bool]],
+    ) -> None:
+        self._replica, self._status, self._settings = replica, status, settings
+        self._name, self._now, self._transfer = settings.name, runtime.now, transfer
+        self.clock = ZoneClock(settings.name, runtime.now, runtime.wall)
+        self.exchange = Exchange(replica, connections, runtime, clock=self.clock, own=self._report)
+        self._assessment = Assessment()
+        self._choice = Choice()
+        self._troubled_at: dict[ServerId, float] = {}
+        self._transfers_made = 0
+        self._started = runtime.now()
+        self._tasks: list[asyncio.Task[None]] = []
+
+    def add(self, *probes: Probe[Any]) -> None:
+        """Add probes, before the node starts."""
+        self._assessment.probes += probes
+
+    def start(self) -> None:
+        self._started = self._now()
+        work = [self._run(), *map(self._assessment.run, self._assessment.probes)]
+        self._tasks = [asyncio.create_task(each) for each in work]
+
+    async def stop(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def successor(self) -> ServerId | None:
+        """Return the fittest voter that is ready, or else the one with the longest log."""
+        leadership = self._replica.core.leadership
+        if leadership is None:
+            return None
+        best = leadership.successor()
+        ready = [it for it in self._rivals() if it.is_ready]
+        fittest = min(ready, key=lambda it: (choice.rank(it), it.server_id != best), default=None)
+        return best if fittest is None else fittest.server_id
+
+    def overview(self) -> Overview:
+        core, reports = self._replica.core, self.exchange.fresh()
+        leader = core.configuration.get(core.leader_id)
+        stays = self._choice.stays if core.is_leading else ""
+        if leader is not None and leader.name in reports:
+            stays = reports[leader.name].stays
+        members = {self._name: (core.server_id, self._settings.solo)}
+        if not self._settings.solo:
+            members |= {it.name: (it.server_id, it.voter) for it in core.configuration.members}
+        kept, despite = self._kept()
+        servers = []
+        for name, (server_id, is_voter) in sorted(members.items(), key=lambda it: it[1]):
+            findings = self._findings_of(name, reports)
+            offset = self.clock.offset(name)
+            servers.append(
+                Server(
+                    id=server_id,
+                    name=name,
+                    voter=is_voter,
+                    leads=core.is_leading if name == self._name else server_id == core.leader_id,
+                    state=self._state(name, findings),
+                    impairments=tuple(map(Shown.of, findings or ())),
+                    despite=despite if name == kept else (),
+                    clock_offset_seconds=None if offset is None else round(offset, 3) or 0.0,
+                )
+            )
+        return Overview(
+            server=self._name,
+            servers=tuple(servers),
+            auto_transfer=self._settings.config.raft.auto_transfer,
+            recent_transfers=len(self.exchange.transfers),
+            transfers_made=self._transfers_made,
+            leader_stays=stays,
+        )
+
+    def _findings_of(
+        self, name: str, reports: dict[str, FitnessReport]
+    ) -> tuple[Finding, ...] | None:
+        if name == self._name:
+            return self._assessment.findings
+        return reports[name].findings if name in reports else None
+
+    def _state(self, name: str, findings: tuple[Finding, ...] | None) -> State:
+        if findings is None:
+            return State.UNKNOWN if self.exchange.is_unknown(name) else State.UNREACHABLE
+        return State.IMPAIRED if impairing(findings) else State.FIT
+
+    def _report(self, timing: Timing) -> FitnessReport:
+        return FitnessReport(
+            timing,
+            uptime=timing.sent - self._started,
+            findings=self._assessment.findings,
+            facts=self._assessment.facts,
+            stays=self._choice.stays,
+        )
+
+    async def _run(self) -> None:
+        try:
+            while True:
+                self._assess()
+                if self._choice.to is None:
+                    self.exchange.broadcast()
+                else:
+                    await self._hand_over(self._choice.to)
+                await asyncio.sleep(INTERVAL_SECONDS)
+        except Exception as error:  # noqa: BLE001 (the root of this task)
+            _log.exception("this server cannot go on")
+            self._status.fail(error)
+
+    def _assess(self) -> None:
+        core, now, reports = self._replica.core, self._now(), self.exchange.fresh()
+        members = () if self._settings.solo else core.configuration.members
+        self.clock.tick([it.name for it in members if it.voter])
+        self._assessment.renew(now, self._own_findings(reports), reports)
+        findings, rivals = self._assessment.findings, self._rivals()
+        self._troubled_at = {
+            it.server_id: now if impairing(it.findings or ()) else it.troubled_at for it in rivals
+        }
+        others = [it for it in rivals if it.server_id != core.leader_id]
+        core.campaigns_last = choice.campaigns_last(findings, others)
+        if core.leadership is None or not core.serving or core.leadership.transfer is not None:
+            self._choice = Choice()
+            return
+        kept, despite = self._kept() if findings else ("", ())
+        self._choice = choice.choose(
+            Situation(
+                now,
+                findings,
+                rivals,
+                is_automatic=self._settings.config.raft.auto_transfer,
+                despite=despite if kept == self._name else (),
+                transfers=self.exchange.transfers.values(),
+                fitter_since=self._choice.fitter_since,
+            )
+        )
+
+    def _own_findings(self, reports: dict[str, FitnessReport]) -> Iterator[Finding]:
+        """Yield the impairments that the node finds without a probe."""
+        if self._status.trouble is not None:
+            yield DATABASE.found(f"cannot write its database, which is {self._status.database}")
+        yield from self.clock.findings()
+        voters = [it.name for it in self._replica.core.configuration.members if it.voter]
+        hears = {name: report.hears for name, report in reports.items()}
+        yield from contact.findings(self._name, hears, voters)
+
+    def _rivals(self) -> list[Rival]:
+        core, reports = self._replica.core, self.exchange.fresh()
+        voters = {it.name: it.server_id for it in core.configuration.members if it.voter}
+        rivals = []
+        for name, server_id in voters.items():
+            if name == self._name:
+                continue
+            if (report := reports.get(name)) is None:
+                has_majority = self.exchange.is_unknown(name)
+            else:
+                heard = [it for it in voters if it in report.hears or self.exchange.is_unknown(it)]
+                has_majority = quorum.is_quorum(
+                    {server_id, *map(voters.__getitem__, heard)}, core.voters
+                )
+            rivals.append(
+                Rival(
+                    server_id,
+                    report.findings if report else None,
+                    is_ready=has_majority and self._keeps_up(server_id),
+                    uptime=report.uptime if report else 0.0,
+                    troubled_at=self._troubled_at.get(server_id, NOT_YET),
+                )
+            )
+        return rivals
+
+    def _keeps_up(self, server_id: ServerId) -> bool:
+        """Whether a follower answers and has caught up. Only a leader can tell."""
+        core = self._replica.core
+        if core.leadership is None:
+            return True
+        progress = core.leadership.progress.get(server_id)
+        return (
+            progress is not None
+            and progress.last_reply is not None
+            and self._now() - progress.last_reply < core.options.election_timeout
+            and core.caught_up(server_id, LAG_ENTRIES_MAX)
+        )
+
+    def _kept(self) -> tuple[str, tuple[str, ...]]:
+        if self._status.trouble is None:
+            with suppress(StorageError):  # the store has reported it
+                return kept_leader.read(self._replica.store)
+        return "", ()
+
+    async def _hand_over(self, to: ServerId) -> None:
+        now, term = self._now(), self._replica.core.term
+        names = [it.name for it in impairing(self._assessment.findings)]
+        _log.warning("handing leadership to a fitter server", to=to, impairments=names)
+        self._transfers_made += 1
+        self.exchange.transfers[f"{term}.{self._transfers_made}"] = now
+        self.exchange.broadcast()  # first, so that the successor counts this transfer
+        if not await self._transfer(to):
+            _log.warning("the fitter server did not take over", to=to)
+            self._troubled_at[to] = self._now()

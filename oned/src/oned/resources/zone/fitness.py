@@ -1,0 +1,134 @@
+"""Methods on the servers' fitness to lead. OpenNebula has none of them."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+
+from oned.fitness import choice, impairments
+from oned.fitness.overview import Overview, Server, State
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, level_too_low
+from oned.model.calls.registry import Registry, integer
+from oned.model.pools import xml
+from oned.model.tables import attributes, kept_leader
+from oned.model.tables.levels import Level
+from oned.model.zones import Zone
+from oned.raft.types import Member
+
+
+def register(registry: Registry) -> None:
+    registry.read(
+        "one.zone.fitness",
+        _fitness,
+        integer("id"),
+        linearizable=False,
+        rights=("ADMIN ZONE",),
+        summary="This server's view of each server's fitness to lead, as XML (not in OpenNebula)",
+    )
+    registry.write(
+        "one.zone.releaseleader",
+        _release_leader,
+        integer("id"),
+        when_disabled=True,
+        rights=("ADMIN ZONE",),
+        summary="No longer keep a leader despite its impairments (not in OpenNebula)",
+    )
+
+
+def _fitness(call: Call, oid: int) -> str:
+    if oid != call.zone_id:
+        raise action_error("Fitness is reported through the target zone endpoints")
+    call.load_authorized(Zone, oid, Right.ADMIN)
+    return overview_xml(call.servers.overview())
+
+
+def overview_xml(overview: Overview) -> str:
+    servers = "".join(map(_server_xml, overview.servers))
+    fields = {
+        "server": overview.server,
+        "auto_transfer": int(overview.auto_transfer),
+        "recent_transfers": overview.recent_transfers,
+        "leader_stays": overview.leader_stays,
+    }
+    return _record("FITNESS", fields, f"<SERVER_POOL>{servers}</SERVER_POOL>")
+
+
+def _server_xml(server: Server) -> str:
+    offset = server.clock_offset_seconds
+    fields = {
+        "id": server.id,
+        "name": server.name,
+        "voter": int(server.voter),
+        "leads": int(server.leads),
+        "state": server.state,
+        "despite": ",".join(server.despite),
+        "clock_offset": "" if offset is None else offset,
+    }
+    found = "".join(xml.record("IMPAIRMENT", asdict(each)) for each in server.impairments)
+    return _record("SERVER", fields, found)
+
+
+def _record(name: str, fields: dict[str, object], children: str) -> str:
+    return f"{xml.record(name, fields).removesuffix(f'</{name}>')}{children}</{name}>"
+
+
+def _release_leader(call: Call, oid: int) -> int:
+    if oid != call.zone_id:
+        raise action_error("The leader has to be released through the target zone endpoints")
+    call.load_authorized(Zone, oid, Right.ADMIN)
+    _release(call)
+    return oid
+
+
+def _release(call: Call) -> None:
+    if kept_leader.read(call.reader)[0]:
+        with Draft(call) as draft:
+            draft.delete(attributes.ROWS, kept_leader.NAME)
+
+
+def choose_leader(call: Call, leader: Member | None, despite: str) -> None:
+    """Record an administrator's choice, and warn if the zone would not stay with it.
+
+    Args:
+        call: of ``one.zone.transferleader``.
+        leader: the server that is to lead.
+        despite: the impairments that the caller accepts, separated by commas.
+    """
+    if leader is None:
+        raise action_error("This server is being removed from its zone")
+    accepted = tuple(sorted({each.strip().lower() for each in despite.split(",")} - {""}))
+    if unknown := set(accepted) - {*impairments.ALL, choice.EVERYTHING}:
+        raise action_error(
+            f"No impairment is called {impairments.listed(unknown)[:100]}: name some of"
+            f" {', '.join(impairments.ALL)}, or {choice.EVERYTHING}"
+        )
+    kept, before = kept_leader.read(call.reader)
+    if accepted:
+        if call.level < Level.FITNESS:
+            raise level_too_low("Keeping a leader", call.servers.lagging(Level.FITNESS))
+        with Draft(call) as draft:
+            draft.put(attributes.ROWS, kept_leader.attribute(leader.name, accepted))
+    elif kept == leader.name:
+        accepted = before
+    else:
+        _release(call)
+    overview = call.servers.overview()
+    for server in overview.servers:
+        if server.name == leader.name and server.state is State.IMPAIRED:
+            call.warn(*_warnings(server, accepted, is_automatic=overview.auto_transfer))
+
+
+def _warnings(server: Server, accepted: tuple[str, ...], *, is_automatic: bool) -> list[str]:
+    found = [it for it in server.impairments if it.severity != "notice"]
+    names = sorted({it.name for it in found})
+    if choice.EVERYTHING in accepted or set(names) <= set(accepted):
+        return []
+    warnings = [f"{server.name} {it.detail}" for it in found if it.name not in accepted]
+    if is_automatic:
+        warnings.append(
+            f"{server.name} will hand over if another server is fitter. To keep it, promote it"
+            f" with --despite {','.join(names)}"
+        )
+    return warnings

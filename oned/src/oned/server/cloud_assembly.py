@@ -1,0 +1,48 @@
+"""Wires the controller to its drivers."""
+
+from __future__ import annotations
+
+from oned import controller
+from oned.api.server import ApiServer
+from oned.config import Config, Environment
+from oned.controller import Controller
+from oned.controller.drivers.builtin import drivers
+from oned.controller.drivers.hook_executor import HookExecutor
+from oned.controller.drivers.ssh.driver import SshDriver
+from oned.node import Node
+from oned.server import original_probe
+from oned.telemetry import metrics as telemetry
+
+
+def build(
+    node: Node,  # noqa: ARG001
+    api: ApiServer,
+    config: Config,
+    environment: Environment,
+    metrics: telemetry.Metrics,
+) -> Controller:
+    own_files = (
+        environment.var,
+        environment.auth_file,
+        environment.key_file,
+        environment.log_file,
+        config.path,
+        config.peer.directory,
+    )
+    api.changes.services.streams = ssh = SshDriver(
+        environment.ssh_directory, timeouts=config.timeouts
+    )
+    commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
+    cloud = Controller(
+        api.changes,
+        drivers(environment.ssh_directory, own_files, config.timeouts),
+        commands.execute,
+        ssh.run_script,
+        original_probe.ask,
+        endpoint=environment.server_endpoint,
+        checks_hosts=True,
+    )
+    controller.Metrics(
+        metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values
+    )
+    return cloud

@@ -1,0 +1,92 @@
+"""Measures the CPU and the database's disk, in threads: the event loop is late when it is busy."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import random
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from oned.fitness import pace
+from oned.fitness.impairments import DISK_SPACE, Finding
+
+FREE_SHARE = 0.1
+FREE_BYTES = 4 << 30
+FREE_INODES = 100
+"""A disk is nearly full below both the share and the bytes, or below the inodes."""
+
+SYNC_FILE = ".sync-probe"
+
+
+async def _in_thread(name: str, work: Callable[[threading.Event], None]) -> None:
+    """Run ``work`` until cancelled, which sets its event. A hanging disk must not delay exit."""
+    stop = threading.Event()
+    threading.Thread(target=work, args=(stop,), name=name, daemon=True).start()
+    try:
+        await asyncio.Event().wait()
+    finally:
+        stop.set()
+
+
+class Cpu(pace.CpuProbe):
+    def __init__(self) -> None:
+        super().__init__(time.monotonic)
+
+    async def run(self) -> None:
+        await _in_thread("cpu-probe", self._measure)
+
+    def _measure(self, stop: threading.Event) -> None:
+        while not stop.is_set():
+            # At random, or the timer could keep step with a throttled process's turns.
+            seconds = pace.WAKE_SECONDS * (0.5 + random.random())  # noqa: S311
+            due, used = time.monotonic() + seconds, time.process_time()
+            time.sleep(seconds)
+            self.woke(time.monotonic() - due, time.process_time() - used)
+
+
+class Disk(pace.DiskProbe):
+    """Syncs one block beside the database, and watches the free space."""
+
+    def __init__(self, directory: Path) -> None:
+        super().__init__(time.monotonic)
+        self._directory = directory
+        self._shortage = ""
+
+    def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
+        yield from super().judge(peers)
+        if self._shortage:
+            yield DISK_SPACE.found(f"has a nearly full disk: {self._shortage} in {self._directory}")
+
+    async def run(self) -> None:
+        await _in_thread("disk-probe", self._measure)
+
+    def _measure(self, stop: threading.Event) -> None:
+        pause = 0.0
+        while not stop.wait(pause):
+            self.begin()
+            with suppress(OSError):  # the database reports a disk that fails
+                self._shortage = shortage(os.statvfs(self._directory))
+                self._sync()
+            pause = self.end()
+
+    def _sync(self) -> None:
+        file = os.open(self._directory / SYNC_FILE, os.O_WRONLY | os.O_CREAT, 0o600)
+        try:
+            os.write(file, b"\0")
+            os.fdatasync(file)
+        finally:
+            os.close(file)
+
+
+def shortage(disk: os.statvfs_result) -> str:
+    """Say what is left on a disk that is nearly full; "" for any other."""
+    free, size = disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
+    if free < min(FREE_SHARE * size, FREE_BYTES):
+        return f"{free >> 20} MiB of {size >> 20} MiB are free"
+    if disk.f_favail < min(FREE_SHARE * disk.f_files, FREE_INODES):
+        return f"{disk.f_favail} inodes are free"
+    return ""
