@@ -8,7 +8,7 @@ dispatcher      the way of a call through ``steps``: start here
 xmlrpc          the codec; ``long_answers`` and ``listings`` stream large responses
 logins          checks sessions; ``ldap_logins`` first asks the directory, if there is one
 freshness       waits until this server has every acknowledged write
-leader          finds the leader, and ``forwarding`` sends it a request
+leader          finds the leader; ``forwarding`` sends it a request, which ``attempts`` watches
 channels        backups, tunnels, uploads, events and OneGate
 services        the state that all calls share, such as ``metrics``
 """

@@ -1,20 +1,21 @@
 """Forwards calls to the leader, with the caller's own session.
 
-A forwarded call is never retried, since it may have run even if its answer is lost. The caller is
-told that the outcome is unknown.
+A call that was sent is never retried, since it may have run even if its answer is lost. The caller
+is told that the outcome is unknown.
 """
 
 from __future__ import annotations
 
 import asyncio
 import ssl
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from weakref import WeakValueDictionary
 
 import aiohttp
 
-from oned.model.calls.failures import internal_error, lost
+from oned.api.attempts import Attempt, Connector
+from oned.model.calls.failures import Code, Failure, internal_error, lost
 from oned.model.calls.values import with_warnings
 from oned.template import warnings
 
@@ -54,10 +55,17 @@ CONNECTIONS_EACH = 64
 
 CONNECT_TIMEOUT_SECONDS = 3.0
 CONNECTIONS_MAX = 256
+"""To each server, so that calls that wait for a frozen leader leave room for its successor."""
+
 IDLE_SECONDS = 5.0
 """Shorter than the server's keep-alive timeout, so that a reused connection is still open."""
 
 _OK = 200
+_UNREACHABLE = "Cannot process request, the leader cannot be reached"
+
+
+class Unsent(Failure):
+    """Another server became the leader before the call was sent, so it may go there instead."""
 
 
 class Forwarder:
@@ -81,14 +89,17 @@ class Forwarder:
         self._slow_timeout = aiohttp.ClientTimeout(
             total=SLOW_TIMEOUT_SECONDS, connect=self._timeout.connect
         )
-        self._by_user: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
+        self._by_user: WeakValueDictionary[tuple[int, int], asyncio.Semaphore] = (
+            WeakValueDictionary()
+        )
         self._session: aiohttp.ClientSession | None = None
 
     def _client(self) -> aiohttp.ClientSession:
         if self._session is None:
             self._session = aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(
-                    limit=CONNECTIONS_MAX,
+                connector=Connector(
+                    limit=0,
+                    limit_per_host=CONNECTIONS_MAX,
                     keepalive_timeout=IDLE_SECONDS,
                     ssl=True if self._context is None else self._context,
                 ),
@@ -104,13 +115,13 @@ class Forwarder:
             self._session = None
 
     @asynccontextmanager
-    async def turn(self, uid: int) -> AsyncIterator[None]:
-        """Hold one of a user's connections.
+    async def turn(self, uid: int, term: int = 0) -> AsyncIterator[None]:
+        """Hold one of a user's connections to the leader of ``term``.
 
         Raises:
             Failure: none became free in time.
         """
-        connections = self._by_user.setdefault(uid, asyncio.Semaphore(CONNECTIONS_EACH))
+        connections = self._by_user.setdefault((uid, term), asyncio.Semaphore(CONNECTIONS_EACH))
         try:
             async with asyncio.timeout(self._timeout.total):
                 await connections.acquire()
@@ -133,6 +144,7 @@ class Forwarder:
         writes: bool,
         linearizable: bool = False,
         is_slow: bool = False,
+        is_replaced: Callable[[], bool] = lambda: False,
     ) -> bytes:
         """Send a call to ``endpoint``, and return the response unchanged.
 
@@ -143,22 +155,28 @@ class Forwarder:
             writes: whether it can change anything.
             linearizable: whether the caller requires a linearizable read.
             is_slow: whether it is one of ``SLOW_METHODS``.
+            is_replaced: whether another server has become the leader: see ``attempts``.
 
         Raises:
+            Unsent: the leader was replaced while the call waited for a connection.
             Failure: there is no answer. If a write may have run, the text says so.
         """
         headers = {"Content-Type": "text/xml", HOPS_HEADER: str(hops + 1)}
         if linearizable:
             headers[CONSISTENCY_HEADER] = LINEARIZABLE
+        attempt = Attempt(is_replaced)
         try:
             # aiohttp retries only idempotent HTTP methods, so it never repeats a POST.
-            async with self._client().post(
-                endpoint,
-                data=body,
-                headers=headers,
-                allow_redirects=False,
-                timeout=self._slow_timeout if is_slow else self._timeout,
-            ) as response:
+            async with (
+                attempt.watched(),
+                self._client().post(
+                    endpoint,
+                    data=body,
+                    headers=headers,
+                    allow_redirects=False,
+                    timeout=self._slow_timeout if is_slow else self._timeout,
+                ) as response,
+            ):
                 if response.status == _OK:
                     lines = warnings.from_headers(response.headers.getall(warnings.HEADER, ()))
                     return with_warnings(await response.read(), lines)
@@ -169,8 +187,10 @@ class Forwarder:
                 raise lost(f"the leader answered HTTP {response.status}", writes=writes)
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.InvalidURL):
             # No connection: the call cannot have reached the leader.
-            raise internal_error("Cannot process request, the leader cannot be reached") from None
+            raise internal_error(_UNREACHABLE) from None
         except TimeoutError:
+            if attempt.is_abandoned and attempt.is_unsent:
+                raise Unsent(Code.INTERNAL, _UNREACHABLE) from None
             raise lost("the leader did not answer in time", writes=writes) from None
         except aiohttp.ClientError:
             raise lost("the connection to the leader was lost", writes=writes) from None

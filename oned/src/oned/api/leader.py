@@ -1,11 +1,11 @@
-"""Finds the leader, and passes it the requests that are not XML-RPC."""
+"""Finds the leader, and passes requests to it."""
 
 from __future__ import annotations
 
 import asyncio
 from urllib.parse import urljoin
 
-from oned.api.forwarding import Forwarder
+from oned.api.forwarding import Forwarder, Unsent
 from oned.api.services import Services
 from oned.model.calls.failures import NO_LEADER, internal_error
 from oned.raft.types import NO_SERVER, Role
@@ -40,8 +40,46 @@ class Leader:
         Raises:
             Failure: there is no leader, or it does not answer.
         """
-        async with self._forwarder.turn(uid):
+        async with self._forwarder.turn(uid, self._database.term):
             if (endpoint := await self.endpoint(_WAIT_SECONDS)) is None:
                 raise internal_error(NO_LEADER)
-            url = urljoin(endpoint, path)
-            return await self._forwarder.forward(url, body, hops=0, writes=True, is_slow=is_slow)
+            return await self.forward(
+                endpoint, body, path=path, hops=0, writes=True, is_slow=is_slow
+            )
+
+    async def forward(
+        self,
+        endpoint: str,
+        body: bytes,
+        *,
+        path: str = "",
+        hops: int,
+        writes: bool,
+        linearizable: bool = False,
+        is_slow: bool = False,
+    ) -> bytes:
+        """Like ``Forwarder.forward``, but do not wait for a dead leader once it is replaced.
+
+        A request that is still unsent then goes to the successor, which may be this server.
+        """
+
+        async def send(to: str) -> bytes:
+            return await self._forwarder.forward(
+                urljoin(to, path) if path else to,
+                body,
+                hops=hops,
+                writes=writes,
+                linearizable=linearizable,
+                is_slow=is_slow,
+                is_replaced=lambda: self._successor(to) is not None,
+            )
+
+        try:
+            return await send(endpoint)
+        except Unsent:
+            return await send(self._successor(endpoint) or endpoint)
+
+    def _successor(self, endpoint: str) -> str | None:
+        """Return the endpoint of the current leader, if one is known and it is another."""
+        member = self._database.configuration().get(self._database.status().leader_id)
+        return None if member is None or member.endpoint == endpoint else member.endpoint

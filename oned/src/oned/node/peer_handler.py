@@ -37,6 +37,7 @@ from oned.node.transport.codec import (
 )
 from oned.node.transport.links import Link
 from oned.node.transport.peers import Untold
+from oned.raft.timing import Options
 from oned.raft.types import Configuration, ServerId
 
 _NOT_CONNECTED = (None, ())
@@ -159,6 +160,14 @@ class PeerHandler:
         if member is not None:
             core.gone(self._now(), member.server_id)
             self._steps.schedule()
+
+    def leader(self) -> str | None:
+        core = self._replica.core
+        member = None if core.is_leading else core.configuration.get(core.leader_id)
+        return None if member is None else member.name
+
+    def timers(self) -> Options:
+        return self._settings.options
 
     def frame_received(self, link: Link, frame: Frame) -> None:
         if isinstance(frame, Adopt):

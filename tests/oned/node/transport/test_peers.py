@@ -10,6 +10,7 @@ from oned.net import pki
 from oned.node.transport.codec import PROTOCOL, Hello, Remembered
 from oned.node.transport.links import Link
 from oned.node.transport.peers import Peers
+from oned.raft.timing import Options
 from oned.raft.types import ServerId
 
 
@@ -30,6 +31,12 @@ class RacingEvents:
 
     def is_listed(self, _name: str) -> bool:
         return True
+
+    def leader(self) -> None:
+        return None
+
+    def timers(self) -> Options:
+        return Options()
 
     def link_closed(self, _link: Link) -> None:
         pass

@@ -38,7 +38,8 @@ class Routing:
             return None
         status, is_for_leader = self._database.status(), request.method.where is Where.LEADER
         if is_for_leader and status.role is Role.FOLLOWER:
-            async with nullcontext() if caller.is_admin else self._forwarder.turn(caller.uid):
+            turn = self._forwarder.turn
+            async with nullcontext() if caller.is_admin else turn(caller.uid, status.term):
                 return await self.forward(request, wait=LEADERLESS_SECONDS)
         if is_for_leader or request.needs_linearizable_read:
             _require_leader(status)
@@ -65,7 +66,7 @@ class Routing:
         method, envelope = request.method, request.envelope
         if envelope.hops >= HOPS_MAX or (endpoint := await self._leader.endpoint(wait)) is None:
             raise internal_error(failures.NO_LEADER)
-        return await self._forwarder.forward(
+        return await self._leader.forward(
             endpoint,
             envelope.body,
             hops=envelope.hops,

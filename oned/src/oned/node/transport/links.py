@@ -10,6 +10,7 @@ import aiohttp
 from aiohttp import web
 
 from oned.errors import PeerError
+from oned.net import tcp
 from oned.node.transport import codec
 from oned.node.transport.codec import Frame, Hello, Remembered
 
@@ -45,6 +46,7 @@ class Link:
         self._socket = socket
         self._queue: deque[bytes] = deque()
         self._queued_bytes = 0
+        self._must_knock = False
         self._wake = asyncio.Event()
         self._writer = asyncio.create_task(self._write(), name=f"peer-writer {name}")
 
@@ -73,6 +75,18 @@ class Link:
         self._queued_bytes += len(data)
         self._wake.set()
         return True
+
+    def knock(self) -> None:
+        """Send a few bytes for the peer's kernel to acknowledge.
+
+        They are an unsolicited WebSocket pong, which a server of any release ignores.
+        """
+        self._must_knock = True
+        self._wake.set()
+
+    def observe(self) -> tcp.TcpState | None:
+        """Return what the kernel knows about the connection, or None if it is closed."""
+        return tcp.observe(self._socket.get_extra_info("socket"))
 
     async def receive(self) -> Frame | None:
         """Return the next frame, or None if the connection has closed.
@@ -111,6 +125,9 @@ class Link:
             while True:
                 await self._wake.wait()
                 self._wake.clear()
+                if self._must_knock:
+                    self._must_knock = False
+                    await self._socket.pong()
                 while self._queue:
                     data = self._queue.popleft()
                     self._queued_bytes -= len(data)

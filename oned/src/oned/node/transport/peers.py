@@ -21,10 +21,11 @@ from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import PeerError
 from oned.net import pki, tls
 from oned.net.listener import Listener
-from oned.node.transport import codec, snapshot_streams
+from oned.node.transport import codec, silence, snapshot_streams
 from oned.node.transport.codec import Frame, Hello, Remembered
 from oned.node.transport.links import Link
 from oned.node.transport.sockets import AcceptedSocket, PeerConnector, authenticate
+from oned.raft.timing import Options
 
 CONNECT_SECONDS = 2.0
 REDIAL_SECONDS = (0.05, 1.0)
@@ -80,8 +81,14 @@ class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
     def link_closed(self, link: Link) -> None: ...
 
     def peer_gone(self, name: str) -> None:
-        """Handle a peer that has no connection, and whose machine refuses new ones."""
+        """Handle a peer whose machine refuses connections, or acknowledges nothing."""
         ...
+
+    def leader(self) -> str | None:
+        """Return the name of the leader that this server follows, if any."""
+        ...
+
+    def timers(self) -> Options: ...
 
     def frame_received(self, link: Link, frame: Frame) -> None: ...
 
@@ -124,6 +131,7 @@ class Peers:
         self._refusals: dict[str, tuple[str, float]] = {}
         self._redialed_at = float("-inf")
         self._lost: dict[str, asyncio.Event] = {}
+        self._watch: asyncio.Task[None] | None = None
         self._runner: web.AppRunner | None = None
         self._listener: Listener | None = None
 
@@ -155,6 +163,7 @@ class Peers:
                 f"PEER: cannot listen on {self._host}:{self._port}: {error.strerror}"
             ) from error
         self.certificates.start()
+        self._watch = asyncio.create_task(self._watch_leader(), name="watch the leader")
 
     async def stop(self) -> None:
         """Close all connections and the port."""
@@ -168,6 +177,9 @@ class Peers:
         for link in [link for links in self._links.values() for link in links]:
             await link.close()
         if self._runner is not None:
+            if self._watch is not None:
+                self._watch.cancel()
+                await asyncio.wait([self._watch])
             if self._listener is not None:
                 self._listener.stop()
             await self._runner.cleanup()
@@ -353,6 +365,26 @@ class Peers:
             link.send(self._events.hello(link.name))
 
     # --- checking ------------------------------------------------------------------
+
+    async def _watch_leader(self) -> None:
+        """Report a leader whose machine has died: see ``silence``."""
+        watched, suspicion = None, None
+        while True:
+            name = self._events.leader()
+            links = self._links.get(name, ()) if name else ()
+            states = [state for link in links if (state := link.observe()) is not None]
+            verdict = silence.judge(
+                self._events.timers(), states, suspicion if name == watched else None
+            )
+            watched, suspicion = name, verdict.suspicion
+            if verdict.knock:
+                for link in links:
+                    link.knock()
+            if verdict.is_gone and name:
+                seconds = min(state.silence for state in states)
+                _log.warning("the leader's machine is silent", peer=name, seconds=seconds)
+                self._events.peer_gone(name)
+            await asyncio.sleep(verdict.pause)
 
     def _peer(self, request: web.Request) -> str:
         """Authenticate a request by its certificate, and return the peer's name."""
