@@ -139,10 +139,15 @@ UnitFileState=
 def test_leader_starts_services_that_may_be_started():
     """Here flow is enabled, hem as shipped, form disabled by somebody, and showback absent."""
     units = addresses.parse_units(SHOWN)
-    assert addresses.plan_services(Side.LEADER, units) == [
-        ("start", "opennebula-flow.service"),
-        ("start", "opennebula-hem.service"),
-    ]
+    assert addresses.plan_services(Side.LEADER, units) == [("start", "opennebula-flow.service")]
+
+
+@pytest.mark.parametrize("state", ["enabled", "enabled-runtime", "linked", "disabled"])
+def test_leader_starts_the_showback_timer_but_never_a_second_runner_of_hooks(state):
+    hem, timer = "opennebula-hem.service", "opennebula-showback.timer"
+    stopped = dict.fromkeys((hem, timer), (state, "inactive"))
+    assert addresses.plan_services(Side.LEADER, stopped) == [("start", timer)]
+    assert addresses.plan_services(Side.FOLLOWER, {hem: (state, "active")}) == [("stop", hem)]
 
 
 def test_follower_stops_services_that_run():

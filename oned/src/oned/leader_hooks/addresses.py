@@ -44,13 +44,13 @@ SERVICES: Mapping[str, tuple[str, ...]] = {
     "opennebula-flow.service": _WHEN_ENABLED,
     "opennebula-gate.service": _WHEN_ENABLED,
     "opennebula-form.service": _WHEN_ENABLED,
-    "opennebula-hem.service": _WHEN_STARTABLE,
+    "opennebula-hem.service": (),
     "opennebula-showback.timer": _WHEN_STARTABLE,
 }
 """OpenNebula's services that run only with the leader.
 
-Each has the unit file states in which the leader starts it. The last two are shipped disabled, and
-only the leader starts them.
+Each has the unit file states in which the leader starts it. The timer is shipped disabled, and only
+the leader starts it. The hook manager is only ever stopped: it would run each hook a second time.
 """
 
 _ACTIVE = ("active", "activating", "reloading")
