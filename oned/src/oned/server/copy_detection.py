@@ -41,7 +41,8 @@ def settle(store: Store, *, solo: bool) -> None:
     """
     if not store.path.exists():  # It is in memory, as in the simulator.
         return
-    here = f"{_read(_MACHINE)} {store.path.stat().st_ino} {store.state.disk}"
+    # Stripped as the note is when it is read: the machine ID may be empty.
+    here = f"{_read(_MACHINE)} {store.path.stat().st_ino} {store.state.disk}".strip()
     before = _read(_note(store.path))
     if before == here:
         return
