@@ -1,5 +1,6 @@
 """Every command can be described: no clashing names, each with help, completion for shells."""
 
+import re
 import subprocess
 import sys
 import tomllib
@@ -10,8 +11,9 @@ import pytest
 
 from oned.cli import programs
 from oned.cli.server.main import oned
+from oned.cli.server.onedb import onedb
 
-PROGRAMS = [oned, *map(programs.load, programs.names())]
+PROGRAMS = [oned, onedb, *map(programs.load, programs.names())]
 
 
 def commands(command, path):
@@ -33,6 +35,18 @@ def test_help_describes_command_and_options(path, command):
     for param in command.get_params(context):
         if isinstance(param, click.Option):
             assert param.help, param.name
+
+
+GROUPS = {" ".join(path): it for path, it in ALL if isinstance(it, click.Group)}
+
+
+@pytest.mark.parametrize("path", GROUPS)
+def test_help_lists_every_command(path):
+    group = GROUPS[path]
+    text = group.get_help(click.Context(group, info_name=path))
+    section = re.split(r"## COMMANDS|Commands:", text)[1]
+    listed = re.findall(r"^(?:\* |  )(\w\S*)", section, re.MULTILINE)
+    assert sorted(listed) == sorted(name for name, it in group.commands.items() if not it.hidden)
 
 
 def test_every_program_of_a_resource_is_installed():

@@ -94,7 +94,7 @@ class ResourceCommand(click.Command):
     @property
     def usage(self) -> str:
         """The command's name and arguments."""
-        return " ".join([self.name or "", *map(_metavar, self.arguments)])
+        return _usage(self)
 
     def get_help(self, ctx: click.Context) -> str:
         """Usage, description and options."""
@@ -118,7 +118,7 @@ class ResourceGroup(click.Group):
     @property
     def usage(self) -> str:
         """The name of a group within a program, and its argument."""
-        return f"{self.name} <command>"
+        return _usage(self)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Return the command, or report one of OpenNebula's as unsupported."""
@@ -132,9 +132,9 @@ class ResourceGroup(click.Group):
         lines += [*_options(self, ctx), "", "## COMMANDS", ""]
         for name in self.list_commands(ctx):
             command = self.commands[name]
-            if isinstance(command, ResourceCommand | ResourceGroup) and not command.hidden:
+            if not command.hidden:
                 first = inspect.cleandoc(command.help or "").partition("\n\n")[0]
-                lines += [f"* {command.usage}", *(f"        {x}" for x in first.splitlines()), ""]
+                lines += [f"* {_usage(command)}", *(f"        {x}" for x in first.splitlines()), ""]
         if missing := sorted(set(self.later) - set(self.commands)):
             names = f"Not supported yet: {', '.join(missing)}."
             lines += [textwrap.fill(names, 100, break_on_hyphens=False), ""]
@@ -151,6 +151,13 @@ def _options(command: click.Command, ctx: click.Context) -> list[str]:
     records = filter(None, (option.get_help_record(ctx) for option in options))
     lines = [f"     {names:<27} {meaning}".rstrip() for names, meaning in records]
     return ["## OPTIONS", *lines] if lines else []
+
+
+def _usage(command: click.Command) -> str:
+    if isinstance(command, click.Group):
+        return f"{command.name} <command>"
+    arguments = (param for param in command.params if isinstance(param, click.Argument))
+    return " ".join([command.name or "", *map(_metavar, arguments)])
 
 
 def _metavar(argument: click.Argument) -> str:
