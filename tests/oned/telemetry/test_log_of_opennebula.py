@@ -93,16 +93,21 @@ def test_file_is_renamed_when_it_is_large_and_made_again_when_it_is_gone(tmp_pat
     assert path.read_text() == "after\n"
 
 
-def test_a_log_that_cannot_be_written_is_told_and_stops_nobody(tmp_path, capsys):
+def test_a_log_that_cannot_be_written_is_told_and_recovers(tmp_path, capfd):
     (tmp_path / "file").write_text("")
     with pytest.raises(ConfigError, match=r"oned.log cannot be written .*SYSTEM"):
         LogFile(tmp_path / "file" / "oned.log")
     log = LogFile(tmp_path / "log" / "oned.log")
     log.write("a\n")
     (tmp_path / "log").rename(tmp_path / "gone")
-    log.write("b\n")
+    for _ in range(2):
+        with pytest.raises(FileNotFoundError):
+            log.write("b\n")
+    assert capfd.readouterr().err.count("is not written") == 1
+    (tmp_path / "log").mkdir()
     log.write("c\n")
-    assert capsys.readouterr().err.count("is not written") == 1
+    log.close()
+    assert (tmp_path / "log" / "oned.log").read_text() == "c\n"
 
 
 def test_standard_error_is_json_but_for_who_reads_it(tmp_path):

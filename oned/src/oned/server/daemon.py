@@ -28,6 +28,7 @@ from oned.storage.store import Store
 from oned.telemetry import destinations, logs, systemd
 from oned.telemetry import metrics as telemetry
 from oned.telemetry.admin import AdminServer
+from oned.telemetry.log_queue import LogQueue
 
 EXIT_FAILED = 1
 
@@ -51,15 +52,16 @@ def run(config: Config, environment: Environment) -> int:
     stream, lines = destinations.choose(
         config.log.system, config.federation.zone_id, environment.log_file, os.environ
     )
-    logs.setup(config.log.debug_level, stream, lines)
-    private.mend(environment.var)
-    raise_descriptor_limit()
-    try:
-        return event_loop.run(_serve(config, environment))
-    except OnedError as error:
-        if config.log.system != "std":  # with "std", the caller prints it
-            _log.error("this server does not start", error=str(error))
-        raise
+    with LogQueue(stream) as queue:
+        logs.setup(config.log.debug_level, queue, lines)
+        private.mend(environment.var)
+        raise_descriptor_limit()
+        try:
+            return event_loop.run(_serve(config, environment))
+        except OnedError as error:
+            if config.log.system != "std":  # with "std", the caller prints it
+                _log.error("this server does not start", error=str(error))
+            raise
 
 
 def release(config: Config) -> None:

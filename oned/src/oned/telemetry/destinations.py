@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import sys
 import syslog
+import threading
 from collections.abc import Mapping
-from logging import LogRecord, makeLogRecord
-from logging.handlers import RotatingFileHandler
+from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
-from typing import Protocol, TextIO
+from typing import IO, Any, Protocol, TextIO
 
 from oned.errors import ConfigError
 from oned.telemetry.lines import Lines
@@ -53,8 +54,9 @@ def choose(
         return Syslog(), Lines(zone_id, ranked=True)
     stream = error if error is not None else sys.stderr
     if stream.isatty():
-        return stream, Lines(zone_id)
-    return stream, Lines(zone_id, ranked=True) if _is_journal(stream, environ) else None
+        return Descriptor(stream), Lines(zone_id)
+    lines = Lines(zone_id, ranked=True) if _is_journal(stream, environ) else None
+    return Descriptor(stream), lines
 
 
 def _is_journal(stream: TextIO, environ: Mapping[str, str]) -> bool:
@@ -65,53 +67,80 @@ def _is_journal(stream: TextIO, environ: Mapping[str, str]) -> bool:
     return environ.get("JOURNAL_STREAM") == f"{found.st_dev}:{found.st_ino}"
 
 
+class Descriptor:
+    """An open file, written without a buffer.
+
+    A buffer would keep the records that failed, and a write that hangs would keep its lock, which
+    Python needs to exit.
+    """
+
+    def __init__(self, file: IO[Any]) -> None:
+        self._file = file
+        self._is_cut = False
+
+    def write(self, text: str, /) -> None:
+        """Write a record, on a new line if the last one was cut off."""
+        rest = b"\n" * self._is_cut + text.encode(errors="backslashreplace")
+        while rest:
+            count = os.write(self._file.fileno(), rest)
+            self._is_cut, rest = not rest[:count].endswith(b"\n"), rest[count:]
+
+    def flush(self) -> None:
+        """Do nothing: there is no buffer."""
+
+
 class LogFile:
     """A log file that is rotated by size, and reopened if something else renames it."""
 
     def __init__(self, path: Path, size: int = FILE_BYTES, kept: int = FILES_KEPT) -> None:
+        self._path, self._size, self._kept = path.absolute(), size, kept
+        self._lock = threading.Lock()
+        self._is_told = False
         try:
             path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
-            self._handler = _Handler(
-                path, maxBytes=size, backupCount=kept, encoding="utf-8", errors="backslashreplace"
-            )
+            self._file = self._path.open("ab", buffering=0)
         except OSError as error:
             raise ConfigError(
                 f"the log {path} cannot be written ({error.strerror}): let the server's user write"
                 ' there, or set LOG = [ SYSTEM = "std" ] in oned.conf'
             ) from None
+        self._output = Descriptor(self._file)
 
     def write(self, text: str, /) -> None:
-        """Append a record. A failure does not stop the server."""
-        self._handler.handle(makeLogRecord({"msg": text.removesuffix("\n")}))
+        """Append a record. The first failure is also reported on standard error.
+
+        Raises:
+            OSError: the record is lost.
+        """
+        with self._lock:
+            try:
+                self._make_room(len(text))
+                self._output.write(text)
+            except OSError as error:
+                if not self._is_told:
+                    self._is_told = True
+                    Descriptor(sys.stderr).write(f"{self._path} is not written: {error}\n")
+                raise
 
     def flush(self) -> None:
-        """Do nothing: each record is flushed when it is written."""
+        """Do nothing: there is no buffer."""
 
     def close(self) -> None:
-        self._handler.close()
+        self._file.close()
 
-
-class _Handler(RotatingFileHandler):
-    _is_told = False
-
-    def emit(self, record: LogRecord) -> None:
+    def _make_room(self, needed: int) -> None:
+        opened = os.fstat(self._file.fileno())
         # logrotate, and OpenNebula's "one start", rename the file.
-        if self.stream and not self._is_in_place(self.stream):
-            self.stream.close()
-            self.stream = None  # the next write opens it
-        super().emit(record)
-
-    def _is_in_place(self, stream: TextIO) -> bool:
-        try:
-            return os.path.samestat(Path(self.baseFilename).stat(), os.fstat(stream.fileno()))
-        except OSError:
-            return False
-
-    def handleError(self, record: LogRecord) -> None:  # noqa: ARG002, N802 (logging's own name)
-        """Report once, on standard error, that the log cannot be written."""
-        if not self._is_told:
-            self._is_told = True
-            print(f"{self.baseFilename} is not written: {sys.exc_info()[1]}", file=sys.stderr)  # noqa: T201
+        if self._path.exists() and os.path.samestat(self._path.stat(), opened):
+            if not opened.st_size or opened.st_size + needed <= self._size:
+                return
+            names = [self._path, *(Path(f"{self._path}.{n + 1}") for n in range(self._kept))]
+            for newer, older in reversed(list(pairwise(names))):
+                with suppress(FileNotFoundError):
+                    newer.replace(older)
+        former, self._file = self._file, self._path.open("ab", buffering=0)
+        self._output = Descriptor(self._file)
+        former.close()
 
 
 class Syslog:

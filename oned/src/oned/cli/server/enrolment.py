@@ -26,6 +26,8 @@ from oned.server.enrolment.first_server import Step
 from oned.server.enrolment.tokens import Token
 from oned.server.enrolment.zone import Zone
 from oned.telemetry import logs
+from oned.telemetry.destinations import Descriptor
+from oned.telemetry.log_queue import LogQueue
 
 UNIT = "opennebula.service"
 CAUGHT_UP_SECONDS = 120.0
@@ -98,9 +100,10 @@ def setup(config: Config, environment: Environment, authority: Path) -> None:
 
 def serve_ca(config: Config, environment: Environment, authority: Path, port: int) -> None:
     """Run the port of the CA."""
-    logs.setup(config.log.debug_level)
-    zone = Zone(config, environment, authority)
-    asyncio.run(issuer.serve(zone, config.peer.listen_address, port))
+    with LogQueue(Descriptor(sys.stderr)) as queue:
+        logs.setup(config.log.debug_level, queue)
+        zone = Zone(config, environment, authority)
+        asyncio.run(issuer.serve(zone, config.peer.listen_address, port))
 
 
 def renew(config: Config, environment: Environment, authority: Path, place: str | None) -> None:
