@@ -73,6 +73,13 @@ def test_writes_are_counted_and_timed_and_the_log_grows(zone):
         assert after[name] >= before[name] + WRITES
 
 
+def test_every_server_shows_that_the_zone_is_disabled(zone):
+    for is_enabled in (False, True):
+        zone.client(zone.leader()).zone.enable(0, is_enabled)
+        for server in zone.listed():
+            until(server, lambda seen, it=is_enabled: seen["oned_zone_disabled"] != it, "the state")
+
+
 def test_lag_of_a_member_that_hangs_grows_and_goes(zone):
     leader = zone.leader()
     hanging = others(zone, leader)[0]

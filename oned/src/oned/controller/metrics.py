@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
 from prometheus_client import CollectorRegistry, Gauge
 
 from oned.controller.host_fencing import Summary
+from oned.errors import OnedError
 from oned.resources.hosts.fences import Phase
 
 
@@ -20,7 +22,19 @@ class Metrics:
         ages: Callable[[], Sequence[int]] = tuple,
         fencing: Callable[[], Summary] = Summary,
         hook_backlogs: Callable[[], Iterable[int]] = tuple,
+        is_disabled: Callable[[], bool] = bool,
     ) -> None:
+        def disabled() -> float:
+            try:
+                return is_disabled()
+            except OnedError:  # The other metrics must still tell that the database has failed.
+                return math.nan
+
+        Gauge(
+            "oned_zone_disabled",
+            "1 while the zone is disabled: it refuses changes, and fences no host.",
+            registry=registry,
+        ).set_function(disabled)
         Gauge(
             "oned_hook_queue_bytes",
             "Size of the longest queue of a hook, which drops events at 256 MiB; 0 on a follower.",

@@ -43,6 +43,10 @@ def build(
         checks_hosts=True,
     )
     controller.Metrics(
-        metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values
+        metrics.registry,
+        cloud.ages,
+        cloud.fencing,
+        api.changes.outbox.backlog.values,
+        lambda: api.changes.services.zone_disabled,
     )
     return cloud

@@ -31,7 +31,7 @@ FILES = {
     "oneflow-server.env": "opennebula-flow",
     "onegate-server.conf": "opennebula-gate",
     "oneform-server.conf": "opennebula-form",
-    "oneks-server.conf": "opennebula-oneks",
+    "oneks-server.conf": "opennebula-ks",
     "fireedge-server.conf": "opennebula-fireedge",
     "fireedge-server.env": "opennebula-fireedge",
 }
