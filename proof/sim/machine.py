@@ -217,7 +217,7 @@ class Machine(Host):
         node.failed.add_done_callback(self._failed)
         self.node = node
         self.peers = SimPeers(self, node.peer_events, self.world.zone_uuid)
-        services = Services(node, self.config, sources=self.runtime(), keys=self.keys)
+        services = Services(node, self.config, sources=node.sources, keys=self.keys)
         self._dispatcher = Dispatcher(services, REGISTRY, SimForwarder(self))
         self._wire(node, self._dispatcher)
         await node.start(self.peers)

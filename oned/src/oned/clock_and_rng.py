@@ -6,7 +6,7 @@ import os
 import random
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from uuid import UUID
 
 
@@ -15,21 +15,29 @@ def _token(size: int) -> str:
     return os.urandom(size).hex()
 
 
+def _asleep() -> float:
+    return time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC)
+
+
 @dataclass(frozen=True, slots=True)
 class Sources:
     """Clocks and random numbers; by default those of the operating system.
 
     Attributes:
         now: seconds on a monotonic clock.
-        wall: seconds since the epoch.
+        wall: seconds since the epoch. In ``Node.sources``, this is the zone's time.
         random: a number in [0, 1).
         token: the given number of cryptographically random bytes, in hex.
+        asleep: the seconds for which the machine was suspended, which ``now`` does not count.
+        is_sure: whether ``wall`` may decide what cannot be undone.
     """
 
     now: Callable[[], float] = time.monotonic
     wall: Callable[[], float] = time.time
     random: Callable[[], float] = random.random
     token: Callable[[int], str] = _token
+    asleep: Callable[[], float] = field(default=_asleep, kw_only=True)
+    is_sure: Callable[[], bool] = field(default=lambda: True, kw_only=True)
 
     def uuid(self) -> str:
         """A random UUID."""

@@ -44,7 +44,7 @@ class ZoneWithApi(Zone):
         calls = self.calls.setdefault(name, [])
         metrics = Metrics()
         metrics.call = lambda method, outcome, _: calls.append((method, outcome))
-        api = ApiServer(node, config, metrics=metrics, sources=self.runtime)
+        api = ApiServer(node, config, metrics=metrics, sources=node.sources)
         await api.start()
         self.apis[name] = api
         return node

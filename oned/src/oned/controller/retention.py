@@ -35,6 +35,9 @@ async def run(changes: Changes) -> None:
     pause = FIRST_SECONDS
     while any(days.values()):
         await asyncio.sleep(pause)
+        if not services.sources.is_sure():
+            pause = FIRST_SECONDS
+            continue
         pause = INTERVAL_SECONDS
         is_ready = services.level >= Level.OPERATIONS and changes.read(
             tracking.DATA_MIGRATION.is_done

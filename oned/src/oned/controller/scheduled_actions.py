@@ -60,14 +60,19 @@ class Timetable:
         while True:
             await self._has_visits.wait()
             now = self._services.now()
-            if self._earliest <= now and not self._services.zone_disabled:
+            if self._earliest <= now and self._may_run():
                 for due in [oid for oid, time in self._visits.items() if time <= now]:
+                    if not self._may_run():
+                        break
                     await self._visit(due)
                     await asyncio.sleep(0)
                 self._earliest = min(self._visits.values(), default=math.inf)
             if not self._visits:
                 self._has_visits.clear()
             await asyncio.sleep(TICK_SECONDS)
+
+    def _may_run(self) -> bool:
+        return self._services.sources.is_sure() and not self._services.zone_disabled
 
     def _plan(self, oid: int, time: int) -> None:
         self._visits[oid] = min(time, self._visits.get(oid, time))

@@ -87,7 +87,8 @@ HOSTS = Impairment(
 CLOCK = Impairment(
     "clock",
     Severity.DEGRADED,
-    "Its clock differs from the majority's by more than 5 s",
+    "Its clock differs from the majority's by more than 5 s; or no majority can be had, and it has"
+    " jumped or differs from a peer's by more than 10 minutes",
     "Synchronise this server's clock, for example with chrony.",
 )
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Coroutine
 from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -91,6 +92,9 @@ class Node:
             runtime=runtime,
             transfer=self.transfer_leadership,
         )
+        clock = self.fitness.clock
+        self.sources = replace(runtime, wall=clock.wall, is_sure=clock.is_sure)
+        """What decisions use instead of ``runtime``: it has the zone's time."""
         self._make_roles()
         self._make_membership(runtime)
         self._make_database(runtime, snapshot_directory)

@@ -207,6 +207,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     api = ApiServer(
         node,
         config,
+        sources=node.sources,
         metrics=ApiMetrics(metrics.registry),
         certificates=api_certificates,
         keys=stored_settings.key_files(config, environment),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import structlog
@@ -19,6 +20,7 @@ from oned.fitness.probe import Probe
 from oned.fitness.reports import INTERVAL_SECONDS, FitnessReport, Timing
 from oned.model.tables import kept_leader
 from oned.node.connections import Connections
+from oned.node.fitness import clock_file
 from oned.node.fitness.assessment import Assessment
 from oned.node.fitness.exchange import Exchange
 from oned.node.replica import Replica
@@ -52,7 +54,11 @@ class FitnessWatch:
     ) -> None:
         self._replica, self._status, self._settings = replica, status, settings
         self._name, self._now, self._transfer = settings.name, runtime.now, transfer
-        self.clock = ZoneClock(settings.name, runtime.now, runtime.wall)
+        store = replica.store
+        memory = clock_file.read(store.path) if store.was_here else None
+        self.clock = ZoneClock(
+            settings.name, runtime, memory, partial(clock_file.write, store.path)
+        )
         self.exchange = Exchange(replica, connections, runtime, clock=self.clock, own=self._report)
         self._assessment = Assessment()
         self._choice = Choice()
@@ -74,6 +80,7 @@ class FitnessWatch:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
+        self.clock.save()
 
     def successor(self) -> ServerId | None:
         """Return the fittest voter that is ready, or else the one with the longest log."""
@@ -157,7 +164,8 @@ class FitnessWatch:
     def _assess(self) -> None:
         core, now, reports = self._replica.core, self._now(), self.exchange.fresh()
         members = () if self._settings.solo else core.configuration.members
-        self.clock.tick([it.name for it in members if it.voter])
+        voters = [it.name for it in members if it.voter]
+        self.clock.tick(voters, list(filter(self.exchange.is_unknown, voters)))
         self._assessment.renew(now, self._own_findings(reports), reports)
         findings, rivals = self._assessment.findings, self._rivals()
         self._troubled_at = {
