@@ -79,7 +79,8 @@ class ApiServer:
             self.before_put()
         if body["metadata"]["resourceVersion"] != self.object["metadata"]["resourceVersion"]:
             return self.status(409, "the object has been modified")
-        await self.put(body)
+        if request.query.get("dryRun") != "All":
+            await self.put(body)
         return web.json_response(self.object)
 
     @staticmethod
@@ -411,3 +412,40 @@ def test_api_server_from_the_pods_environment(account):
     for host, url in (("10.96.0.1", "https://10.96.0.1:443"), ("fd00::1", "https://[fd00::1]:443")):
         environ = {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": "443"}
         assert KubernetesHook(environment(), account, environ=environ)._url == url
+
+
+@pytest.fixture
+async def rehearse(api, account):
+    hook = KubernetesHook(environment(), account, api.url)
+    yield lambda afresh=False: hook.rehearse(["leader", "zone-leader"], afresh=afresh)
+    await hook.close()
+
+
+async def test_rehearsal_changes_nothing_and_is_repeated_only_on_demand(api, rehearse):
+    before = copy.deepcopy(api.object)
+    assert [await rehearse() for _ in range(3)] == ["", "", ""]
+    assert api.requests == ["GET", "PUT"]
+    api.faults.extend([None, 409])
+    assert await rehearse(afresh=True) == ""
+    assert (len(api.requests), api.object) == (4, before)
+
+
+@pytest.mark.parametrize(
+    ("fault", "said"),
+    [
+        (lambda api, _: api.tokens.clear(), "401 Unauthorized"),
+        (lambda api, _: api.faults.extend([None, 403] * 2), "403 out of order"),
+        (lambda api, _: api.faults.extend(["drop"] * 4), "GET https://"),
+        (lambda api, _: api.object.update(addressType="IPv6"), "addressType IPv6"),
+        (lambda _, account: (account / "token").unlink(), "token cannot be read"),
+    ],
+)
+async def test_rehearsal_finds_what_would_stop_a_leader(api, account, rehearse, fault, said):
+    fault(api, account)
+    first, second = await rehearse(), await rehearse()
+    asked = len(api.requests)
+    assert first == second == await rehearse(afresh=True)
+    assert first.startswith("cannot write the EndpointSlice zone-leader: ")
+    assert said in first
+    assert TOKEN not in first
+    assert len(api.requests) == asked

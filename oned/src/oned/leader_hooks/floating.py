@@ -159,6 +159,19 @@ class FloatingAddresses:
         if failures:
             raise HookError("; ".join(failures))
 
+    async def obstacle(self, addresses: Sequence[Floating]) -> str:
+        """Say why this server could not hold all of these addresses, or ""."""
+        for floating in addresses:
+            is_held = self.known.get(floating, Doubt.NOT_RENEWED) is None
+            if obstacle := await self._interfaces.obstacle(floating, is_held=is_held):
+                return obstacle
+        return ""
+
+    def failure(self) -> str:
+        """Say which address this leader fails to renew, or ""."""
+        failing = [it for it, doubt in self.known.items() if doubt is Doubt.NOT_RENEWED]
+        return f"{_TROUBLES[Doubt.NOT_RENEWED]} {failing[0].address.ip}" if failing else ""
+
     def report(self) -> dict[str, str | None]:
         """Return each address with its problem, for ``/status``."""
         return {str(each.address): doubt and doubt.value for each, doubt in self.known.items()}

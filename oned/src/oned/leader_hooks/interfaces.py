@@ -12,6 +12,7 @@ import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from ipaddress import IPv4Interface
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
@@ -21,6 +22,7 @@ from oned.errors import HookError
 from oned.leader_hooks import neighbours, netlink
 from oned.leader_hooks.addresses import dependents
 from oned.leader_hooks.process import Result, execute
+from oned.leader_hooks.rehearsal import Costly
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -51,7 +53,14 @@ ANSWER_SECONDS = 0.4
 COMMAND_SECONDS = 5.0
 """The timeout of one ``ip`` or ``arping`` command."""
 
+PERMISSION_SECONDS = 10.0
+"""The interval at which the right to add addresses is tried. ``sudo`` logs each attempt."""
+
+_NOTHING = IPv4Interface("0.0.0.0/32")
+"""The kernel checks the right to add this address, and then ignores it."""
+
 _SYSCTL = Path("/proc/sys/net/ipv4/conf")
+_SYSCTL_IPV6 = Path("/proc/sys/net/ipv6/conf")
 _log = structlog.get_logger()
 _T = TypeVar("_T")
 
@@ -67,6 +76,25 @@ class Interfaces:
         self.pace = DIRECT
         # Calls into the kernel can block, mostly on its RTNL lock.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="addresses")
+        self._permission = Costly(PERMISSION_SECONDS, PERMISSION_SECONDS)
+
+    async def obstacle(self, floating: Floating, *, is_held: bool) -> str:
+        """Say why this server could not hold an address, or "". This changes nothing."""
+        interface, ip = floating.interface, floating.address.ip
+        if trouble := await self._run(_interface_trouble, floating):
+            return f"{trouble}, for the floating IP {ip}"
+        if not is_held and (error := await self._permission.error(lambda: self._try(interface))):
+            return f"cannot add the floating IP {ip}: {error}"
+        return ""
+
+    async def _try(self, interface: str) -> None:
+        try:
+            await self._kernel(netlink.put, interface, _NOTHING, DIRECT.lifetime)
+        except PermissionError:
+            try:
+                await _sudo_ip("replace", str(_NOTHING), "dev", interface)
+            except HookError as error:
+                raise HookError(f"it lacks CAP_NET_ADMIN, and sudo fails: {error}") from error
 
     async def addresses(self, interface: str) -> list[Present] | None:
         """The addresses of an interface; None if it does not exist."""
@@ -168,6 +196,8 @@ class Interfaces:
         try:
             await asyncio.sleep(ANSWER_SECONDS)
             return question.others()
+        except OSError:  # the interface has gone down meanwhile
+            return []
         finally:
             self._thread.submit(question.close)
 
@@ -181,6 +211,17 @@ class Interfaces:
 
     async def _run(self, work: Callable[..., _T], *arguments: object) -> _T:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work, *arguments)
+
+
+def _interface_trouble(floating: Floating) -> str:
+    interface = floating.interface
+    if (trouble := netlink.link_trouble(interface)) or floating.address.version == 4:  # noqa: PLR2004
+        return trouble
+    try:
+        is_off = (_SYSCTL_IPV6 / interface / "disable_ipv6").read_text().strip() != "0"
+    except OSError:
+        is_off = _SYSCTL.exists()  # without /proc/sys, nothing is known
+    return f"has IPv6 disabled on {interface}" if is_off else ""
 
 
 def _promote(interface: str) -> bool:

@@ -29,7 +29,8 @@ import structlog
 
 from oned import constants
 from oned.errors import ConfigError, HookError
-from oned.leader_hooks.endpoint_slice import Keep, Me, Write, Yield, decide, decide_release
+from oned.leader_hooks.endpoint_slice import Keep, Me, Write, Yield, decide, decide_release, term_of
+from oned.leader_hooks.rehearsal import Costly
 from oned.leader_hooks.resident import Backoff, Side
 
 if TYPE_CHECKING:
@@ -51,6 +52,9 @@ REQUEST_SECONDS = 1.0
 
 RELEASE_SECONDS = 1.0
 """How long a stopping server tries to remove itself from the slice."""
+
+REHEARSE_SECONDS = 5.0
+"""The interval at which any server reads the slice and writes it as a dry run."""
 
 RETRY = Backoff(first=0.05, most=0.5)
 CONFLICTS_MAX = 5
@@ -106,6 +110,7 @@ class KubernetesHook:
         self._trouble: tuple[str, float] = ("", 0.0)
         self._last_claim: tuple[_Request, int, Me] | None = None
         self._confirmed: float | None = None
+        self._rehearsal = Costly(REHEARSE_SECONDS, ASSERT_SECONDS)
 
     def unconfirmed_seconds(self) -> float | None:
         """Return the time since the slice was last seen to point here, or None if not leading."""
@@ -132,21 +137,41 @@ class KubernetesHook:
         request = _parse(arguments)
         if request.side is Side.FOLLOWER:
             return
-        me = Me(
-            name=occasion.server_name,
-            address=self._environment.pod_ip,
-            port=request.port,
-            pod=self._environment.pod_name or occasion.server_name,
-            namespace=self._namespace(),
-            node=self._environment.node_name,
-        )
+        me = self._me(request, occasion.server_name)
         log = _log.bind(hook="kubernetes", slice=request.endpoint_slice, term=occasion.term)
         self._last_claim = (request, occasion.term, me)
         self._confirmed = asyncio.get_running_loop().time()
         try:
             await self._hold(request, occasion.term, me, log)
         finally:
-            self._confirmed = None
+            self._confirmed, self._trouble = None, ("", 0.0)
+
+    async def rehearse(self, arguments: Sequence[str], *, afresh: bool) -> str:
+        """Report the leader's failing request, or else make a dry run. See ``Rehearses``."""
+        request = _parse(arguments)
+        if request.side is Side.FOLLOWER:
+            return ""
+        error = self._trouble[0] or await self._rehearsal.error(
+            lambda: self._dry_run(request), afresh=afresh
+        )
+        return error and f"cannot write the EndpointSlice {request.endpoint_slice}: {error}"
+
+    async def _dry_run(self, request: _Request) -> None:
+        observed = await self._call("GET", request)
+        me = self._me(request, self._environment.server_name)
+        decide(observed, term=(term_of(observed) or 0) + 1, me=me)  # for its errors
+        with contextlib.suppress(_Conflict):  # the right to write is checked first
+            await self._call("PUT", request, observed, is_dry_run=True)
+
+    def _me(self, request: _Request, name: str) -> Me:
+        return Me(
+            name=name,
+            address=self._environment.pod_ip,
+            port=request.port,
+            pod=self._environment.pod_name or name,
+            namespace=self._namespace(),
+            node=self._environment.node_name,
+        )
 
     async def close(self) -> None:
         """Remove this server from the slice if it is still there, and close the connection."""
@@ -206,7 +231,12 @@ class KubernetesHook:
         log.info("route not taken back, the next leader takes it")
 
     async def _call(
-        self, method: str, request: _Request, body: dict[str, Any] | None = None
+        self,
+        method: str,
+        request: _Request,
+        body: dict[str, Any] | None = None,
+        *,
+        is_dry_run: bool = False,
     ) -> dict[str, Any]:
         """Send one request to the API server.
 
@@ -218,12 +248,13 @@ class KubernetesHook:
             f"{self._url}/apis/discovery.k8s.io/v1/namespaces/{self._namespace()}"
             f"/endpointslices/{request.endpoint_slice}"
         )
+        options = {"fieldManager": FIELD_MANAGER} | ({"dryRun": "All"} if is_dry_run else {})
         try:
             async with self._connection().request(
                 method,
                 path,
                 json=body,
-                params={"fieldManager": FIELD_MANAGER} if body is not None else None,
+                params=options if body is not None else None,
                 headers={"Authorization": f"Bearer {self._token()}"},
                 allow_redirects=False,
             ) as answer:

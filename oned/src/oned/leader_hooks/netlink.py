@@ -19,7 +19,7 @@ from ipaddress import ip_interface
 
 from oned.leader_hooks.addresses import Interface, Present
 
-__all__ = ["hardware_address", "list_addresses", "put", "remove"]
+__all__ = ["hardware_address", "link_trouble", "list_addresses", "put", "remove"]
 
 _HEADER = struct.Struct("=IHHII")  # nlmsghdr: length, type, flags, sequence, port
 _ADDRESS = struct.Struct("=BBBBI")  # ifaddrmsg: family, prefix length, flags, scope, interface
@@ -33,7 +33,8 @@ _REQUEST, _ACKNOWLEDGE, _REPLACE, _DUMP, _CREATE = 0x1, 0x4, 0x100, 0x300, 0x400
 _IFA_ADDRESS, _IFA_LOCAL, _IFA_CACHEINFO, _IFA_FLAGS = 1, 2, 6, 8
 _SECONDARY, _NO_DAD, _PERMANENT, _NO_PREFIX_ROUTE = 0x1, 0x2, 0x80, 0x200
 _SOL_NETLINK, _STRICT_CHECK = 270, 12
-_SIOCGIFHWADDR = 0x8927
+_SIOCGIFFLAGS, _SIOCGIFHWADDR = 0x8913, 0x8927
+_UP, _RUNNING = 0x1, 0x40
 _ETHERNET = 1
 _INFINITY = 0xFFFFFFFF
 _RECEIVE_BYTES = 64 * 1024
@@ -102,13 +103,28 @@ def remove(interface: str, address: Interface) -> None:
 
 def hardware_address(interface: str) -> bytes | None:
     """The Ethernet address of an interface; None if it has none, or does not exist."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
-        try:
-            answer = fcntl.ioctl(any_socket, _SIOCGIFHWADDR, struct.pack("40s", interface.encode()))
-        except OSError:
-            return None
+    if (answer := _query(interface, _SIOCGIFHWADDR)) is None:
+        return None
     kind, hardware = struct.unpack_from("=H6s", answer, 16)
     return hardware if kind == _ETHERNET else None
+
+
+def link_trouble(interface: str) -> str:
+    """Say why an interface carries no traffic, as a phrase about this server; "" if it does."""
+    if (answer := _query(interface, _SIOCGIFFLAGS)) is None:
+        return f"has no interface {interface}"
+    (flags,) = struct.unpack_from("=H", answer, 16)
+    if not flags & _UP:
+        return f"has no link on {interface}, which is set down"
+    return "" if flags & _RUNNING else f"has no link on {interface}"
+
+
+def _query(interface: str, request: int) -> bytes | None:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
+        try:
+            return fcntl.ioctl(any_socket, request, struct.pack("40s", interface.encode()))
+        except OSError:
+            return None
 
 
 def _change(

@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import re
+import shutil
 import signal
+import stat
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -16,8 +19,9 @@ from oned.errors import HookError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from pathlib import Path
 
-__all__ = ["Result", "execute"]
+__all__ = ["Result", "execute", "why_not_executable"]
 
 OUTPUT_BYTES = 64 * 1024
 """Only this much of the end of a program's output is kept."""
@@ -28,6 +32,7 @@ TERMINATE_SECONDS = 2.0
 KILL_SECONDS = 5.0
 """How long to wait for a killed program. One that hangs in the kernel is abandoned."""
 
+_INTERPRETER = re.compile(rb"#![ \t]*([^ \t\n\0]+)[ \t]*([^ \t\n\0]*)")
 _CHUNK = 16 * 1024
 _log = structlog.get_logger()
 _terminations: set[asyncio.Task[None]] = set()
@@ -125,6 +130,29 @@ async def execute(
         output.close()
         raise
     return Result(code, output.close())
+
+
+def why_not_executable(path: Path) -> str:
+    """Say why a program cannot be started, such as "is missing", or return "". This blocks."""
+    try:
+        if not stat.S_ISREG(path.stat().st_mode) or not os.access(path, os.X_OK):
+            return "is not executable"
+    except (FileNotFoundError, NotADirectoryError, ValueError):
+        return "is missing"
+    except OSError as error:
+        return f"cannot be read ({error.strerror})"
+    try:
+        with path.open("rb") as file:
+            line = _INTERPRETER.match(file.read(256))
+    except OSError:
+        return ""  # a binary need not be readable
+    if line is None:
+        return ""
+    interpreter, argument = map(os.fsdecode, line.groups())
+    needed = [interpreter]
+    if interpreter.endswith("/env") and argument[:1] not in ("", "-") and "=" not in argument:
+        needed.append(argument)
+    return "" if all(map(shutil.which, needed)) else "needs an interpreter that is missing"
 
 
 def _inherited_environment() -> dict[str, str]:

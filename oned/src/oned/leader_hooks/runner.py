@@ -10,6 +10,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
+import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
@@ -20,7 +22,8 @@ from oned.errors import ConfigError, HookError
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.leader_hooks.floating import FloatingAddresses
 from oned.leader_hooks.kubernetes import KubernetesHook
-from oned.leader_hooks.process import execute
+from oned.leader_hooks.process import execute, why_not_executable
+from oned.leader_hooks.rehearsal import Rehearses
 from oned.leader_hooks.resident import Backoff, Occasion, Resident, Side
 from oned.leader_hooks.vip import Vip
 
@@ -46,6 +49,15 @@ RESIDENT_SECONDS = 5.0
 CLOSE_SECONDS = 10.0
 """How long shutdown waits for the follower hook, which releases the floating IP."""
 
+FAILURES = 2
+"""A leader hook that fails this often in a row keeps failing."""
+
+WORKS_SECONDS = 1.5
+"""A resident leader hook that has run for this long has stopped failing."""
+
+REMEMBER_SECONDS = 600.0
+"""How long a leader hook's failure counts after the role has ended, if no cause can be seen."""
+
 ALIASES = {"raft/vip.sh": "vip"}
 """OpenNebula's scripts that a resident hook replaces if the file is not installed."""
 
@@ -57,7 +69,11 @@ class _Runnable(Protocol):
 
     patience: float
 
+    def addresses(self) -> tuple[Floating, ...]: ...
+
     async def run(self, occasion: Occasion) -> None: ...
+
+    async def rehearse(self, *, afresh: bool) -> str: ...
 
 
 @dataclass(slots=True)
@@ -69,6 +85,14 @@ class _ResidentHook:
     async def run(self, occasion: Occasion) -> None:
         await self.resident.run(self.arguments, occasion)
 
+    def addresses(self) -> tuple[Floating, ...]:
+        return named_addresses(self.arguments)
+
+    async def rehearse(self, *, afresh: bool) -> str:
+        if not isinstance(self.resident, Rehearses):
+            return ""
+        return await self.resident.rehearse(self.arguments, afresh=afresh)
+
 
 @dataclass(slots=True)
 class _Executable:
@@ -76,6 +100,17 @@ class _Executable:
     arguments: list[str]
     patience: float
     floating: FloatingAddresses
+    changed_ns: int | None = None
+
+    async def rehearse(self, *, afresh: bool) -> str:  # noqa: ARG002
+        if trouble := await asyncio.to_thread(self._file_trouble):
+            return f"cannot run its leader hook: {self.path} {trouble}"
+        return await self.floating.obstacle(self.addresses())
+
+    def _file_trouble(self) -> str:
+        with contextlib.suppress(OSError):
+            self.changed_ns = self.path.stat().st_ctime_ns
+        return why_not_executable(self.path)
 
     def addresses(self) -> tuple[Floating, ...]:
         """Return the addresses that it adds, if it takes the arguments of ``vip.sh``."""
@@ -145,6 +180,58 @@ class HookRunner:
         self._newer = asyncio.Event()
         self._closing = asyncio.Event()
         self._worker: asyncio.Task[None] | None = None
+        self._failures, self._error = 0, ""
+        self._works_at = math.inf
+        self._failure, self._failed_at = "", 0.0
+        self._circumstances: tuple[str, int | None] | None = None
+
+    @property
+    def addresses(self) -> tuple[Floating, ...] | None:
+        """The floating IPs of the leader hook; None if there is no such hook."""
+        hook = self._hooks.get(Side.LEADER)
+        return None if hook is None else hook.addresses()
+
+    @property
+    def writes_route(self) -> bool:
+        """Whether the leader hook is ``kubernetes``."""
+        return _is_own_route(self._hooks.get(Side.LEADER))
+
+    @property
+    def is_suspended(self) -> bool:
+        """Whether the leader hook would not run now, even if this server led."""
+        return self._closing.is_set() or (self._is_held and not self.writes_route)
+
+    async def obstacle(self, *, afresh: bool = False) -> str:
+        """Say why the leader hook fails or would fail, as a phrase about this server, or "".
+
+        A failure without a visible cause is remembered, or a former leader would look fit at once.
+        """
+        hook = self._hooks.get(Side.LEADER)
+        if hook is None or self.is_suspended:
+            return ""
+        cause = await hook.rehearse(afresh=afresh)
+        leads = self._latest is not None and self._latest.side is Side.LEADER
+        before = self._circumstances
+        self._circumstances = (cause, hook.changed_ns if isinstance(hook, _Executable) else None)
+        if cause:
+            return cause
+        if before not in (None, self._circumstances):  # something has been repaired
+            if leads and self._failures and not self._closing.is_set():
+                self._newer.set()
+            self._failures, self._failure = 0, ""
+        if not leads:
+            is_recent = self._failure and time.monotonic() - self._failed_at < REMEMBER_SECONDS
+            return f"{self._failure}, when it last led" if is_recent else ""
+        self._failure, self._failed_at = self._failing(hook), time.monotonic()
+        return self._failure
+
+    def _failing(self, hook: _Runnable) -> str:
+        """Say how this leader's hook fails now, or ""."""
+        if isinstance(hook, _ResidentHook) and time.monotonic() > self._works_at:
+            self._failures = 0  # it does not end when it succeeds
+        if self._failures >= FAILURES:
+            return f"has a leader hook that keeps failing: {self._error}"
+        return self._floating.failure()
 
     def became_leader(self, term: int) -> None:
         """Run the leader hook. Call this once the server leads in ``term`` and serves requests."""
@@ -258,8 +345,13 @@ class HookRunner:
 
     async def _retry_until_done(self, hook: _Runnable, occasion: Occasion) -> None:
         """Retry a hook until it succeeds or its role is over."""
+        self._failures = 0
         for pause in self._retry:
+            self._works_at = time.monotonic() + WORKS_SECONDS
             outcome = await self._attempt(hook, occasion)
+            self._works_at = math.inf
+            is_failure = outcome == "failed" and occasion.side is Side.LEADER
+            self._failures = self._failures + 1 if is_failure else 0
             self._report(occasion.side.value, outcome)
             if outcome != "failed" or self._closing.is_set():
                 return
@@ -284,6 +376,7 @@ class HookRunner:
         if error is None:
             return "success"
         log = _log.bind(role=occasion.side.value, term=occasion.term)
+        self._error = str(error) if isinstance(error, HookError) else type(error).__name__
         if isinstance(error, HookError):
             log.error("hook failed", error=str(error))
         else:

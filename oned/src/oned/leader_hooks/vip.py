@@ -68,6 +68,10 @@ class Vip:
             services.cancel()
             await asyncio.wait({services})
 
+    async def rehearse(self, arguments: Sequence[str], *, afresh: bool) -> str:  # noqa: ARG002
+        """Check the interfaces, and the right to change them. See ``Rehearses``."""
+        return await self._floating.obstacle(addresses.named_addresses(arguments))
+
     async def close(self) -> None:
         """Do nothing: this hook has no state between runs."""
 
