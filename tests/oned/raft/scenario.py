@@ -29,6 +29,7 @@ messages arrive, only by command. Disks write at once unless ``slow`` says other
     transfer s1 [s2], stepdown s1, unreachable s1 s2, read s1, proven s1, serving s1
     reachable s1 s2          s1 has a connection to s2 again
     gone s2 s1               s1 refuses connections: to s2 its process has ended
+    last s2                  it leaves elections to the others, as an impaired server does
     ask s3                   a read on a follower joins those that wait for the leader's word
     reads s3                 what became of each of them
     stale s3                 how old its tables can be
@@ -278,6 +279,9 @@ class Commands(Stage):
 
     def do_gone(self, word: str, peer: str) -> None:
         self.server(word).core.gone(self.now, server_id_of(peer))
+
+    def do_last(self, word: str) -> None:
+        self.server(word).core.campaigns_last = True
 
     def do_read(self, word: str) -> list[str]:
         core = self.server(word).core

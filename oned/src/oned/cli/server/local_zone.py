@@ -316,7 +316,8 @@ class LocalZone:
         deadline = time.monotonic() + WAIT_SECONDS
         while True:
             _, status = self.wait_for_leader()
-            if members(status).get(name, {}).get("voter"):
+            # Until the promotion is committed, adding the next server fails and uses up an ID.
+            if members(status).get(name, {}).get("voter") and status["configuration_committed"]:
                 break
             if not server.is_running(pid):
                 raise ServerFailed(server, "its process ended")
