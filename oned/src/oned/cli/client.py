@@ -72,6 +72,10 @@ class NoAnswerError(ClientError):
     """The connection broke or stayed silent: the request may have been carried out."""
 
 
+class UnknownMethodError(ClientError):
+    """The front-end has no such method."""
+
+
 class ApiError(ClientError):
     """The front-end refused.
 
@@ -135,8 +139,9 @@ class Client:
         try:
             answer: Any = xmlrpc.client.loads(body)[0][0]
         except xmlrpc.client.Fault as fault:
-            advice = _TOO_OLD if fault.faultCode == _NO_SUCH_METHOD else ""
-            raise ClientError(f"[{method}] {fault.faultString}{advice}") from None
+            if fault.faultCode == _NO_SUCH_METHOD:
+                raise UnknownMethodError(f"[{method}] {fault.faultString}{_TOO_OLD}") from None
+            raise ClientError(f"[{method}] {fault.faultString}") from None
         except (ExpatError, ValueError, TypeError, KeyError, IndexError, xmlrpc.client.Error):
             raise ClientError(f"{self.endpoint} did not answer in XML-RPC") from None
         if not isinstance(answer, list) or len(answer) < 2 or not isinstance(answer[0], bool):  # noqa: PLR2004

@@ -110,6 +110,23 @@ PROGRAM = Program(
             columns=(Column("TROUBLE", "", 10, _trouble, left=True, adjusts=True),),
             optional=True,
         ),
+        Section(
+            "IMPAIRMENTS",
+            rows="IMPAIRMENT",
+            columns=(
+                Column("SERVER", "", 15, text("SERVER_NAME"), left=True, adjusts=True),
+                Column("IMPAIRMENT", "", 11, text("NAME"), left=True, adjusts=True),
+                Column("SEVERITY", "", 8, text("SEVERITY"), left=True),
+                Column("DETAIL", "", 6, text("DETAIL"), left=True, adjusts=True),
+            ),
+            optional=True,
+        ),
+        Section(
+            "",
+            rows="LEADERSHIP",
+            columns=(Column("LEADERSHIP", "", 10, text("."), left=True, adjusts=True),),
+            optional=True,
+        ),
         Section("ZONE TEMPLATE", template="TEMPLATE"),
     ),
     commands=(
@@ -126,5 +143,5 @@ PROGRAM = Program(
             parameters=(False,),
         ),
     ),
-    lists=("SERVER",),
+    lists=("SERVER", "ZONE/IMPAIRMENT", "ZONE/LEADERSHIP"),
 )

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -14,29 +14,31 @@ import click
 
 from oned.cli.client import ApiError, Client, ClientError
 from oned.cli.command import argument
-from oned.cli.programs.onezone import PROGRAM, zone_advice
+from oned.cli.programs.onezone import PROGRAM, survey, zone_advice
 from oned.cli.programs.onezone.activation import activate
+from oned.cli.programs.onezone.check import check
 from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.programs.onezone.standby import handover, promote
+from oned.cli.programs.onezone.survey import STATUS_TIMEOUT_SECONDS
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
+from oned.fitness import outlook
 from oned.template import Template, Vector
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
     from oned.config import kinds
+    from oned.fitness.overview import Overview
 
-STATUS_TIMEOUT_SECONDS = 5.0
-STATUS_CALLS_AT_ONCE = 16
 UNKNOWN = "-"
 
 BEST_SERVER = -1
-"""The ID with which ``one.zone.transferleader`` picks the most up-to-date server."""
+"""The ID with which ``one.zone.transferleader`` picks the fittest server that is ready."""
 
 _SECRETS = """\
 Server {server} is no longer a member: the others refuse its certificate. Its disk still holds
@@ -63,7 +65,7 @@ _STATUS_FIELDS = ("STATE", "TERM", "VOTEDFOR", "COMMIT", "LOG_INDEX", "FEDLOG_IN
 def _add_zone_status(session: Session, zones: Sequence[_Element]) -> None:
     """Add to each zone the federation index that it reports, and whether it is the current one."""
     endpoints = [zone.findtext("TEMPLATE/ENDPOINT") or "" for zone in zones]
-    statuses = _statuses(session.client, endpoints)
+    statuses = [it.status for it in survey.ask_all(session.client, endpoints, fitness=False)]
     for zone, endpoint, status in zip(zones, endpoints, statuses, strict=True):
         _add(zone, "FEDLOG_INDEX", status.get("FEDLOG_INDEX", UNKNOWN))
         _add(zone, "CURRENT", "*" if endpoint == session.client.endpoint else "")
@@ -72,12 +74,18 @@ def _add_zone_status(session: Session, zones: Sequence[_Element]) -> None:
 def _add_server_status(session: Session, zones: Sequence[_Element]) -> None:
     """Add to each zone the status of its servers."""
     for zone in zones:
-        status = raft_status(session.client, session.client.endpoint)
+        first = survey.ask(session.client, session.client.endpoint)
+        status = first.status
         own = status.get("ZONE_ID", "0")
         if status.get("FEDLOG_INDEX", "-1") != "-1" and zone.findtext("ID") != own:
             echo(f"This is another zone of the federation. Commands go to zone {own}.", err=True)
-            status = _fetch_servers(session.client, zone)
-        add_status(session.client, zone.findall("SERVER_POOL/SERVER"))
+            first = _fetch_servers(session.client, zone)
+            status = first.status
+        servers = zone.findall("SERVER_POOL/SERVER")
+        answers = survey.ask_all(session.client, _endpoints(servers))
+        _add_answers(servers, answers)
+        if views := survey.views([first, *answers]):
+            _add_fitness(zone, outlook.combine(views))
         if advice := status.get("ACTIVATION_ADVICE"):
             _add(zone, "ACTIVATION_ADVICE", advice)
         elif phase := status.get("ACTIVATION"):
@@ -86,10 +94,23 @@ def _add_server_status(session: Session, zones: Sequence[_Element]) -> None:
             _add(zone, "STANDBY", lag)
 
 
-def _add(element: _Element, name: str, text: str) -> None:
+def _add_fitness(zone: _Element, fitness: Overview) -> None:
+    """Add the impairments, and what keeps the leader. A healthy zone gets nothing."""
+    for server in fitness.servers:
+        for each in server.impairments:
+            element = _add(zone, "IMPAIRMENT")
+            for name, text in {"server_name": server.name, **asdict(each)}.items():
+                _add(element, name.upper(), text)
+    for concern in outlook.of_leadership(fitness, ()):
+        if concern.server:
+            _add(zone, "LEADERSHIP", concern.text)
+
+
+def _add(element: _Element, name: str, text: str | None = None) -> _Element:
     child = element.makeelement(name)
     child.text = text
     element.append(child)
+    return child
 
 
 onezone = build(PROGRAM, in_list=_add_zone_status, in_show=_add_server_status)
@@ -211,17 +232,59 @@ def server_reset(session: Session, zoneid: str, serverid: str) -> None:
 @onezone.command("server-promote")
 @argument("zoneid")
 @argument("serverid", required=False)
+@click.option(
+    "--despite",
+    metavar="names",
+    help='Keep it as the leader despite these impairments, such as "clock,hosts", or "all"',
+)
 @connected
-def server_promote(session: Session, zoneid: str, serverid: str | None) -> None:
-    """Transfer leadership to a server, or to the best one if none is named (switchover).
+def server_promote(
+    session: Session, zoneid: str, serverid: str | None, despite: str | None
+) -> None:
+    """Transfer leadership to a server, or to the fittest one if none is named (switchover).
 
-    Changes that arrive meanwhile wait for the new leader; none is lost.
+    Changes that arrive meanwhile wait for the new leader; none is lost. An impaired server gets
+    a warning, and hands over again if another is fitter. With --despite, it stays until
+    "onezone server-release". "onezone check" names the impairments.
     """
+    if despite is not None and (serverid is None or not despite.strip(", ")):
+        raise CommandError('--despite needs a server, and names of impairments or "all".')
     zone = session.identify(ZONE, zoneid)
     server = BEST_SERVER if serverid is None else _server_id(session, zone, serverid)
-
-    leader = session.call("one.zone.transferleader", zone, server)
+    if despite:
+        _require_keeping(session, zone)
+    accepted = [despite] if despite else []
+    leader = session.call("one.zone.transferleader", zone, server, *accepted)
     echo(f"Server {leader} leads zone {zone}.")
+    if despite:
+        echo(f"It is kept despite {despite}, until: onezone server-release {zone}")
+
+
+def _require_keeping(session: Session, zone: int) -> None:
+    """A leader of an earlier release would ignore ``despite``, and report success."""
+    from oned.model.tables.levels import Level  # noqa: PLC0415 (of use here alone)
+
+    if (found := session.call("one.zone.level")) < Level.FITNESS:
+        raise CommandError(
+            f"--despite needs zone level {Level.FITNESS:d}, and the zone has level {found}. Upgrade"
+            f" all servers; if the level is held, run: onezone level {zone} --release"
+        )
+
+
+@onezone.command("server-release")
+@argument("zoneid")
+@connected
+def server_release(session: Session, zoneid: str) -> None:
+    """No longer keep the leader that "server-promote --despite" chose.
+
+    If it is still impaired, it hands over to a fitter server.
+    """
+    session.act(
+        ZONE,
+        session.identify(ZONE, zoneid),
+        "leader released",
+        lambda number: session.call("one.zone.releaseleader", number),
+    )
 
 
 @onezone.command("level")
@@ -257,6 +320,7 @@ def migrations(session: Session, zoneid: str) -> None:
 
 
 onezone.add_command(activate)
+onezone.add_command(check)
 onezone.add_command(federation)
 onezone.add_command(handover)
 onezone.add_command(promote)
@@ -335,41 +399,35 @@ def _server_id(session: Session, zone: int, text: str) -> int:
 
 def raft_status(client: Client, endpoint: str) -> dict[str, str]:
     """Elements of ``one.zone.raftstatus`` at one server; empty when it does not answer."""
-    try:
-        caller = client.at(endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
-        answer = Session(lambda: caller).document("one.zone.raftstatus")
-    except ClientError:
-        return {}
-    return {str(item.tag): item.text or "" for item in answer}
+    return survey.ask(client, endpoint, fitness=False).status
 
 
-def _fetch_servers(client: Client, zone: _Element) -> dict[str, str]:
-    """Fill in another zone's servers and state, which only it knows. Return its Raft status."""
+def _fetch_servers(client: Client, zone: _Element) -> survey.Answer:
+    """Fill in another zone's servers and state, which only it knows. Return its answer."""
     endpoint = zone.findtext("TEMPLATE/ENDPOINT") or ""
     try:
         other = client.at(endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
         found = Session(lambda: other).document("one.zone.info", int(zone.findtext("ID", "")))
     except ClientError as error:
         echo(f"Its servers and state are unknown: {error}", err=True)
-        return {}
+        return survey.Answer()
     for name in ("STATE", "SERVER_POOL"):
         if (old := zone.find(name)) is not None and (new := found.find(name)) is not None:
             zone.replace(old, new)
-    return raft_status(client, endpoint)
+    return survey.ask(client, endpoint)
 
 
-def _statuses(client: Client, endpoints: Sequence[str]) -> list[dict[str, str]]:
-    """Raft status of several servers, asked at the same time."""
-    if not endpoints:
-        return []
-    with ThreadPoolExecutor(min(len(endpoints), STATUS_CALLS_AT_ONCE)) as pool:
-        return list(pool.map(lambda endpoint: raft_status(client, endpoint), endpoints))
+def _endpoints(servers: Sequence[_Element]) -> list[str]:
+    return [server.findtext("ENDPOINT") or "" for server in servers]
 
 
 def add_status(client: Client, servers: Sequence[_Element]) -> None:
     """Add each server's Raft status to its SERVER element."""
-    statuses = _statuses(client, [server.findtext("ENDPOINT") or "" for server in servers])
-    for server, status in zip(servers, statuses, strict=True):
+    _add_answers(servers, survey.ask_all(client, _endpoints(servers), fitness=False))
+
+
+def _add_answers(servers: Sequence[_Element], answers: Sequence[survey.Answer]) -> None:
+    for server, status in zip(servers, (it.status for it in answers), strict=True):
         for name in _STATUS_FIELDS:
             missing = "error" if name == "STATE" else UNKNOWN
             _add(server, name, status.get(name, missing))
