@@ -12,7 +12,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, level_too_low
 from oned.model.calls.registry import Registry, integer
 from oned.model.pools import xml
-from oned.model.tables import attributes, kept_leader
+from oned.model.tables import attributes, kept_leader, levels
 from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.raft.types import Member
@@ -106,7 +106,7 @@ def choose_leader(call: Call, leader: Member | None, despite: str) -> None:
         )
     kept, before = kept_leader.read(call.reader)
     if accepted:
-        if call.level < Level.FITNESS:
+        if levels.of(call.reader) < Level.FITNESS:
             raise level_too_low("Keeping a leader", call.servers.lagging(Level.FITNESS))
         with Draft(call) as draft:
             draft.put(attributes.ROWS, kept_leader.attribute(leader.name, accepted))
