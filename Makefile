@@ -83,7 +83,8 @@ chaos-cloud: deps # run every operation under every fault of the leader, on real
 WHAT := throughput
 bench.throughput = $(RUN) benchmarks
 bench.compare    = $(RUN) benchmarks.compare $(or $(AGAINST),HEAD)
-bench.stability  = $(RUN) benchmarks.stability
+bench.outages    = $(RUN) lab.apt ip && $(RUN) benchmarks.outages
+bench.stability  = $(RUN) lab.apt ip && $(RUN) benchmarks.stability
 bench.scale      = $(RUN) benchmarks.large_zone
 bench.fleet      = $(RUN) benchmarks.fleet
 bench.cloud      = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.cloud
@@ -93,7 +94,7 @@ bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.imp
 bench.federation = $(RUN) benchmarks.federation
 bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), compare, stability, scale, fleet, cloud, migration, firewall, import, federation, console or operator
+bench: deps ## measure WHAT=throughput (default), compare, outages, stability, scale, fleet, cloud, migration, firewall, import, federation, console or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)

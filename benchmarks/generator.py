@@ -23,6 +23,7 @@ from typing import Protocol
 
 from benchmarks.http2 import Http2Calls
 
+LOOPBACK = "127.0.0.1"
 RECEIVE_BYTES = 1 << 16
 CONNECT_SECONDS = 5.0
 SILENCE_SECONDS = 30.0
@@ -37,7 +38,7 @@ class Load:
     """The load for one server.
 
     Attributes:
-        port: on 127.0.0.1.
+        port: on ``host``.
         calls: one for each client, which repeats it: a whole HTTP request, or a gRPC message.
         success: what the body of a successful HTTP response contains.
         grpc_path: the gRPC method; empty for HTTP.
@@ -50,6 +51,7 @@ class Load:
     success: bytes = b""
     grpc_path: str = ""
     serial: bytes = b""
+    host: str = LOOPBACK
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +145,7 @@ class HttpCalls:
 
 class _Client:
     def __init__(self, load: Load, call: bytes, numbers: Iterator[int]) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", load.port), CONNECT_SECONDS)
+        self.socket = socket.create_connection((load.host, load.port), CONNECT_SECONDS)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.calls: Calls = (
             Http2Calls(load.grpc_path, load.port, call)
@@ -254,6 +256,7 @@ def main() -> None:
     """Read a load from standard input, and write its outcome to standard output."""
     asked = json.load(sys.stdin)
     load = Load(
+        host=asked["host"],
         port=asked["port"],
         calls=tuple(bytes.fromhex(call) for call in asked["calls"]),
         success=bytes.fromhex(asked["success"]),

@@ -21,6 +21,7 @@ class Generator:
 
     def __init__(self, load: Load, *, seconds: float, warm_up: float = 0.0, most: int = 0) -> None:
         asked = {
+            "host": load.host,
             "port": load.port,
             "calls": [call.hex() for call in load.calls],
             "success": load.success.hex(),

@@ -1,7 +1,8 @@
-"""Does a zone keep its leader on saturated CPUs, and on a slow network?
+"""Does a zone keep its leader on saturated CPUs, under 64 writing clients, and on a slow network?
 
-The servers have their default timers. In each trial the zone is idle for the first half, and 64
-clients write in the second. The exit code is 1 if there was an election.
+The servers have their default settings, each in a network namespace. With busy CPUs and on the slow
+network, the zone is idle for the first half, and the clients write in the second. The exit code is
+1 if there was an election or an automatic transfer of leadership.
 """
 
 from __future__ import annotations
@@ -9,19 +10,20 @@ from __future__ import annotations
 import argparse
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
+from dataclasses import dataclass
 
 from benchmarks import machine
 from benchmarks.generator import Outcome
 from benchmarks.measure import Generator
-from benchmarks.systems.distant import DistantOned
-from benchmarks.systems.oned import Oned
+from benchmarks.systems.on_machines import OnedOnMachines, running
 from benchmarks.tables import Table, ms
 from lab.processes import BenchmarkError, wait_until
+from lab.zonelab.distance import Distance
+from lab.zonelab.machines import become_root
+from oned.raft.leader_state import Ending
 
 CPUS = 2
 CLIENTS = 64
@@ -51,7 +53,7 @@ def spinning(count: int, seconds: float) -> Iterator[None]:
             spinner.wait()
 
 
-def newest_term(zone: Oned) -> int:
+def newest_term(zone: OnedOnMachines) -> int:
     """The highest term of any server, once all have answered."""
     terms: dict[str, int] = {}
 
@@ -65,50 +67,86 @@ def newest_term(zone: Oned) -> int:
     return max(terms.values())
 
 
-def trial(zone: Oned, seconds: float, *, spinners: int = 0) -> tuple[int, Outcome]:
-    """Start a zone, and return how many elections it began in ``seconds``, and its writes."""
-    with tempfile.TemporaryDirectory(prefix="oned-benchmarks-") as name:
-        try:
-            zone.start(Path(name))
-            term = newest_term(zone)
-            with spinning(spinners, 2 * seconds):
-                time.sleep(seconds / 2)
-                load = zone.writes(zone.leader(), CLIENTS)
-                outcome = Generator(load, seconds=seconds / 2).outcome()
-            zone.leader()  # a leader that has just stepped down has a successor now
-            return newest_term(zone) - term, outcome
-        finally:
-            zone.stop()
+def transfers(zone: OnedOnMachines) -> int:
+    """How often a leader has handed over, by the servers' logs."""
+    return sum(zone.log(name).count(Ending.TRANSFERRED.value) for name in zone.listed())
+
+
+@dataclass(frozen=True, slots=True)
+class Condition:
+    """What a zone has to bear. ``idle_share`` of the time passes before the clients begin."""
+
+    title: str
+    spinners: int = 0
+    distance: Distance | None = None
+    idle_share: float = 0.5
+
+
+@dataclass(frozen=True, slots=True)
+class Trial:
+    """``elections`` counts the new terms that no transfer began."""
+
+    elections: int
+    transfers: int
+    writes: Outcome
+
+
+def trial(condition: Condition, seconds: float) -> Trial:
+    """Start a zone, and count its changes of leader in ``seconds``."""
+    zone = OnedOnMachines(CLIENTS, condition.distance)
+    with running(zone):
+        term, before = newest_term(zone), transfers(zone)
+        with spinning(condition.spinners, 2 * seconds):
+            idle = seconds * condition.idle_share
+            time.sleep(idle)
+            load = zone.writes(zone.leader(), CLIENTS)
+            outcome = Generator(load, seconds=seconds - idle).outcome()
+        zone.leader()  # a leader that has just stepped down has a successor now
+        transferred = transfers(zone) - before
+        return Trial(newest_term(zone) - term - transferred, transferred, outcome)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.stability", description=__doc__)
-    parser.add_argument("--only", choices=("cpu", "network"), help="one of the two trials")
-    parser.add_argument("--seconds", type=float, default=600, help="of each trial: %(default)s")
+    parser.add_argument("--only", choices=("cpu", "writers", "network"), help="one condition")
+    parser.add_argument("--seconds", type=float, default=600, help="of each: %(default)s")
     parser.add_argument("--delay-ms", type=float, default=50, help="each way: %(default)s")
     parser.add_argument("--jitter-ms", type=float, default=50, help="more or less: %(default)s")
+    parser.add_argument("--loss", type=float, default=0, help="share of packets: %(default)s")
     asked = parser.parse_args()
-    if asked.seconds <= 0 or not 0 <= asked.jitter_ms <= asked.delay_ms:
-        parser.error("--seconds must be positive, and --jitter-ms between 0 and --delay-ms")
+    if asked.seconds <= 0 or not 0 <= asked.jitter_ms <= asked.delay_ms or not 0 <= asked.loss < 1:
+        parser.error(
+            "--seconds must be positive, --jitter-ms between 0 and --delay-ms, and --loss at least"
+            " 0 and below 1"
+        )
+    become_root()
     cpus = len(machine.pin(CPUS))
-    found = {}
-    if asked.only != "network":
-        spinners = SPINNERS_A_CPU * cpus
-        name = f"{spinners} busy processes on {cpus} CPUs"
-        found[name] = trial(Oned(), asked.seconds, spinners=spinners)
-    if asked.only != "cpu":
-        name = f"{asked.delay_ms:g} ± {asked.jitter_ms:g} ms each way between servers"
-        zone = DistantOned(asked.delay_ms / 1000, asked.jitter_ms / 1000)
-        found[name] = trial(zone, asked.seconds)
+    spinners = SPINNERS_A_CPU * cpus
+    conditions = {
+        "cpu": Condition(f"{spinners} busy processes on {cpus} CPUs", spinners=spinners),
+        "writers": Condition(f"{CLIENTS} writing clients", idle_share=0),
+        "network": Condition(
+            f"{asked.delay_ms:g} ± {asked.jitter_ms:g} ms each way between servers"
+            + (f", {asked.loss:.1%} lost" if asked.loss else ""),
+            distance=Distance(asked.delay_ms / 1000, asked.jitter_ms / 1000, asked.loss),
+        ),
+    }
+    chosen = [conditions[asked.only]] if asked.only else conditions.values()
+    found = {condition.title: trial(condition, asked.seconds) for condition in chosen}
     table = Table(
         f"Stability, {asked.seconds:g} s each",
-        ("trial", "elections", "writes/s", "p50 ms", "p99 ms", "longest ms", "failed calls"),
+        (
+            *("condition", "elections", "automatic transfers"),
+            *("writes/s", "p50 ms", "p99 ms", "longest ms", "failed calls"),
+        ),
     )
-    for name, (elections, writes) in found.items():
+    for title, each in found.items():
+        writes = each.writes
         times = map(ms, (writes.p50, writes.p99, writes.longest))
-        table.add(name, str(elections), f"{writes.rate:,.0f}", *times, str(writes.failed))
+        changes = str(each.elections), str(each.transfers)
+        table.add(title, *changes, f"{writes.rate:,.0f}", *times, str(writes.failed))
     print(table)
-    return 1 if any(elections for elections, _ in found.values()) else 0
+    return 1 if any(each.elections or each.transfers for each in found.values()) else 0
 
 
 if __name__ == "__main__":

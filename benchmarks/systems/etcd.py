@@ -10,7 +10,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from benchmarks.generator import Load
+from benchmarks.generator import LOOPBACK, Load
 from benchmarks.systems.system import PAYLOAD, SERVERS, Children, http_request
 from lab.processes import Child, free_ports, wait_until
 
@@ -29,6 +29,7 @@ class Etcd(Children):
     """A cluster with default settings."""
 
     durability = "fdatasync on a majority (WAL)"
+    names = tuple(f"etcd-{number}" for number in range(SERVERS))
 
     def __init__(self, *, grpc: bool) -> None:
         super().__init__()
@@ -47,22 +48,30 @@ class Etcd(Children):
     def start(self, directory: Path) -> None:
         directory.mkdir()
         ports = free_ports(2 * SERVERS)
-        names = [f"etcd-{number}" for number in range(SERVERS)]
-        self._ports = dict(zip(names, ports, strict=False))
-        peers = dict(zip(names, ports[SERVERS:], strict=True))
-        cluster = ",".join(f"{name}=http://127.0.0.1:{port}" for name, port in peers.items())
-        for name in names:
-            client, peer = (f"http://127.0.0.1:{p[name]}" for p in (self._ports, peers))
+        self._ports = dict(zip(self.names, ports, strict=False))
+        peers = {
+            name: f"http://{self._peer_host(name)}:{port}"
+            for name, port in zip(self.names, ports[SERVERS:], strict=True)
+        }
+        cluster = ",".join(f"{name}={peer}" for name, peer in peers.items())
+        for name, peer in peers.items():
+            client = f"http://{self.host(name)}:{self._ports[name]}"
             command = ["etcd", "--name", name, "--data-dir", str(directory / name)]
             command += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]
             command += ["--listen-client-urls", client, "--advertise-client-urls", client]
             command += ["--initial-cluster", cluster, "--initial-cluster-state", "new"]
             self.children[name] = Child(command, directory / f"{name}.log")
-            self.children[name].start()
+            self._launch(name)
         self.leader()
 
+    def _peer_host(self, _server: str, /) -> str:
+        return LOOPBACK
+
+    def _launch(self, server: str) -> None:
+        self.children[server].start()
+
     def _post(self, server: str, path: str) -> dict[str, Any]:
-        connection = http.client.HTTPConnection("127.0.0.1", self._ports[server], timeout=2)
+        connection = http.client.HTTPConnection(self.host(server), self._ports[server], timeout=2)
         try:
             connection.request("POST", path, b"{}")
             found: dict[str, Any] = json.loads(connection.getresponse().read())
@@ -72,27 +81,29 @@ class Etcd(Children):
         finally:
             connection.close()
 
+    def leads(self, server: str) -> bool:
+        status = self._post(server, "/v3/maintenance/status")
+        return bool(status.get("leader")) and status["leader"] == status["header"]["member_id"]
+
     def leader(self) -> str:
         found: list[str] = []
 
         def leads() -> bool:
-            for name in self.children:
-                status = self._post(name, "/v3/maintenance/status")
-                if status.get("leader") and status["leader"] == status["header"]["member_id"]:
-                    found.append(name)
+            found.extend(filter(self.leads, self.children))
             return bool(found)
 
         wait_until(leads, "led")
         return found[-1]
 
     def restart(self) -> None:
-        for child in self.children.values():
+        for name, child in self.children.items():
             if child.has_ended():
-                child.start()
-        wait_until(
-            lambda: all(self._post(n, "/v3/maintenance/status").get("leader") for n in self._ports),
-            "whole",
-        )
+                self._launch(name)
+        wait_until(self._agree, "whole")
+
+    def _agree(self) -> bool:
+        leaders = {self._post(name, "/v3/maintenance/status").get("leader") for name in self.names}
+        return len(leaders) == 1 and all(leaders)
 
     def writes(self, server: str, clients: int) -> Load:
         keys = [_KEY.format(number) for number in range(clients)]
@@ -103,7 +114,7 @@ class Etcd(Children):
             return Load(port, calls, grpc_path="/etcdserverpb.KV/Put")
         bodies = [_json(key=key, value=PAYLOAD) for key in keys]
         calls = tuple(_request(port, "/v3/kv/put", body) for body in bodies)
-        return Load(port, calls, b'"revision"')
+        return Load(port, calls, b'"revision"', host=self.host(server))
 
     def reads(self, server: str, clients: int) -> dict[str, Load]:
         key, port = _KEY.format(0), self._ports[server]

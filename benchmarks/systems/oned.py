@@ -36,8 +36,9 @@ class Oned(System):
     durability = "fdatasync on a majority (SQLite WAL)"
     interface = "XML-RPC one.document.update"
 
-    def __init__(self) -> None:
+    def __init__(self, clients: int = CLIENTS_MAX) -> None:
         self.directory = Path()
+        self._clients = clients
         self._documents: list[int] = []
 
     def missing(self) -> str:
@@ -50,7 +51,7 @@ class Oned(System):
         self.directory = directory
         self.up(SERVERS)
         with xmlrpc.client.ServerProxy(self.endpoint(self.leader())) as leader:
-            self._documents = [self._allocate(leader, f"client-{n}") for n in range(CLIENTS_MAX)]
+            self._documents = [self._allocate(leader, f"client-{n}") for n in range(self._clients)]
 
     def up(self, servers: int) -> None:
         """Start what is down, and wait until every server is a voter."""
@@ -143,7 +144,7 @@ class Oned(System):
             self.call(server, "one.document.update", document, template, 0)
             for document in self._documents[:clients]
         )
-        return Load(self.port(server), calls, _SUCCESS)
+        return Load(self.port(server), calls, _SUCCESS, host=self.host(server))
 
     def reads(self, server: str, clients: int) -> dict[str, Load]:
         call = self.call(server, "one.zone.info", 0, False)

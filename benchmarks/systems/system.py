@@ -1,4 +1,4 @@
-"""What a benchmark needs of a system: three servers on loopback, and the bytes of a call."""
+"""What a benchmark needs of a system: three servers, and the bytes of a call."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import signal
 from abc import ABC, abstractmethod
 from pathlib import Path
 
-from benchmarks.generator import Load
+from benchmarks.generator import LOOPBACK, Load
 from lab.processes import Child
 
 PAYLOAD_BYTES = 256
@@ -47,6 +47,10 @@ class System(ABC):
     @abstractmethod
     def pids(self) -> dict[str, int]:
         """Process of each server."""
+
+    def host(self, _server: str, /) -> str:
+        """The address at which clients reach a server."""
+        return LOOPBACK
 
     @abstractmethod
     def leader(self) -> str:

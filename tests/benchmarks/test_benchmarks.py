@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import shutil
-import socket
-import time
 import xml.etree.ElementTree as ET
-from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -17,7 +14,6 @@ from benchmarks.generator import HttpCalls
 from benchmarks.measure import Generator
 from benchmarks.plan import QUICK
 from benchmarks.run import run
-from benchmarks.systems.distant import DelayingProxy
 from benchmarks.systems.dqlite import Dqlite
 from benchmarks.systems.etcd import Etcd
 from benchmarks.systems.oned import Oned
@@ -53,27 +49,6 @@ def test_a_peer_is_compared_by_its_best_row() -> None:
     table, _, missed = targets.judge(values)
     assert "times the best row of dqlite" in missed
     assert ("times the best row of dqlite", "≥ 1.00", "0.50", "**missed**") in table.rows
-
-
-def test_the_proxy_delays_both_directions_and_keeps_the_order() -> None:
-    with (
-        socket.create_server(("127.0.0.1", 0)) as server,
-        closing(DelayingProxy(server.getsockname()[1], delay=0.1, jitter=0.05)) as proxy,
-        socket.create_connection(("127.0.0.1", proxy.port), 30) as near,
-        server.accept()[0] as far,
-    ):
-        for sender, receiver in ((near, far), (far, near)):
-            started = time.monotonic()
-            for number in range(20):
-                sender.sendall(bytes([number]))
-                time.sleep(0.001)
-            received = receiver.recv(1)
-            assert time.monotonic() - started >= 0.05
-            while len(received) < 20:
-                received += receiver.recv(20)
-            assert received == bytes(range(20))
-        near.close()
-        assert far.recv(1) == b""
 
 
 def test_an_http_answer_in_pieces_is_one_answer() -> None:

@@ -1,11 +1,24 @@
-"""Virtual time for tests with real sockets and threads."""
+"""Virtual time and machines, for tests with real sockets and threads."""
 
 import asyncio
+import contextlib
+import os
 
 import pytest
 
+from lab.zonelab.machines import Site
+
 JUMP_SECONDS = 0.05
 """The most that the clock advances before the sockets are polled again."""
+
+
+@pytest.fixture
+def site():
+    """The machines ``a`` and ``b``. The test is their client."""
+    if os.geteuid() != 0:
+        pytest.skip("a network namespace needs root")
+    with contextlib.closing(Site(["a", "b"])) as created:
+        yield created
 
 
 @pytest.fixture
