@@ -11,6 +11,7 @@ import pyone
 import pytest
 
 from oned.clock_and_rng import Sources
+from oned.model.tables import kept_leader
 from oned.raft.types import NO_SERVER, Configuration, Follower, Role, ServerId
 from tests.oned.api.conftest import member  # type: ignore[import-not-found]
 
@@ -133,3 +134,32 @@ async def test_servers_restart_when_it_is_their_turn(one, zone, skipped):
     assert await one("zone.restartserver", 0, 1) == 1
     with pytest.raises(pyone.OneException, match="server 1 restarts"):
         await one("zone.restartserver", 0, 0)
+
+
+def kept(zone):
+    return kept_leader.read(zone.reader)
+
+
+async def test_a_kept_leader_is_stored_until_it_is_released(one, zone):
+    assert await one("zone.transferleader", 0, 0, " CPU,clock,") == 0
+    assert await one("zone.transferleader", 0, 0) == 0
+    assert kept(zone) == ("zone-0", ("clock", "cpu"))
+    for _ in range(2):
+        assert await one("zone.releaseleader", 0) == 0
+    assert kept(zone) == ("", ())
+
+
+async def test_a_transfer_to_another_server_releases_the_kept_one(one, zone):
+    await one("zone.transferleader", 0, 0, "all")
+    assert await one("zone.transferleader", 0, 1) == 1
+    assert kept(zone) == ("", ())
+
+
+@pytest.mark.parametrize(
+    ("target", "despite", "text"),
+    [(1, "cpu,clocks", "No impairment is called clocks"), (-1, "cpu", "Name the server")],
+)
+async def test_an_unclear_choice_changes_nothing(one, zone, target, despite, text):
+    with pytest.raises(pyone.OneActionException, match=text):
+        await one("zone.transferleader", 0, target, despite)
+    assert (zone.state.role, zone.applied) == (Role.LEADER, 0)
