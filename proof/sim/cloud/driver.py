@@ -6,7 +6,8 @@ import asyncio
 import copy
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextvars import Context
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, TypeVar
 
 from oned.agent.agent import Agent
@@ -21,6 +22,8 @@ from proof.sim.world import World
 
 SILENT_SECONDS = 10.0
 """The timeout of a silent connection, as in ``oned.controller.drivers.interface``."""
+QUIET_SECONDS = 3.6
+"""Until a connection or a session suspects that its host has fallen silent."""
 
 T = TypeVar("T")
 _Reply = Callable[[object, float], None]
@@ -32,7 +35,8 @@ class Route:
     """The network path to a host: its longest delay, and the probabilities of message faults.
 
     A lost message breaks its connection, as with TCP. All reports, or all results, may be delayed
-    by some more seconds.
+    by some more seconds. ``is_cut`` affects all servers; the packets of those in ``lost_by`` are
+    dropped: see ``SimDriver.cut_off``.
     """
 
     delay_seconds: float = 0.002
@@ -41,10 +45,11 @@ class Route:
     double: float = 0.0
     loss: float = 0.0
     is_cut: bool = False
+    lost_by: set[str] = field(default_factory=set)
 
 
 class SimDriver:
-    """The ``Driver`` of all servers; ``connections`` are those whose agent was not killed."""
+    """The ``LoginDriver`` of all servers; ``connections`` are those whose agent was not killed."""
 
     def __init__(self, world: World, hosts: Mapping[str, Hypervisor], judge: Judge) -> None:
         self.world = world
@@ -56,17 +61,65 @@ class SimDriver:
     async def prepare(self) -> None:
         pass
 
-    async def connect(self, host: str, token: Token) -> SimConnection:
-        if host not in self._hosts or not self._hosts[host].is_up or self.routes[host].is_cut:
-            await asyncio.sleep(0.1)
-            raise Silent(f"ssh: connect to host {host}: No route to host")
+    async def connect(
+        self, host: str, token: Token, on_quiet: Callable[[], None] = lambda: None
+    ) -> SimConnection:
+        await self._dial(host, SILENT_SECONDS - 1)
         connection = SimConnection(self, self._hosts[host], token)
+        connection.on_quiet = on_quiet
         self.connections.append(connection)
         await connection.open()
         return connection
 
+    async def log_in(self, host: str, connect_seconds: float) -> SimSession:
+        await self._dial(host, connect_seconds)
+        await asyncio.sleep(self.routes[host].delay_seconds)
+        return SimSession(partial(self.reaches, _running_server(), host))
+
+    async def settings_version(self) -> None:
+        pass
+
+    def reaches(self, server: str, host: str) -> bool:
+        if host not in self._hosts or not self._hosts[host].is_up:
+            return False
+        return not self.routes[host].is_cut and server not in self.routes[host].lost_by
+
+    def cut_off(self, server: str, host: str) -> Callable[[], None]:
+        """Drop the packets between one server and a host, and return what heals that."""
+        self.routes[host].lost_by.add(server)
+        for connection in self.to(self._hosts[host]):
+            if connection.server == server:
+                connection.fall_silent()
+        return lambda: self.routes[host].lost_by.discard(server)
+
+    async def _dial(self, host: str, seconds: float) -> None:
+        if not self.reaches(server := _running_server(), host):
+            is_dropped = host in self.routes and server in self.routes[host].lost_by
+            await asyncio.sleep(seconds if is_dropped else 0.1)
+            raise Silent(f"ssh: connect to host {host}: No route to host")
+
     def to(self, host: Hypervisor) -> list[SimConnection]:
         return [connection for connection in self.connections if connection.host is host]
+
+
+def _running_server() -> str:
+    loop = asyncio.get_running_loop()
+    assert isinstance(loop, Loop)
+    return str(loop.owner.name)
+
+
+@dataclass(frozen=True, slots=True)
+class SimSession:
+    """A ``Session``, which needs nothing of its host but that it can be reached."""
+
+    is_reached: Callable[[], bool]
+
+    async def wait_closed(self) -> None:
+        while self.is_reached():  # noqa: ASYNC110
+            await asyncio.sleep(QUIET_SECONDS)
+
+    def close(self) -> None:
+        pass
 
 
 class SimConnection:
@@ -75,7 +128,8 @@ class SimConnection:
     def __init__(self, driver: SimDriver, host: Hypervisor, token: Token) -> None:
         server_loop = asyncio.get_running_loop()
         assert isinstance(server_loop, Loop)
-        self.host = host
+        self.host, self.server = host, _running_server()
+        self.on_quiet: Callable[[], None] = lambda: None
         self.agent_loop = driver.world.clients.new_loop()
         self.orders_in_progress = 0
         self._server_loop = server_loop
@@ -96,6 +150,8 @@ class SimConnection:
 
     def fall_silent(self, noticed_seconds: float = SILENT_SECONDS) -> None:
         """Nothing passes any more, and the server notices that after some time."""
+        if noticed_seconds > QUIET_SECONDS and not self._is_silent:
+            self._server_loop.call_later(QUIET_SECONDS, self.on_quiet)
         self._is_silent = True
         self._server_loop.call_later(noticed_seconds, self.close)
 

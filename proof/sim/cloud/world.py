@@ -10,7 +10,8 @@ from typing_extensions import override
 from oned.agent.protocol import Token
 from oned.api.dispatcher import Dispatcher
 from oned.controller import FOLLOWED, Controller
-from oned.model.tables import orders, zone_history
+from oned.controller.host_probe import HostProbe
+from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
 from oned.node import Node, Observers, Settings
 from oned.raft.timing import Options
@@ -55,7 +56,10 @@ class FrontEnd(Machine):
 
     @override
     def _wire(self, node: Node, dispatcher: Dispatcher) -> None:
-        controller = Controller(dispatcher.changes, {orders.SSH: self.world.driver})
+        changes, peers = dispatcher.changes, node.fitness.exchange.peers
+        host_probe = HostProbe(changes.services, self.world.driver, self.name, peers)
+        node.fitness.add(host_probe)
+        controller = Controller(changes, {}, host_probe=host_probe)
         node.observers.leading = controller.leading
         node.observers.following = controller.following
         node.observers.changed = controller.changed

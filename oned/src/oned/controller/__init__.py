@@ -3,7 +3,8 @@
 All their state is in the tables, so the next leader continues from there. They decide nothing
 themselves: decisions are functions of ``oned.resources``, and take the same path as API calls.
 
-``controller`` starts the loops as ``tasks`` in each term. ``sample_relay`` runs on every server.
+``controller`` starts the loops as ``tasks`` in each term. ``sample_relay`` and ``host_probe``
+run on every server.
 
 - orders: ``sender``, ``recorder``, ``slots``, ``links``, ``pace``, ``drivers``
 - hosts: ``monitor``, ``host_fencing``, ``evacuator``, ``firewalls``, ``zombies``

@@ -25,6 +25,7 @@ from oned.controller.group_locks import GroupLocks
 from oned.controller.guest_commands import GuestCommands
 from oned.controller.hook_runner import Execute, HookRunner, no_commands
 from oned.controller.host_fencing import HostFencer, Summary
+from oned.controller.host_probe import HostProbe
 from oned.controller.links import Links
 from oned.controller.monitor import Monitor
 from oned.controller.rescheduler import Rescheduler
@@ -93,7 +94,14 @@ class _Leadership:
     """The loops of one term."""
 
     def __init__(
-        self, changes: Changes, links: Links, tasks: Tasks, execute: Execute, *, checks_hosts: bool
+        self,
+        changes: Changes,
+        links: Links,
+        tasks: Tasks,
+        execute: Execute,
+        *,
+        checks_hosts: bool,
+        host_probe: HostProbe | None,
     ) -> None:
         self._database = changes.services.database
         self._tasks = tasks
@@ -101,7 +109,7 @@ class _Leadership:
         self._scheduler = Scheduler(changes, self._offers)
         self._rescheduler = Rescheduler(changes, self._offers)
         self._planner = planner.Planner(changes, self._offers, tasks)
-        self.host_fencer = HostFencer(changes, self._offers, tasks)
+        self.host_fencer = HostFencer(changes, self._offers, tasks, host_probe)
         self._monitor = Monitor(changes, links, tasks, self.host_fencer)
         self.checker = checker.Checker(
             changes, links, tasks, self._monitor, is_automatic=checks_hosts
@@ -125,6 +133,7 @@ class _Leadership:
             self._firewalls,
             locks=self._locks,
             closed=self._monitor.order_closed,
+            allowed=self.host_fencer.wait_until_allowed,
         )
         for fence in FENCES.find(self._database.reader):  # before any order is sent
             self._follow_fence(fence.body, exists=True)
@@ -236,7 +245,8 @@ class _Leadership:
 class Controller:
     """Runs the loops while this server leads. Call ``leading``, ``following`` and ``changed``.
 
-    Without ``checks_hosts``, a host is checked only on request.
+    Without ``checks_hosts``, a host is checked only on request. ``host_probe`` is the driver of
+    real hosts, and asks the other servers before one is fenced.
     """
 
     def __init__(
@@ -249,8 +259,11 @@ class Controller:
         *,
         endpoint: str = "",
         checks_hosts: bool = False,
+        host_probe: HostProbe | None = None,
     ) -> None:
-        self._checks_hosts = checks_hosts
+        self._checks_hosts, self._host_probe = checks_hosts, host_probe
+        if host_probe:
+            drivers = {**drivers, SSH: host_probe}
         self._shell, self._probe, self._endpoint = shell, probe, endpoint
         self._changes = changes
         self._services = changes.services
@@ -262,7 +275,6 @@ class Controller:
         self._tasks = Tasks(changes.services.sources.now, changes.services.turns)
         self._term: Term | None = None
         self._leadership: _Leadership | None = None
-        self._are_drivers_ready = False
         changes.ask = self._ask
 
     def leading(self, term: Term) -> None:
@@ -274,7 +286,6 @@ class Controller:
 
     def following(self, _term: Term) -> None:
         self._end()
-        self._prepare_drivers()
 
     def changed(self, changes: Sequence[RowChange]) -> None:
         """Handle the row changes of applied entries."""
@@ -292,13 +303,6 @@ class Controller:
         elif self._term is not None:
             # The zone's level may have been raised, or the zone activated.
             self._tasks.start("begin", self._begin)
-        else:
-            self._prepare_drivers()
-
-    def _prepare_drivers(self) -> None:
-        """Load the drivers if the zone has hosts, so that a failover does not wait for that."""
-        if not self._are_drivers_ready and "drivers" not in self._tasks:
-            self._tasks.start("drivers", self._prepare)
 
     def ages(self) -> list[int]:
         """Return the age of each open order, in seconds."""
@@ -328,7 +332,12 @@ class Controller:
             token["endpoint"] = self._endpoint
         links = Links(self._drivers, token, self._tasks)
         self._leadership = _Leadership(
-            self._changes, links, self._tasks, self._execute, checks_hosts=self._checks_hosts
+            self._changes,
+            links,
+            self._tasks,
+            self._execute,
+            checks_hosts=self._checks_hosts,
+            host_probe=self._host_probe,
         )
         self._tasks.start("load", self._leadership.load)
 
@@ -336,16 +345,12 @@ class Controller:
         if self._leadership is not None:
             self._leadership.links.close()
         self._tasks.cancel_all()
+        if self._host_probe:
+            self._host_probe.withdraw()
         self._term = self._leadership = None
         self._changes.outbox.backlog.clear()
         self._services.observed.orders.clear()
         self._services.observed.hosts.clear()
-
-    async def _prepare(self) -> None:
-        if self._services.database.reader.rows(f"SELECT oid FROM {_HOSTS} LIMIT 1"):  # noqa: S608
-            for driver in self._drivers.values():
-                await driver.prepare()
-            self._are_drivers_ready = True
 
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
         if query["query"] == SURVEY:

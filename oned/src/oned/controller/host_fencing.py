@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import defaultdict
 from functools import partial
 from typing import NamedTuple
@@ -10,8 +11,11 @@ from typing import NamedTuple
 import structlog
 
 from oned.controller.evacuator import Evacuator
+from oned.controller.host_probe import HostProbe
 from oned.controller.tasks import Tasks
-from oned.resources.hosts.fences import Fence, Phase
+from oned.fitness.hosts.reach import Objection
+from oned.model.tables.orders import SSH, OpenOrder
+from oned.resources.hosts.fences import BLOCK, POWER_OFF, Fence, Phase
 from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.reactions.fencing import phases
 from oned.resources.reactions.fencing.silence import Silence
@@ -39,14 +43,25 @@ class _Member(NamedTuple):
     driver: str
 
 
+class _Orders(NamedTuple):
+    """The orders against a host: whether one is open, how many have failed, and when the last."""
+
+    is_open: bool = False
+    failures: int = 0
+    failed_at: float = -math.inf
+
+
 class HostFencer:
     """Fences hosts during one term.
 
-    It waits for ``is_loaded``, which means that it knows all hosts.
+    It waits for ``is_loaded``, which means that it knows all hosts. Without a ``probe`` it asks
+    no other server.
     """
 
-    def __init__(self, changes: Changes, offers: Offers, tasks: Tasks) -> None:
-        self._changes, self._tasks = changes, tasks
+    def __init__(
+        self, changes: Changes, offers: Offers, tasks: Tasks, probe: HostProbe | None = None
+    ) -> None:
+        self._changes, self._tasks, self._probe = changes, tasks, probe
         self.is_loaded = False
         self._now = changes.services.sources.now
         self._reports = changes.services.observed.hosts
@@ -57,8 +72,19 @@ class HostFencer:
         self._next_review: dict[int, float] = {}
         self._phases: dict[int, Phase] = {}
         self._stranded: dict[int, int] = {}
+        self._names: dict[int, str] = {}
+        """Of the real hosts, about which other servers can be asked."""
+        self._orders: dict[int, _Orders] = {}
+        self._asking: dict[int, str] = {}
+        """The hosts about which they are being asked, with the last objection in the log."""
 
     def follow_host(self, oid: int, host: Host | None) -> None:
+        name = host.name if host and host.target and host.target.driver == SSH else None
+        if name != self._names.get(oid):
+            self._stop_asking(oid)
+            self._names.pop(oid, None)
+        if name:
+            self._names[oid] = name
         if former := self._members.pop(oid, None):
             self._clusters[former.cluster].remove(oid)
         if host and host.state != OFFLINE and (target := host.target):
@@ -72,8 +98,15 @@ class HostFencer:
     def follow_fence(self, oid: int, fence: Fence | None) -> None:
         if fence is None:
             self._phases.pop(oid, None)
+            self._orders.pop(oid, None)
             _log.info("a host is no longer fenced", host=oid)
-        elif self._phases.get(oid) is not fence.phase:
+            return
+        jobs, former = fence.isolating_jobs, self._orders.get(oid, _Orders())
+        failures = sum(it.failures for it in jobs)
+        failed_at = self._now() if failures > former.failures else former.failed_at
+        is_open = any(it.executor is not None for it in jobs)
+        self._orders[oid] = _Orders(is_open, failures, failed_at)
+        if self._phases.get(oid) is not fence.phase:
             self._phases[oid] = fence.phase
             _log.warning("a host is out of service", host=oid, fence_state=fence.phase.value)
             self._check_now(oid)
@@ -90,6 +123,12 @@ class HostFencer:
             self._silence.note(oid, self._now(), is_confirmed=is_confirmed)
             self._check_now(oid)
 
+    async def wait_until_allowed(self, row: OpenOrder) -> None:
+        """Hold back an order that fences a host, which may be a former leader's or a repetition."""
+        if row.order["work"]["action"] in (POWER_OFF, BLOCK):
+            while not self.is_loaded or self._objection(row.oid):  # noqa: ASYNC110
+                await asyncio.sleep(PAUSE_SECONDS[0])
+
     def summary(self) -> Summary:
         return Summary(
             tuple(self._phases.values()),
@@ -105,15 +144,60 @@ class HostFencer:
         pause, longest = PAUSE_SECONDS
         while oid in self._silence.since or oid in self._phases:
             is_active = self.is_loaded and not self._changes.services.zone_disabled
-            if is_active and ((may_fence := self._may_fence(oid)) or oid in self._phases):
-                silent = frozenset(self._silence.since)
-                contact = phases.Contact(oid in self._reports, may_fence, self._peers(oid), silent)
+            is_overdue = is_active and self._may_fence(oid)
+            objection = self._objection(oid)
+            # A host that is not being asked about must not become worth fencing in the decision.
+            is_asked = oid in self._asking or not self._probe or oid not in self._names
+            is_off = self._phases.get(oid) is Phase.FENCED
+            may_fence = is_overdue and not objection and (is_asked or is_off)
+            if is_active and (may_fence or oid in self._phases):
+                contact = phases.Contact(
+                    answers=oid in self._reports,
+                    may_fence=may_fence,
+                    executors=self._peers(oid),
+                    silent=frozenset(self._silence.since),
+                    objection=objection.text if objection and objection.is_alive else "",
+                )
                 await self._changes.decide(phases.advance, oid, contact)
                 is_fenced = self._phases.get(oid) in (Phase.FENCED, Phase.BLOCKLISTED)
                 self._stranded[oid] = await self._evacuator.run(oid) if is_fenced else 0
-            await asyncio.sleep(pause)
+            is_awaited = objection and not objection.is_alive and oid in self._members
+            await asyncio.sleep(PAUSE_SECONDS[0] if is_awaited else pause)
             pause = min(pause * _SLOWDOWN, longest)
         self._stranded.pop(oid, None)
+        self._stop_asking(oid)
+
+    def _objection(self, oid: int) -> Objection | None:
+        """Ask the other servers about a host that is to be fenced, as soon as it is silent.
+
+        Their attempts must be later than its silence, and than the last failure of a fence agent.
+        """
+        if self._probe is None or oid not in self._names:
+            return None
+        orders = self._orders.get(oid, _Orders())
+        if self._phases.get(oid) is Phase.FENCED or not (orders.is_open or self._is_due(oid)):
+            self._stop_asking(oid)
+            return None
+        since = max(self._silence.since.get(oid, -math.inf), orders.failed_at)
+        found = self._probe.objection(self._names[oid], since)
+        logged = self._asking.setdefault(oid, "")
+        if found and found.is_alive and found.text != logged:
+            self._asking[oid] = found.text
+            _log.warning("a silent host is not fenced", host=oid, reason=found.text)
+        return found
+
+    def _is_due(self, oid: int) -> bool:
+        return (
+            oid in self._silence.since
+            and oid in self._members
+            and not self._changes.services.zone_disabled
+            and not self._silence.is_suspended(self._members[oid].cluster, self._now())
+            and self._changes.read(phases.is_to_be_fenced, oid)
+        )
+
+    def _stop_asking(self, oid: int) -> None:
+        if self._asking.pop(oid, None) is not None and self._probe:
+            self._probe.withdraw(self._names[oid])
 
     def _may_fence(self, oid: int) -> bool:
         if oid not in self._members:

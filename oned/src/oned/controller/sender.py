@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 
@@ -40,6 +40,8 @@ _COPIES = ("import", "create", "await-upload", "restore-image", "publish")
 class Sender:
     """Sends the open orders during one term. ``closed`` is called for each order that ends.
 
+    Each attempt to send an order first waits for ``allowed``.
+
     Attributes:
         open: the open orders, by the key of their row.
     """
@@ -53,6 +55,7 @@ class Sender:
         *,
         locks: GroupLocks,
         closed: Callable[[OpenOrder], None],
+        allowed: Callable[[OpenOrder], Awaitable[None]] | None = None,
     ) -> None:
         self.open: dict[str, OpenOrder] = {}
         self._changes = changes
@@ -60,7 +63,7 @@ class Sender:
         self._tasks = tasks
         self._firewalls = firewalls
         self._locks = locks
-        self._closed = closed
+        self._closed, self._allowed = closed, allowed
         self._fenced: dict[str, Phase] = {}
         self._recorder = Recorder(changes, tasks)
         self._copies = Slots(per_user=COPIES_PER_USER)
@@ -131,14 +134,14 @@ class Sender:
         while True:
             progress.attempts += 1
             try:
-                async with (
-                    self._links.to(row.target) as connection,
-                    asyncio.timeout(order["timeout_seconds"] + GRACE_SECONDS),
-                ):
+                async with self._links.to(row.target) as connection:
                     progress.is_unreachable = False
-                    again = progress.attempts > 1
-                    await self._firewalls.precede_order(row.host_id, connection, again=again)
-                    return self._locks.explain(await connection.run(order, note))
+                    if self._allowed:
+                        await self._allowed(row)
+                    async with asyncio.timeout(order["timeout_seconds"] + GRACE_SECONDS):
+                        again = progress.attempts > 1
+                        await self._firewalls.precede_order(row.host_id, connection, again=again)
+                        return self._locks.explain(await connection.run(order, note))
             except Unreachable as error:
                 progress.output, progress.is_unreachable = str(error), True
             finally:

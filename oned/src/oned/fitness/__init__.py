@@ -1,7 +1,7 @@
 """Pure: whether a server could do a leader's job, and who should lead. Raft never depends on it.
 
 - ``impairments`` declares what can be wrong, and ``probe`` is the interface of what finds it
-- ``clocks``, ``pace`` and ``contact`` compare a server with its peers
+- ``clocks``, ``pace``, ``contact`` and ``hosts`` compare a server with its peers
 - ``reports`` is what servers tell each other, and ``overview`` what they tell users
 - ``choice`` decides whether the leader hands over, and to whom
 

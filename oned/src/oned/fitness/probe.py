@@ -21,10 +21,12 @@ class Probe(Generic[F]):
     Attributes:
         name: identifies its facts between servers, across releases.
         shares: the type of its facts, for msgspec; None if it compares nothing.
+        is_prompt: it has dialogues with its peers, which cannot take a second for each step.
     """
 
     name: str
     shares: type[F] | None = None
+    is_prompt = False
 
     def facts(self) -> F | None:
         """Return what the same probe on other servers needs to compare itself with this one."""
@@ -33,6 +35,12 @@ class Probe(Generic[F]):
     def judge(self, peers: Mapping[str, F]) -> Iterable[Finding]:
         """Return this server's impairments, given the current facts of its peers by name."""
         raise NotImplementedError
+
+    def hear(self, peer: str, facts: F) -> None:
+        """Take a peer's facts as they arrive, if ``is_prompt``."""
+
+    def share_now(self) -> None:
+        """Send the facts without waiting for the next report. The node sets it if ``is_prompt``."""
 
     async def run(self) -> None:
         """Do any work that takes time, until cancelled. It is restarted if it fails."""

@@ -9,13 +9,15 @@ from oned.controller import Controller
 from oned.controller.drivers.builtin import drivers
 from oned.controller.drivers.hook_executor import HookExecutor
 from oned.controller.drivers.ssh.driver import SshDriver
+from oned.controller.host_probe import HostProbe
+from oned.model.tables.orders import SSH
 from oned.node import Node
 from oned.server import original_probe
 from oned.telemetry import metrics as telemetry
 
 
 def build(
-    node: Node,  # noqa: ARG001
+    node: Node,
     api: ApiServer,
     config: Config,
     environment: Environment,
@@ -33,14 +35,22 @@ def build(
         environment.ssh_directory, timeouts=config.timeouts
     )
     commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
+    builtin = drivers(environment.ssh_directory, own_files, config.timeouts)
+    of_hosts = builtin[SSH]
+    assert isinstance(of_hosts, SshDriver)
+    host_probe = HostProbe(
+        api.changes.services, of_hosts, environment.server_name, node.fitness.exchange.peers
+    )
+    node.fitness.add(host_probe)
     cloud = Controller(
         api.changes,
-        drivers(environment.ssh_directory, own_files, config.timeouts),
+        builtin,
         commands.execute,
         ssh.run_script,
         original_probe.ask,
         endpoint=environment.server_endpoint,
         checks_hosts=True,
+        host_probe=host_probe,
     )
     controller.Metrics(
         metrics.registry,

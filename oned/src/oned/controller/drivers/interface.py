@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Hashable
 from typing import Protocol
 
 from oned.agent.protocol import Order, Query, Report, Result, Token
@@ -23,6 +23,10 @@ class TokenRejected(Unreachable):
 
 class LoginRefused(Unreachable):
     """The host rejected the key, and may block an address that retries too soon."""
+
+
+class NotAttempted(Unreachable):
+    """This server lacks what it needs to try: a key, usable settings or the host's address."""
 
 
 class NoAnswer(Unreachable):
@@ -72,4 +76,36 @@ class Driver(Protocol):
         Raises:
             Unreachable: the connection failed, or took more than ten seconds.
         """
+        ...
+
+
+class Session(Protocol):
+    """A login that runs nothing on its host."""
+
+    async def wait_closed(self) -> None:
+        """Return when the host has ended it, or has been silent for four seconds."""
+        ...
+
+    def close(self) -> None: ...
+
+
+class LoginDriver(Driver, Protocol):
+    """Reaches real hosts, which one server may lose while another does not."""
+
+    async def connect(
+        self, host: str, token: Token, on_quiet: Callable[[], None] = ...
+    ) -> Connection:
+        """See ``Driver``. ``on_quiet`` is called within four seconds if the host falls silent."""
+        ...
+
+    async def log_in(self, host: str, connect_seconds: float) -> Session:
+        """Log in as ``connect`` would, but start no agent and send no token.
+
+        Raises:
+            Unreachable: it is ``Silent`` if nothing accepts a connection in ``connect_seconds``.
+        """
+        ...
+
+    async def settings_version(self) -> Hashable:
+        """Return a value that changes with the files that a login reads."""
         ...

@@ -65,6 +65,16 @@ class Assessment:
         self.findings = tuple(sorted(lasting, key=lambda it: -it.severity)[:FINDINGS_MAX])
         self._log_changes(before)
 
+    def renew_facts(self, probe: Probe[Any]) -> None:
+        with self._guarded(probe):
+            self._share(probe, msgspec.msgpack.encode(probe.facts()))
+
+    def hear(self, peer: str, report: FitnessReport) -> None:
+        for probe in self.probes:
+            with self._guarded(probe):
+                for facts in _decoded(probe, {peer: report}).values() if probe.is_prompt else ():
+                    probe.hear(peer, facts)
+
     def _share(self, probe: Probe[Any], data: bytes) -> None:
         if len(data) > FACTS_BYTES:
             raise ValueError(f"its facts exceed {FACTS_BYTES} bytes")

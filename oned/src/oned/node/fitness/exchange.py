@@ -32,6 +32,7 @@ class Exchange:
 
     Attributes:
         transfers: when the zone's last automatic transfers were attempted, by their keys.
+        on_report: called with each report, and its sender's name.
     """
 
     def __init__(
@@ -48,6 +49,7 @@ class Exchange:
         self._clock, self._own = clock, own
         self._heard: dict[str, _Heard] = {}
         self.transfers: dict[str, float] = {}
+        self.on_report: Callable[[str, FitnessReport], None] = lambda _name, _report: None
 
     def fresh(self) -> dict[str, FitnessReport]:
         """Return the current report of each connected member that has sent one."""
@@ -57,6 +59,11 @@ class Exchange:
             for name, heard in sorted(self._heard.items())
             if now - heard.at < FRESH_SECONDS and self._link(name) is not None
         }
+
+    def peers(self) -> list[str]:
+        """Return the connected members that support reports, even if theirs are overdue."""
+        members = self._replica.core.configuration.members
+        return [it.name for it in members if self._link(it.name) is not None]
 
     def is_unknown(self, name: str) -> bool:
         """Whether a member is connected, but of a release that reports no fitness."""
@@ -83,6 +90,7 @@ class Exchange:
         now, timing = self._now(), report.timing
         is_first = link.name not in self.fresh()
         self._heard[link.name] = _Heard(report, now)
+        self.on_report(link.name, report)
         for each in report.transfers[:TRANSFERS_MAX]:
             self.transfers.setdefault(each.key, now - max(each.age_seconds, 0.0))
         if (

@@ -61,6 +61,7 @@ class FitnessWatch:
         )
         self.exchange = Exchange(replica, connections, runtime, clock=self.clock, own=self._report)
         self._assessment = Assessment()
+        self.exchange.on_report = self._assessment.hear
         self._choice = Choice()
         self._troubled_at: dict[ServerId, float] = {}
         self._transfers_made = 0
@@ -70,6 +71,13 @@ class FitnessWatch:
     def add(self, *probes: Probe[Any]) -> None:
         """Add probes, before the node starts."""
         self._assessment.probes += probes
+        for probe in probes:
+            if probe.is_prompt:
+                probe.share_now = partial(self._share_now, probe)  # type: ignore[method-assign]
+
+    def _share_now(self, probe: Probe[Any]) -> None:
+        self._assessment.renew_facts(probe)
+        self.exchange.broadcast()
 
     def start(self) -> None:
         self._started = self._now()

@@ -85,6 +85,11 @@ class Fence(Struct):
         return self.power, self.blocklist
 
     @property
+    def isolating_jobs(self) -> list[Job]:
+        """Those that have yet to power the host off, or to blocklist it."""
+        return [it for it in self.jobs if it.action in (POWER_OFF, BLOCK) and not it.is_done]
+
+    @property
     def phase(self) -> Phase:
         if self.is_returning:
             return Phase.RETURNING

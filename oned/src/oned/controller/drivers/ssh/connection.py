@@ -23,6 +23,8 @@ UNANSWERED_MAX = 2
 """Count pings rather than seconds, so that a leader that was paused does not blame its hosts."""
 PING_TICK_SECONDS = 0.05
 """The pings of all connections fall on multiples of this, so that they share their wake-ups."""
+QUIET_SECONDS = 0.6
+"""A ping that is unanswered for this long is a reason to check the route to the host."""
 UNSENT_BYTES_MAX = 2 * wire.REQUEST_BYTES_MAX
 _READ_BYTES_PER_SECOND = 2 * wire.REPLY_BYTES_MAX
 _READ_PAUSE_SECONDS = 0.001
@@ -47,7 +49,11 @@ class _Call:
 
 
 class AgentConnection:
-    """See ``oned.controller.drivers.interface.Connection``."""
+    """See ``oned.controller.drivers.interface.Connection``.
+
+    Attributes:
+        on_quiet: called for each ping that is not answered in ``QUIET_SECONDS``.
+    """
 
     def __init__(
         self,
@@ -56,6 +62,7 @@ class AgentConnection:
         uploads: Uploads,
         timeouts: TimeoutSettings = DEFAULT_TIMEOUTS,
     ) -> None:
+        self.on_quiet: Callable[[], None] = lambda: None
         self._host = host
         self._process = process
         self._uploads = uploads
@@ -156,13 +163,19 @@ class AgentConnection:
 
     async def _ping(self) -> None:
         """Ping the agent, not sshd, which also answers while the agent hangs."""
-        most = round((UNANSWERED_MAX + 1) * self._timeouts.factor("ssh")) - 1
+        factor = self._timeouts.factor("ssh")
+        most = round((UNANSWERED_MAX + 1) * factor) - 1
         await _until_next_ping()
         while self._unanswered < most:
             self._unanswered += 1
             self._send(id=0, call="ping")
+            asyncio.get_running_loop().call_later(QUIET_SECONDS * factor, self._notice_quiet)
             await _until_next_ping()
         self._lose("no answer")
+
+    def _notice_quiet(self) -> None:
+        if self._unanswered and not self._failure:
+            self.on_quiet()
 
     async def _read(self) -> None:
         is_greeted, now, due = False, asyncio.get_running_loop().time, 0.0

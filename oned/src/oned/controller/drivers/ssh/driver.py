@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Hashable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from oned.agent.protocol import Token
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
-from oned.controller.drivers.interface import Connection, Unreachable
+from oned.controller.drivers.interface import Connection, Session, Unreachable
 from oned.model.tables.orders import Target
+from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
 from oned.transactions.streams import Stream, StreamError
 
 if TYPE_CHECKING:
@@ -36,10 +37,20 @@ class SshDriver:
             if self._launcher is None:
                 self._launcher = await asyncio.to_thread(self._load)
 
-    async def connect(self, host: str, token: Token) -> Connection:
+    async def connect(
+        self, host: str, token: Token, on_quiet: Callable[[], None] = lambda: None
+    ) -> Connection:
         await self.prepare()
         assert self._launcher is not None
-        return await self._launcher.connect(host, token)
+        return await self._launcher.connect(host, token, on_quiet)
+
+    async def log_in(self, host: str, connect_seconds: float) -> Session:
+        await self.prepare()
+        assert self._launcher is not None
+        return await self._launcher.log_in(host, connect_seconds)
+
+    async def settings_version(self) -> Hashable:
+        return await asyncio.to_thread(self._stat_settings)
 
     @asynccontextmanager
     async def open(
@@ -61,6 +72,14 @@ class SshDriver:
         await self.prepare()
         assert self._launcher is not None
         return await self._launcher.run_script(host, script)
+
+    def _stat_settings(self) -> Hashable:
+        versions = []
+        for name in (KEY, KNOWN_HOSTS, CONFIG):
+            with suppress(OSError):
+                found = (self._directory / name).stat()
+                versions.append((name, found.st_ino, found.st_size, found.st_ctime_ns))
+        return tuple(versions)
 
     def _load(self) -> Launcher:
         from oned.controller.drivers.ssh import launch  # noqa: PLC0415 (see the module's docstring)

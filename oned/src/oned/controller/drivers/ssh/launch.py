@@ -37,6 +37,7 @@ VERSIONS = ".oned/agents"
 START_SECONDS = 9.0
 STREAM_START_SECONDS = 30.0
 _KEEPALIVE_SECONDS = 10
+_SESSION_KEEPALIVE_SECONDS = 2
 _SCRIPT_BYTES_MAX = 8 << 20
 _NOT_INSTALLED = 99
 _COMMAND_NOT_FOUND = 127
@@ -71,7 +72,9 @@ class Launcher:
         self._run_module = f"cd {version} || exit {_NOT_INSTALLED}; exec python3 -ES -m"
         self._stream_logins: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def connect(self, host: str, token: Token) -> AgentConnection:
+    async def connect(
+        self, host: str, token: Token, on_quiet: Callable[[], None] = lambda: None
+    ) -> AgentConnection:
         ssh = await self._login.connect(host)
         try:
             connection = await self._launch(ssh, host, partial(self._start, ssh, host, token))
@@ -79,7 +82,13 @@ class Launcher:
             ssh.abort()
             raise
         connection.on_close(ssh.abort)
+        connection.on_quiet = on_quiet
         return connection
+
+    async def log_in(self, host: str, connect_seconds: float) -> asyncssh.SSHClientConnection:
+        ssh = await self._login.connect(host, connect_seconds)
+        ssh.set_keepalive(_SESSION_KEEPALIVE_SECONDS * self._timeouts.factor("ssh"), count_max=1)
+        return ssh
 
     @asynccontextmanager
     async def stream(

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import asyncssh
 
 from oned import textfiles
-from oned.controller.drivers.interface import LoginRefused, Silent, Unreachable
+from oned.controller.drivers.interface import LoginRefused, NotAttempted, Silent, Unreachable
 from oned.controller.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advice
 from oned.controller.drivers.ssh.known_hosts import KnownHosts
 from oned.controller.drivers.ssh.replies import one_line
@@ -56,9 +56,8 @@ class _Dialer:
     It resolves names in its own threads, so that slow DNS for hosts cannot delay lookups of peers.
     """
 
-    def __init__(self, seconds: float) -> None:
-        self._seconds = seconds
-        self._resolvers = ThreadPoolExecutor(_RESOLVERS, "resolve-host")
+    def __init__(self, resolvers: ThreadPoolExecutor, seconds: float) -> None:
+        self._resolvers, self._seconds = resolvers, seconds
 
     async def create_connection(self, factory: Any, host: str, port: int) -> Any:
         loop = asyncio.get_running_loop()
@@ -72,7 +71,8 @@ class _Dialer:
             with suppress(OSError):
                 async with asyncio.timeout(self._seconds / len(found)):
                     return await loop.create_connection(factory, address, port)
-        return await loop.create_connection(factory, last, port)
+        async with asyncio.timeout(self._seconds):
+            return await loop.create_connection(factory, last, port)
 
 
 class Login:
@@ -81,12 +81,15 @@ class Login:
         self._pace = Pace(SPACING_SECONDS)
         self._reader = ThreadPoolExecutor(_READERS, "ssh-settings")
         self._known_hosts = KnownHosts(b"")
-        self._dialer = _Dialer(seconds)
+        self._resolvers = ThreadPoolExecutor(_RESOLVERS, "resolve-host")
 
-    async def connect(self, host: str) -> asyncssh.SSHClientConnection:
-        """Log in to a host whose key is known, or raise ``Unreachable``."""
+    async def connect(self, host: str, connect_seconds: float = 0) -> asyncssh.SSHClientConnection:
+        """Log in to a host whose key is known, or raise ``Unreachable``.
+
+        ``connect_seconds`` is a shorter limit for the TCP connection, unless that has a jump host.
+        """
         if not _HOST.fullmatch(host):
-            raise Unreachable(f"{host!r} is neither a host name nor an IP address.")
+            raise NotAttempted(f"{host!r} is neither a host name nor an IP address.")
         await self._pace.wait()
         options, advice, is_known = await asyncio.get_running_loop().run_in_executor(
             self._reader, self._read_settings, host
@@ -94,10 +97,11 @@ class Login:
         try:
             async with asyncio.timeout(self._seconds):
                 is_direct = not (options.tunnel or options.proxy_command)
-                tunnel: Any = self._dialer if is_direct else ()
+                dialer = _Dialer(self._resolvers, connect_seconds or self._seconds)
+                tunnel: Any = dialer if is_direct else ()
                 return await asyncssh.connect(host, tunnel=tunnel, config=None, options=options)
         except (socket.gaierror, UnicodeError):
-            problem = advice.not_resolved()
+            raise NotAttempted(advice.not_resolved()) from None
         except asyncssh.HostKeyNotVerifiable:
             problem = advice.changed_host_key() if is_known else advice.unknown_host_key()
         except asyncssh.PermissionDenied:
@@ -116,7 +120,7 @@ class Login:
             try:
                 config = _plain_config(self._directory / CONFIG, stack)
             except OSError as error:
-                raise Unreachable(
+                raise NotAttempted(
                     f"Cannot use {self._directory / CONFIG}: {error.strerror}"
                 ) from None
             return self._settings(host, config)
@@ -127,14 +131,14 @@ class Login:
             key = _read_key(directory / KEY)
         except (OSError, ValueError) as error:
             reason = getattr(error, "strerror", "it is damaged or has a passphrase")
-            raise Unreachable(Advice(directory, host).no_key(reason)) from None
+            raise NotAttempted(Advice(directory, host).no_key(reason)) from None
         try:
             options = _options(host, key, config)
             known_hosts = b""
             with suppress(FileNotFoundError):
                 known_hosts = (directory / KNOWN_HOSTS).read_bytes()
         except (OSError, ValueError) as error:
-            raise Unreachable(f"Cannot use the SSH settings in {directory}: {error}") from None
+            raise NotAttempted(f"Cannot use the SSH settings in {directory}: {error}") from None
         port = None if options.port == DEFAULT_PORT else options.port
         if known_hosts != (index := self._known_hosts).content:
             index = self._known_hosts = KnownHosts(known_hosts)

@@ -21,6 +21,7 @@ from oned.resources.hosts.model import Host
 from oned.resources.settings import ha_settings
 
 WITHDRAW = "withdraw"
+_HELD = "Held back, because "
 
 ORDER_SECONDS = 60
 VALID_SECONDS = 120
@@ -34,6 +35,17 @@ def aim(draft: Draft, fence: Fence, job: Job, action: str) -> None:
         _withdraw(draft, fence, job)
         job.action, job.is_done, job.must_drain = action, False, job is fence.blocklist
         job.failures, job.retry_at, job.error = 0, 0, ""
+
+
+def hold(draft: Draft, fence: Fence, objection: str) -> None:
+    """Show why fencing does not go on, and take back an order to power the host off."""
+    for job in fence.jobs:
+        if objection and job in fence.isolating_jobs:
+            job.error = _HELD + objection
+            if job is fence.power:
+                _withdraw(draft, fence, job)
+        elif job.error.startswith(_HELD):
+            job.error = ""
 
 
 def leave_lost_executors(draft: Draft, fence: Fence, job: Job, silent: Collection[int]) -> None:

@@ -26,15 +26,18 @@ class Contact(NamedTuple):
 
     Attributes:
         answers: the host sends reports.
-        may_fence: it has been silent for long enough, and the leader trusts its own network.
+        may_fence: it has been silent for long enough, also for the other servers, and the leader
+            trusts its own network.
         executors: the other hosts of its cluster that are in service and answer.
         silent: all hosts that do not answer.
+        objection: names the servers that the host still answers.
     """
 
     answers: bool
     may_fence: bool
     executors: Sequence[int]
     silent: Collection[int]
+    objection: str = ""
 
 
 def advance(call: Call, host_id: int, contact: Contact) -> None:
@@ -52,6 +55,7 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
         is_released = contact.answers and _bring_back(draft, host, fence)
         if may_fence and not fence.is_returning:
             _isolate(draft, host, fence)
+        jobs.hold(draft, fence, contact.objection)
         for job in fence.jobs:
             jobs.leave_lost_executors(draft, fence, job, contact.silent)
             if is_released if job.action == UNBLOCK else may_fence:
@@ -61,6 +65,17 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
             _put_in_service(draft, host_id)
         else:
             fences.save(draft, fence)
+
+
+def is_to_be_fenced(call: Call, host_id: int) -> bool:
+    """Whether ``advance`` would act against a host that is not off yet, if it may."""
+    host, fence = Host.load(call.reader, host_id), fences.load(call.reader, host_id)
+    if host is None or not call.has(FENCES.level):
+        return False
+    if fence is None or fence.is_returning:
+        return _is_worth_fencing(call, host)
+    has_agent = bool(host.template.get("FENCE_AGENT") or fence.power.action)
+    return has_agent or fence.phase is Phase.FENCING
 
 
 def declare_off(draft: Draft, host: Host) -> None:

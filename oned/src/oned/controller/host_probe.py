@@ -1,0 +1,276 @@
+"""Logs in to hosts on every server, so that the servers can compare which ones they reach."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
+from contextlib import suppress
+from functools import partial
+
+import structlog
+
+from oned.agent.protocol import Token
+from oned.controller.drivers.interface import (
+    Connection,
+    LoginDriver,
+    LoginRefused,
+    NotAttempted,
+    Session,
+    Silent,
+    Unreachable,
+)
+from oned.controller.tasks import Tasks
+from oned.fitness.hosts.logins import Outcome
+from oned.fitness.hosts.questions import HostFacts
+from oned.fitness.hosts.reach import Objection, Reach
+from oned.fitness.impairments import Finding
+from oned.fitness.probe import Probe
+from oned.model.activation import Phase
+from oned.model.tables import levels, rows
+from oned.model.tables.orders import SSH
+from oned.resources.datastores import Datastore
+from oned.resources.hosts import outlines
+from oned.resources.hosts.model import OFFLINE, Host
+from oned.transactions.services import TransactionServices
+
+CONNECT_SECONDS = 1.2
+"""For TCP to connect, which allows for one lost packet. The rest of a login has its usual time."""
+SPACING_SECONDS = 0.025
+"""Between the starts of any two logins."""
+SHARE_SECONDS = 0.1
+"""Between two messages to the peers that do not wait for the next report."""
+LOOK_SECONDS = 1.0
+"""Between two looks at the tables and the SSH files."""
+ROWS_PER_SECOND = 50
+"""The average rate at which tables that keep changing are read again."""
+_ROWS_AT_ONCE = 25
+
+_TABLES = (Host.KIND.table, Datastore.KIND.table)
+_OUTCOMES = {LoginRefused: Outcome.DENIED, Silent: Outcome.SILENT, NotAttempted: Outcome.UNTRIED}
+
+_log = structlog.get_logger()
+
+
+class HostProbe(Probe[HostFacts]):
+    """Runs ``oned.fitness.hosts``. It contacts no host in an inactive zone, or without a peer.
+
+    It is also the leader's ``Driver``, and so learns at once of trouble with its connections.
+
+    Args:
+        server: this server's name.
+        peers: returns the connected members whose release can be asked.
+    """
+
+    name = "hosts"
+    shares = HostFacts
+    is_prompt = True
+
+    def __init__(
+        self,
+        services: TransactionServices,
+        driver: LoginDriver,
+        server: str,
+        peers: Callable[[], Collection[str]],
+    ) -> None:
+        self._services, self._driver, self._peers = services, driver, peers
+        self._now = services.sources.now
+        self._factor = max(services.config.timeouts.factor("ssh"), 1.0)
+        self._reach = Reach(server, self._factor)
+        self._logins = self._reach.logins
+        self._tasks = Tasks(self._now, services.turns)
+        self._serials = itertools.count()
+        self._hosts: list[str] = []
+        self._offline: set[str] = set()
+        self._sessions: dict[str, Session] = {}
+        self._errors: dict[str, str] = {}
+        self._lost: Collection[str] = ()
+        self._shared = HostFacts()
+        self._has_work, self._has_news = asyncio.Event(), asyncio.Event()
+
+    # --- as a probe --------------------------------------------------------------------
+
+    def facts(self) -> HostFacts:
+        self._shared = self._reach.facts(self._now())
+        return self._shared
+
+    def hear(self, peer: str, facts: HostFacts) -> None:
+        self._reach.hear(peer, facts, self._now())
+        if facts.questions or facts.answers:
+            self._has_work.set()
+
+    def judge(self, peers: Mapping[str, HostFacts]) -> Iterable[Finding]:
+        self._reach.keep(peers)
+        before, self._lost = self._lost, self._reach.lost(self._now())
+        for host in self._lost:
+            if host not in before:
+                error = self._errors.get(host)
+                _log.warning("another server reaches a host that this one does not", error=error)
+        return self._reach.findings(self._now())
+
+    async def run(self) -> None:
+        self._tasks.start("hosts to probe", self._follow_tables)
+        self._tasks.start("probe of hosts", self._try_hosts)
+        self._tasks.start("news of hosts", self._share_news)
+        self._tasks.start("SSH files", self._follow_settings)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            for host in list(self._sessions):
+                self._end_session(host)
+            self._tasks.cancel_all()
+
+    # --- for the leader ----------------------------------------------------------------
+
+    async def prepare(self) -> None:
+        await self._driver.prepare()
+
+    async def connect(self, host: str, token: Token) -> Connection:
+        began = self._now()
+        try:
+            connection = await self._driver.connect(host, token, partial(self._suspect, host))
+        except LoginRefused as error:
+            self._record(host, began, error)  # a login of the probe would add to the penalty
+            raise
+        except Unreachable as error:
+            if isinstance(error, Silent) and host not in self._logins.failing:
+                self._hurry(host)
+            self._suspect(host)
+            raise
+        if host in self._logins.failing:
+            self._record(host, began, None)
+            self._hurry(host)  # for a session
+        return connection
+
+    def objection(self, host: str, since: float) -> Objection | None:
+        """Ask the other servers about a host, until ``withdraw``. None allows fencing it."""
+        peers = self._peers()
+        if peers and host in self._offline:
+            return Objection("it is offline")
+        self._has_news.set()
+        return self._reach.objection(host, since, peers, self._now())
+
+    def withdraw(self, host: str | None = None) -> None:
+        """Stop asking about a host, or about all."""
+        self._reach.withdraw(host)
+
+    # --- its loops ---------------------------------------------------------------------
+
+    async def _follow_tables(self) -> None:
+        """Read the hosts to try. Followers cannot rely on row changes, which snapshots skip."""
+        database, seen = self._services.database, None
+        while True:
+            count, versions = 0, [database.table_version(it) for it in _TABLES]
+            if versions != seen and self._services.level >= levels.Level.VMS:
+                count, seen = await self._read_hosts(), versions
+                if self._hosts:  # also in a standby, so that taking over does not wait for it
+                    await self._driver.prepare()
+            await asyncio.sleep(max(LOOK_SECONDS, count / ROWS_PER_SECOND))
+
+    async def _read_hosts(self) -> int:
+        database, count = self._services.database, 0
+        names, offline = set(), set()
+        for table in _TABLES:
+            body_of = rows.select(table, "body", by="oid")
+            for (oid,) in database.reader.rows(f"SELECT oid FROM {table}"):  # noqa: S608
+                for (body,) in database.reader.rows(*body_of(oid)):
+                    if table == Datastore.KIND.table:
+                        datastore = Datastore.parse(str(body))
+                        names.update(() if datastore.is_dummy else datastore.bridges)
+                    elif (host := outlines.parse(str(body))).state == OFFLINE:
+                        offline.add(host.name)
+                    elif host.target and host.target.driver == SSH:
+                        names.add(host.name)
+                if (count := count + 1) % _ROWS_AT_ONCE == 0:
+                    await asyncio.sleep(0)
+        self._hosts, self._offline = sorted(names - offline), offline
+        return count
+
+    async def _follow_settings(self) -> None:
+        """Start and stop trying hosts, and try them again when the SSH files change."""
+        followed: list[str] | None = None
+        settings: Hashable = None
+        while True:
+            hosts = self._hosts if self._services.phase is Phase.ACTIVE and self._peers() else []
+            if hosts != followed:
+                self._logins.follow(followed := hosts)
+                self._errors = {it: self._errors[it] for it in hosts if it in self._errors}
+                for host in [it for it in self._sessions if it not in self._logins.trails]:
+                    self._end_session(host)
+                self._has_work.set()
+            if hosts and settings != (settings := await self._driver.settings_version()):
+                self._logins.outdate(self._now(), self._reach.asked)
+                self._has_work.set()
+            await asyncio.sleep(LOOK_SECONDS)
+
+    async def _try_hosts(self) -> None:
+        while True:
+            self._has_work.clear()
+            if host := self._logins.take(self._now(), self._reach.asked):
+                self._tasks.start(("login", next(self._serials)), partial(self._try, host))
+            elif not self._logins.trails:
+                await self._has_work.wait()
+            else:
+                with suppress(TimeoutError):
+                    pause = self._logins.next_at(self._reach.asked) - self._now()
+                    async with asyncio.timeout(max(pause, SPACING_SECONDS)):
+                        await self._has_work.wait()
+                continue
+            await asyncio.sleep(SPACING_SECONDS)
+
+    async def _share_news(self) -> None:
+        while True:
+            await self._has_news.wait()
+            self._has_news.clear()
+            if self._reach.facts(self._now()) != self._shared:
+                self.share_now()
+                self._has_work.set()
+                await asyncio.sleep(SHARE_SECONDS)
+
+    async def _try(self, host: str) -> None:
+        began = self._now()
+        try:
+            session = await self._driver.log_in(host, CONNECT_SECONDS * self._factor)
+        except Unreachable as error:
+            self._record(host, began, error)
+            return
+        except Exception as error:  # noqa: BLE001 (the schedule repeats it, not ``Tasks``)
+            self._record(host, began, NotAttempted(f"Cannot log in to {host}: {error!r}"))
+            return
+        finally:
+            self._logins.release(host)
+        self._record(host, began, None)
+        if self._logins.wants_session(host):
+            self._logins.note_session(host, is_open=True)
+            self._sessions[host] = session
+            self._tasks.start(("session", host), partial(self._hold, host, session))
+        else:
+            session.close()
+
+    async def _hold(self, host: str, session: Session) -> None:
+        await session.wait_closed()
+        self._suspect(host)
+        self._end_session(host)
+
+    def _end_session(self, host: str) -> None:
+        if session := self._sessions.pop(host, None):
+            session.close()
+            self._logins.note_session(host, is_open=False)
+            self._tasks.cancel(("session", host))
+
+    def _record(self, host: str, began: float, error: Unreachable | None) -> None:
+        outcome = _OUTCOMES.get(type(error), Outcome.BROKEN_OFF) if error else Outcome.REACHED
+        self._reach.record(host, outcome, began, self._now())
+        if error and host in self._logins.failing:
+            self._errors[host] = str(error)
+            self._end_session(host)
+        self._has_work.set()
+        self._has_news.set()
+
+    def _suspect(self, host: str) -> None:
+        self._logins.suspect(host, self._now())
+        self._has_work.set()
+
+    def _hurry(self, host: str) -> None:
+        self._logins.hurry(host, self._now())
+        self._has_work.set()

@@ -1,0 +1,209 @@
+"""This server's own attempts to log in to hosts, and when the next ones are due."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+from enum import IntEnum
+
+SESSIONS_MAX = 8
+"""Logins that stay open. They show a lost route within seconds, and add nothing to auth logs."""
+
+SWEEP_SECONDS = 600.0
+"""Between two logins to a host about which nobody has doubts."""
+BACKGROUND_SECONDS = 1.0
+"""Between any two logins for which nobody waits."""
+
+FIRST_PAUSE_SECONDS = 0.5
+PENALTY_SECONDS = 11.0
+"""OpenSSH's PerSourcePenalties add 5 seconds for each refused key."""
+
+FALSE_ALARMS_MAX = 3
+FALSE_ALARM_SECONDS = 30.0
+"""A host that keeps looking lost although it is not gets one login in this time."""
+
+NEVER = -math.inf
+
+
+class Outcome(IntEnum):
+    """How an attempt ended. Peers exchange these values."""
+
+    REACHED = 0
+    DENIED = 1
+    """The host rejects this server's key."""
+    BROKEN_OFF = 2
+    """Something accepts the connection, but its host key or the handshake is wrong."""
+    SILENT = 3
+    UNTRIED = 4
+    """This server could not even try, for lack of a key, a usable config or the host's address."""
+
+    @property
+    def is_sign_of_life(self) -> bool:
+        return self < Outcome.SILENT
+
+
+_LONGEST_PAUSE_SECONDS = 60.0
+_UNLOGGED_PAUSE_SECONDS = 5.0
+"""The longest pause after an attempt that the host has not seen."""
+
+
+@dataclass(slots=True)
+class Trail:
+    """The attempts at one host.
+
+    Attributes:
+        began: the time of the last one that has ended; likewise ``ended`` and ``outcome``.
+        same_since: when the first one with this outcome began.
+        failing_since: when the first failure ended, unless the last one succeeded.
+        repeats: the attempts since the pauses between them started to grow.
+        running: those that have not ended.
+        has_session: a login is still open.
+    """
+
+    outcome: Outcome | None = None
+    began: float = NEVER
+    ended: float = NEVER
+    same_since: float = NEVER
+    failing_since: float | None = None
+    repeats: int = 0
+    running: int = 0
+    has_session: bool = False
+    is_outdated: bool = False
+    alarms: int = 0
+    alarmed_at: float = NEVER
+
+    @property
+    def again_at(self) -> float:
+        """When a host that is in doubt is tried again."""
+        if self.outcome is None:
+            return NEVER
+        if self.outcome is Outcome.DENIED:
+            return self.ended + _LONGEST_PAUSE_SECONDS
+        most = _LONGEST_PAUSE_SECONDS if self.outcome.is_sign_of_life else _UNLOGGED_PAUSE_SECONDS
+        return self.ended + min(FIRST_PAUSE_SECONDS * 2.0 ** min(self.repeats - 1, 10), most)
+
+    @property
+    def swept_at(self) -> float:
+        """When any other host is."""
+        if self.is_outdated:
+            return NEVER
+        return self.ended + SWEEP_SECONDS if self.outcome is Outcome.REACHED else self.again_at
+
+
+class Logins:
+    """The schedule. Times are those of a monotonic clock.
+
+    Attributes:
+        failing: the hosts whose last attempt failed.
+        reached_at: when the last successful attempt began.
+    """
+
+    def __init__(self) -> None:
+        self.trails: dict[str, Trail] = {}
+        self.failing: dict[str, Trail] = {}
+        self.sessions = 0
+        self.reached_at = NEVER
+        self._urgent: dict[str, float] = {}
+        self._background_at = NEVER
+
+    def follow(self, hosts: Iterable[str]) -> None:
+        self.trails = {it: self.trails.get(it) or Trail() for it in hosts}
+        self.failing = {host: it for host, it in self.failing.items() if host in self.trails}
+        self._urgent = {host: at for host, at in self._urgent.items() if host in self.trails}
+        self.sessions = sum(it.has_session for it in self.trails.values())
+
+    def hurry(self, host: str, now: float, *, despite_penalty: bool = False) -> None:
+        """Have a new attempt begin at once, and the next ones follow quickly."""
+        if trail := self.trails.get(host):
+            trail.repeats = 0
+            is_penalised = trail.outcome is Outcome.DENIED and not despite_penalty
+            self._plan(host, max(now, trail.ended + PENALTY_SECONDS) if is_penalised else now)
+
+    def suspect(self, host: str, now: float) -> None:
+        """Try a host that may just have been lost."""
+        trail = self.trails.get(host)
+        if trail is None or host in self.failing or trail.running or host in self._urgent:
+            return
+        is_recent = now - trail.alarmed_at < 2 * FALSE_ALARM_SECONDS
+        trail.alarms, trail.alarmed_at = trail.alarms + 1 if is_recent else 1, now
+        is_trusted = trail.alarms <= FALSE_ALARMS_MAX
+        self._plan(host, now if is_trusted else max(now, trail.ended + FALSE_ALARM_SECONDS))
+
+    def outdate(self, now: float, asked: Collection[str]) -> None:
+        """Try all hosts again, because this server's SSH files have changed."""
+        for host, trail in self.trails.items():
+            trail.is_outdated = True
+            if trail.has_session or host in asked:
+                self.hurry(host, now, despite_penalty=True)
+
+    def take(self, now: float, asked: Collection[str]) -> str | None:
+        """Begin the most pressing attempt that is due, and return its host."""
+        due = [(host not in asked, at, host) for at, host in self._planned(asked) if at <= now]
+        if not due and now >= self._background_at:
+            self._background_at = now + BACKGROUND_SECONDS
+            due = [
+                (True, at, host)
+                for host, it in self.trails.items()
+                if (at := it.swept_at) <= now and not it.running and host not in asked
+            ]
+        if not due:
+            return None
+        *_, host = min(due)
+        self._urgent.pop(host, None)
+        self.trails[host].running += 1
+        self.trails[host].is_outdated = False
+        return host
+
+    def next_at(self, asked: Collection[str]) -> float:
+        """When ``take`` may have a host, unless something happens before."""
+        return min([self._background_at, *(at for at, _ in self._planned(asked))])
+
+    def release(self, host: str) -> None:
+        """End what ``take`` began."""
+        if (trail := self.trails.get(host)) and trail.running:
+            trail.running -= 1
+
+    def record(self, host: str, outcome: Outcome, began: float, now: float) -> bool:
+        """Note an outcome. Return False if it tells nothing new."""
+        trail = self.trails.get(host)
+        if trail is None or (began < trail.began and outcome is not Outcome.REACHED):
+            return False
+        if outcome is Outcome.REACHED:
+            trail.failing_since, self.reached_at = None, max(self.reached_at, began)
+            self.failing.pop(host, None)
+        elif trail.failing_since is None:
+            trail.failing_since, trail.alarms, self.failing[host] = now, 0, trail
+            self.note_session(host, is_open=False)
+            self._try_another(now)
+        if outcome is not trail.outcome:
+            trail.outcome, trail.same_since, trail.repeats = outcome, began, 0
+        trail.began, trail.ended, trail.repeats = max(began, trail.began), now, trail.repeats + 1
+        return True
+
+    def wants_session(self, host: str) -> bool:
+        trail = self.trails.get(host)
+        return trail is not None and not trail.has_session and self.sessions < SESSIONS_MAX
+
+    def note_session(self, host: str, *, is_open: bool) -> None:
+        if trail := self.trails.get(host):
+            self.sessions += is_open - trail.has_session
+            trail.has_session = is_open
+
+    def _try_another(self, now: float) -> None:
+        """Replace a lost session, which also tells whether only this host is lost."""
+        for host, it in self.trails.items() if self.sessions < SESSIONS_MAX else ():
+            is_idle = not (it.has_session or it.running or host in self._urgent)
+            if is_idle and it.outcome is Outcome.REACHED:
+                self._plan(host, now)
+                return
+
+    def _plan(self, host: str, at: float) -> None:
+        self._urgent[host] = min(at, self._urgent.get(host, at))
+
+    def _planned(self, asked: Collection[str]) -> Iterable[tuple[float, str]]:
+        # An urgent attempt does not wait for an older one. Two are far below sshd's MaxStartups.
+        yield from ((at, it) for it, at in self._urgent.items() if self.trails[it].running <= 1)
+        for host in asked:
+            if (trail := self.trails.get(host)) and not trail.running:
+                yield trail.again_at, host

@@ -1,0 +1,96 @@
+"""How servers ask each other to try hosts.
+
+An answer repeats its question's stamp, and is about attempts that began after the question arrived.
+So the order of attempts on different servers is known without comparing their clocks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from oned.fitness.hosts.logins import NEVER, Outcome
+
+
+class Question(NamedTuple):
+    """Asks to try a host, now and repeatedly. ``stamp`` is the asker's monotonic time."""
+
+    host: str
+    stamp: float
+
+
+class Answer(NamedTuple):
+    """The last attempt since a question.
+
+    Attributes:
+        outcome: None if the host is silent, but only since a moment.
+        is_repeated: the attempt before it had the same outcome, and was also after the question.
+    """
+
+    asker: str
+    question: Question
+    outcome: Outcome | None
+    is_repeated: bool
+
+
+@dataclass(frozen=True, slots=True)
+class HostFacts:
+    """What a server shares. It is empty while all hosts answer."""
+
+    questions: tuple[Question, ...] = ()
+    answers: tuple[Answer, ...] = ()
+
+
+class Heard(NamedTuple):
+    """A server's answer, and when it last arrived."""
+
+    outcome: Outcome | None
+    is_repeated: bool
+    at: float
+
+
+@dataclass(slots=True)
+class Asked:
+    """An open question of this server.
+
+    Attributes:
+        reached_at: when it first heard that a peer has reached the host.
+    """
+
+    opened: float
+    stamp: float
+    heard: dict[str, Heard] = field(default_factory=dict)
+    reached_at: float | None = None
+
+
+class Board:
+    """At most ``size`` open questions. If more are wanted, they take turns of ``turn_seconds``."""
+
+    def __init__(self, size: int, turn_seconds: float) -> None:
+        self.open: dict[str, Asked] = {}
+        self._size, self._turn_seconds = size, turn_seconds
+        self._last_turn: dict[str, float] = {}
+
+    def arrange(
+        self, wanted: Collection[str], now: float, stays: Callable[[Asked], bool] = lambda _: False
+    ) -> None:
+        """Open and close questions. One that ``stays`` keeps its place beyond its turn."""
+
+        def place(host: str) -> tuple[bool, float]:
+            it = self.open.get(host)
+            is_kept = it is not None and (now - it.opened < self._turn_seconds or stays(it))
+            return not is_kept, self._last_turn.get(host, NEVER)
+
+        chosen = sorted(wanted, key=place)[: self._size]
+        self.open = {it: self.open.get(it) or Asked(now, now) for it in chosen}
+        self._last_turn = {host: at for host, at in self._last_turn.items() if host in wanted}
+        self._last_turn |= {host: it.opened for host, it in self.open.items()}
+
+    def questions(self) -> list[Question]:
+        return sorted(Question(host, it.stamp) for host, it in self.open.items())
+
+    def hear(self, server: str, answer: Answer, now: float) -> None:
+        host, stamp = answer.question
+        if (asked := self.open.get(host)) and asked.stamp == stamp:
+            asked.heard[server] = Heard(answer.outcome, answer.is_repeated, now)

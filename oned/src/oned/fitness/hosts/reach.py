@@ -1,0 +1,218 @@
+"""Decides whether this server has lost hosts that others reach, and whether one may be fenced."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from oned.fitness.hosts.logins import Logins, Outcome
+from oned.fitness.hosts.questions import Answer, Asked, Board, Heard, HostFacts, Question
+from oned.fitness.impairments import HOSTS, NO_HOSTS, Finding, listed
+from oned.fitness.reports import FRESH_SECONDS
+
+DOUBTS_MAX = 16
+DOUBT_TURN_SECONDS = 10.0
+FENCINGS_MAX = 64
+
+SILENT_SECONDS = 2.5
+"""For how long a server's attempts must have failed before it calls a host silent."""
+STALE_SECONDS = 15.0
+"""An older attempt is no reason for fencing."""
+ANSWER_SECONDS = 30.0
+"""How long fencing waits for a peer that is connected, but does not answer."""
+
+_CAUSES = {
+    Outcome.DENIED: "its SSH key is refused",
+    Outcome.BROKEN_OFF: "the host key is unknown, or the handshake fails",
+    Outcome.SILENT: "nothing accepts its connection",
+    Outcome.UNTRIED: "its SSH key or config is unusable, or it cannot resolve the name",
+}
+
+
+class Objection(NamedTuple):
+    """Why a host must not be fenced now. Unless it ``is_alive``, an answer is still awaited."""
+
+    text: str
+    is_alive: bool = False
+
+
+@dataclass(slots=True)
+class _Task:
+    """A question that this server has got, and its attempts since then."""
+
+    arrived: float
+    outcome: Outcome | None = None
+    is_repeated: bool = False
+
+
+class Reach:
+    """One server's part in the comparison. It also answers its own questions.
+
+    Args:
+        factor: stretches the time limits, for slow hosts.
+
+    Attributes:
+        asked: the hosts that some server has asked about.
+    """
+
+    def __init__(self, name: str, factor: float = 1.0) -> None:
+        self.logins = Logins()
+        self.asked: set[str] = set()
+        self._name, self._factor = name, max(factor, 1.0)
+        self._doubts = Board(DOUBTS_MAX, DOUBT_TURN_SECONDS * self._factor)
+        self._fencings = Board(FENCINGS_MAX, 1.5 * ANSWER_SECONDS * self._factor)
+        self._to_fence: dict[str, None] = {}
+        self._tasks: dict[str, dict[Question, _Task]] = {}
+
+    # --- the exchange ------------------------------------------------------------------
+
+    def facts(self, now: float) -> HostFacts:
+        """Return this server's current questions and answers."""
+        self._doubts.arrange(self.logins.failing, now, lambda it: bool(_reached_by(it, now)))
+        self._fencings.arrange(self._to_fence, now)
+        questions = (*self._doubts.questions(), *self._fencings.questions())
+        facts = HostFacts(questions, tuple(self._answers(now)))
+        self.hear(self._name, facts, now)
+        return facts
+
+    def hear(self, server: str, facts: HostFacts, now: float) -> None:
+        known, tasks = self._tasks.get(server, {}), {}
+        for question in facts.questions[: DOUBTS_MAX + FENCINGS_MAX]:
+            if question.host in self.logins.trails:  # only hosts of this server's own tables
+                tasks[question] = known.get(question) or _Task(now)
+                if question not in known:
+                    self._begin(server, question, now)
+        self._tasks[server] = tasks
+        self.keep(self._tasks)
+        for answer in facts.answers:
+            if answer.asker == self._name:
+                self._fencings.hear(server, answer, now)
+                if server != self._name:
+                    self._hear_doubt(server, answer, now)
+
+    def keep(self, peers: Collection[str]) -> None:
+        """Forget the questions of all other peers."""
+        self._tasks = {it: its for it, its in self._tasks.items() if it in (self._name, *peers)}
+        self.asked = {it.host for tasks in self._tasks.values() for it in tasks}
+
+    def record(self, host: str, outcome: Outcome, began: float, now: float) -> None:
+        """Note how an attempt of this server has ended."""
+        if not self.logins.record(host, outcome, began, now):
+            return
+        if outcome is Outcome.REACHED:
+            self._doubts.open.pop(host, None)
+        for tasks in self._tasks.values() if host in self.asked else ():
+            for question, task in tasks.items():
+                if question.host == host and task.arrived <= began:
+                    task.outcome, task.is_repeated = outcome, task.outcome is outcome
+
+    def _begin(self, server: str, question: Question, now: float) -> None:
+        if server != self._name or question.host in self._to_fence:
+            self.logins.hurry(question.host, now)
+
+    def _answers(self, now: float) -> Iterator[Answer]:
+        for asker, tasks in self._tasks.items():
+            for question, task in tasks.items():
+                trail, outcome = self.logins.trails.get(question.host), task.outcome
+                if trail is None or outcome is None:
+                    continue
+                if outcome is Outcome.SILENT:
+                    if now - trail.ended > STALE_SECONDS * self._factor:
+                        continue
+                    if trail.ended - trail.same_since < SILENT_SECONDS:
+                        outcome = None
+                yield Answer(asker, question, outcome, task.is_repeated)
+
+    # --- impairments -------------------------------------------------------------------
+
+    def _hear_doubt(self, server: str, answer: Answer, now: float) -> None:
+        self._doubts.hear(server, answer, now)
+        if asked := self._doubts.open.get(answer.question.host):
+            if all(it.outcome is not Outcome.REACHED for it in asked.heard.values()):
+                asked.reached_at = None
+            elif asked.reached_at is None:
+                asked.reached_at = now
+                self.logins.hurry(answer.question.host, now, despite_penalty=True)
+
+    def lost(self, now: float) -> dict[str, list[str]]:
+        """Return the hosts that this server cannot reach, each with the peers that can.
+
+        This server has failed both before and after a peer's success, and the peer has succeeded
+        again. A host that has just gone down or come back cannot cause that.
+        """
+        return {
+            host: peers
+            for host, asked in self._doubts.open.items()
+            if (trail := self.logins.failing.get(host))
+            and asked.reached_at is not None
+            and trail.began >= asked.reached_at
+            and (peers := _reached_by(asked, now))
+        }
+
+    def findings(self, now: float) -> Iterator[Finding]:
+        if not (lost := self.lost(now)):
+            return
+        trails = [self.logins.failing[it] for it in sorted(lost)]
+        peers = listed({it for its in lost.values() for it in its})
+        cause = _CAUSES[trails[0].outcome or Outcome.SILENT]
+        hosts = f"{listed(lost)}, unlike {peers}: {cause}"
+        last_loss = max(it.failing_since or 0.0 for it in trails)
+        if self.logins.sessions or self.logins.reached_at > last_loss:
+            yield HOSTS.found(f"cannot reach {hosts}")
+        else:
+            yield NO_HOSTS.found(f"reaches no host, such as {hosts}")
+
+    # --- fencing -----------------------------------------------------------------------
+
+    def objection(
+        self, host: str, since: float, peers: Collection[str], now: float
+    ) -> Objection | None:
+        """Ask about a host until ``withdraw``. Return None once it may be fenced.
+
+        Only attempts after ``since`` count. ``peers`` are those that are connected, and of a
+        release that answers.
+        """
+        if host not in self._to_fence:
+            self._to_fence[host] = None
+            self._fencings.arrange(self._to_fence, now)
+        if (asked := self._fencings.open.get(host)) is None:
+            return Objection("the servers are busy with other hosts") if peers else None
+        if asked.stamp < since:
+            asked.stamp = now
+            asked.heard = {name: _outdated(it) for name, it in asked.heard.items()}
+        # A peer that has reached the host still objects for a while after it has disconnected.
+        servers = [self._name, *peers] if peers else []
+        asked.heard = {it: Heard(None, False, now) for it in servers} | {
+            name: it for name, it in asked.heard.items() if name in servers or _is_alive(it)
+        }
+        limit = ANSWER_SECONDS * self._factor
+        heard = {name: it for name, it in asked.heard.items() if now - it.at < limit}
+        if alive := [name for name, it in heard.items() if _is_alive(it)]:
+            return Objection(f"it still answers {listed(alive)}", is_alive=True)
+        awaited = [
+            name for name, it in heard.items() if it.outcome is None or now - it.at > FRESH_SECONDS
+        ]
+        return Objection(f"{listed(awaited)} must try it first") if awaited else None
+
+    def withdraw(self, host: str | None = None) -> None:
+        """Stop asking whether a host may be fenced, or any host."""
+        for each in list(self._to_fence) if host is None else [host]:
+            self._to_fence.pop(each, None)
+            self._fencings.open.pop(each, None)
+
+
+def _reached_by(asked: Asked, now: float) -> list[str]:
+    return [
+        name
+        for name, it in asked.heard.items()
+        if it.outcome is Outcome.REACHED and it.is_repeated and now - it.at < FRESH_SECONDS
+    ]
+
+
+def _is_alive(heard: Heard) -> bool:
+    return heard.outcome is not None and heard.outcome.is_sign_of_life
+
+
+def _outdated(heard: Heard) -> Heard:
+    return heard if _is_alive(heard) else heard._replace(outcome=None)
