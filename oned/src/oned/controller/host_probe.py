@@ -169,7 +169,8 @@ class HostProbe(Probe[HostFacts]):
 
     async def _read_hosts(self) -> int:
         database, count = self._services.database, 0
-        names, offline = set(), set()
+        names: set[str] = set()
+        offline: set[str] = set()
         for table in _TABLES:
             body_of = rows.select(table, "body", by="oid")
             for (oid,) in database.reader.rows(f"SELECT oid FROM {table}"):  # noqa: S608
