@@ -944,3 +944,38 @@ tests:
       - expr: ALERTS{alertname="OneZoneCertificateEndsSoon", alertstate="firing"}
         eval_time: 20m
         exp_samples: []
+  - name: "OneZoneServerImpaired fires for each impairment that lasts"
+    interval: 15s
+    input_series:
+      - series: 'oned_impairment{name="clock", severity="degraded", namespace="n", pod="z-1", zone="z"}'
+        values: '1+0x60'
+      - series: 'oned_impairment{name="address", severity="critical", namespace="n", pod="z-1", zone="z"}'
+        values: '1+0x60'
+      - series: 'oned_impairment{name="cpu", severity="degraded", namespace="n", pod="z-1", zone="z"}'
+        values: '0+0x60'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneServerImpaired", alertstate="firing"}
+        eval_time: 6m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneServerImpaired", alertstate="firing", name="address", namespace="n", pod="z-1", zone="z", severity="warning"}'
+            value: 1
+          - labels: 'ALERTS{alertname="OneZoneServerImpaired", alertstate="firing", name="clock", namespace="n", pod="z-1", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneServerImpaired does not fire for settings that differ during a rollout"
+    interval: 15s
+    input_series:
+      - series: 'oned_impairment{name="settings", severity="notice", namespace="n", pod="z-1", zone="z"}'
+        values: '1+0x240'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneServerImpaired", alertstate="firing"}
+        eval_time: 1h
+        exp_samples: []
+  - name: "OneZoneServerImpaired does not fire for blips"
+    interval: 15s
+    input_series:
+      - series: 'oned_impairment{name="cpu", severity="degraded", namespace="n", pod="z-1", zone="z"}'
+        values: '1+0x12 0 1+0x12 0+0x20'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneServerImpaired", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: []

@@ -49,6 +49,15 @@ groups:
           summary: Server {{ $labels.namespace }}/{{ $labels.pod }} does not answer at its admin port
           description: Prometheus could not read the server's metrics for two minutes.
           runbook_url: docs/runbooks/OneZoneServerDown.md
+      - alert: OneZoneServerImpaired
+        expr: max by (namespace, zone, pod, name) (oned_impairment{severity!="notice"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Server {{ $labels.namespace }}/{{ $labels.pod }} is not fit to lead ({{ $labels.name }})
+          description: For five minutes, it has had the impairment {{ $labels.name }}. `onezone check` gives the details and the remedy.
+          runbook_url: docs/runbooks/OneZoneServerImpaired.md
       - alert: OneZoneFollowerUnreachable
         expr: oned_member_reachable == 0
         for: 1m

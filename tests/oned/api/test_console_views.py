@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import msgspec
 import pytest
 from lxml import etree
 
 from oned.console import bundle, changed_objects, problems
 from oned.console.views import graphs, summaries, zone
+from oned.fitness import impairments
+from oned.fitness.overview import Overview, Server, Shown, State
 from oned.model.tables import series
 from oned.model.tables.row_changes import RowChange
 from oned.transactions.feed import Feed
@@ -64,6 +67,30 @@ EXPIRING = {"peer": {"not_before": "2026-01-01T00:00:00Z", "not_after": "2027-01
 def test_problems_follow_from_the_servers_reports(own, others, expected):
     found = problems.find(zone.assemble(own, others, NOW) | {"hosts": {"error": 0}}, NOW)
     assert [it.runbook.removeprefix("OneZone") for it in found] == expected.split()
+
+
+@pytest.mark.parametrize(
+    ("impairment", "critical", "notices"),
+    [
+        (impairments.ADDRESS, [True], 0),
+        (impairments.CLOCK, [False], 0),
+        (impairments.SETTINGS, [], 1),
+    ],
+)
+def test_impairments_are_shown_under_a_leader_that_reports_none(impairment, critical, notices):
+    state = State.FIT if notices else State.IMPAIRED
+    servers = (
+        Server(0, "s0", True, True, State.UNKNOWN),
+        Server(1, "s1", True, False, State.FIT),
+        Server(2, "s2", True, False, state, (Shown.of(impairment.found("is <b>odd</b>")),)),
+    )
+    own = report(1, fitness=msgspec.to_builtins(Overview("s1", servers)))
+    shown = zone.assemble(own, {0: report(0, "leader"), 2: None}, NOW) | {"hosts": {"error": 0}}
+    assert [it["fitness"]["state"] for it in shown["servers"]] == ["unknown", "fit", state]
+    assert [(it.is_critical, it.text, it.remedy) for it in problems.find(shown, NOW)] == [
+        (each, "s2 is <b>odd</b>.", impairment.remedy) for each in critical
+    ]
+    assert len(problems.notices(shown)) == 1 + notices
 
 
 def test_an_election_is_dated_by_the_server_that_saw_it_first():

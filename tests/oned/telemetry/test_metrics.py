@@ -1,5 +1,8 @@
+import msgspec
 import pytest
 
+from oned.fitness.impairments import CLOCK, CPU, SETTINGS
+from oned.fitness.overview import Overview, Server, Shown, State
 from oned.leader_hooks.metrics import Metrics as HookMetrics
 from oned.telemetry import metrics
 from oned.telemetry.metrics import Metrics
@@ -65,7 +68,7 @@ def measured():
     return Metrics("front-0", process=False)
 
 
-def value(measured, name, **labels):
+def value(measured, name, /, **labels):
     return measured.registry.get_sample_value(name, labels)
 
 
@@ -208,3 +211,31 @@ def test_two_servers_in_one_process_do_not_share_a_registry():
     first.late(0.1)
     assert value(second, "oned_loop_late_seconds_count") == 0
     assert b"process_resident_memory_bytes" in first.exposition()[0]
+
+
+def with_fitness(*found, despite=(), offset=None, **overview):
+    own = Server(0, "zone-0", True, True, State.FIT, tuple(map(Shown.of, found)), despite, offset)
+    other = Server(1, "zone-1", True, False, State.IMPAIRED, (Shown.of(CPU.found("is slow")),))
+    return status(fitness=msgspec.to_builtins(Overview("zone-0", (other, own), **overview)))
+
+
+def test_a_server_exports_its_own_impairments_until_they_end(measured):
+    found = (CLOCK.found("is ahead"), SETTINGS.found("differs"))
+    measured.observe_status(with_fitness(*found, despite=("clock",), offset=9.5))
+    assert value(measured, "oned_impairment", name="clock", severity="degraded") == 1
+    assert value(measured, "oned_impairment", name="settings", severity="notice") == 1
+    assert value(measured, "oned_impairment", name="cpu", severity="degraded") == 0
+    assert value(measured, "oned_clock_offset_seconds", server="front-0") == 9.5
+    assert value(measured, "oned_leader_kept") == 1
+    assert value(measured, "oned_automatic_transfers_enabled") == 1
+    measured.observe_status(with_fitness(auto_transfer=False))
+    assert value(measured, "oned_impairment", name="clock", severity="degraded") == 0
+    assert value(measured, "oned_clock_offset_seconds", server="front-0") is None
+    assert value(measured, "oned_leader_kept") == 0
+    assert value(measured, "oned_automatic_transfers_enabled") == 0
+
+
+def test_an_automatic_transfer_is_counted_once_however_often_it_is_scraped(measured):
+    for made in (0, 1, 1, 3, 3):
+        measured.observe_status(with_fitness(transfers_made=made))
+        assert value(measured, "oned_automatic_transfers_total") == made

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from oned.fitness import impairments, outlook
+
 LAG_MAX = 1000
 SILENT_MASTER_SECONDS = 60
 FLAPPING_ELECTIONS, FLAPPING_SECONDS = 3, 900
@@ -17,6 +19,7 @@ class Problem(NamedTuple):
     is_critical: bool
     runbook: str
     text: str
+    remedy: str = ""
 
 
 def _critical(runbook: str, text: str) -> Problem:
@@ -32,10 +35,28 @@ def find(zone: dict[str, Any], now: int) -> list[Problem]:
     found = [*_of_quorum(zone["servers"]), *_of_history(zone, now), *_of_federation(zone)]
     for server in zone["servers"]:
         found += [*_of_server(server), *_of_certificates(server, now)]
+    found += _of_fitness(zone["concerns"])
     if count := zone["hosts"]["error"]:
         hosts = "1 host is" if count == 1 else f"{count} hosts are"
         found.append(_warning("OneZoneHostDown", f"{hosts} out of service."))
     return sorted(found, key=lambda problem: not problem.is_critical)
+
+
+def notices(zone: dict[str, Any]) -> list[dict[str, str]]:
+    """Return what an administrator should know, although the zone is healthy with it."""
+    return [
+        {"text": f"{it['text']}.", "remedy": it["remedy"]}
+        for it in zone["concerns"]
+        if it["severity"] == outlook.NOTICE
+    ]
+
+
+def _of_fitness(concerns: list[dict[str, str]]) -> Iterator[Problem]:
+    for it in concerns:
+        # A database in trouble has a runbook of its own, and ``_of_server`` reports it.
+        if it["severity"] != outlook.NOTICE and it["name"] != impairments.DATABASE.name:
+            is_critical = it["severity"] == outlook.CRITICAL
+            yield Problem(is_critical, "OneZoneServerImpaired", f"{it['text']}.", it["remedy"])
 
 
 def _of_quorum(servers: list[dict[str, Any]]) -> Iterator[Problem]:

@@ -3,6 +3,7 @@
 - ``impairments`` declares what can be wrong, and ``probe`` is the interface of what finds it
 - ``clocks``, ``pace``, ``contact`` and ``hosts`` compare a server with its peers
 - ``reports`` is what servers tell each other, and ``overview`` what they tell users
+- ``outlook`` concludes from an overview what the next failover would meet
 - ``choice`` decides whether the leader hands over, and to whom
 
 ``oned.node.fitness`` runs all this, and ``oned.server.probes`` examines the machine.

@@ -74,9 +74,9 @@ def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern
     """Yield what keeps the leader from handing over, now or when it becomes impaired."""
     leader = leader_of(zone)
     others = [it for it in zone.servers if it.voter and it is not leader]
-    if leader and zone.leader_stays and leader.state is State.IMPAIRED:
+    if leader and others and zone.leader_stays and leader.state is State.IMPAIRED:
         text = f"{leader.name} is impaired, but still leads: {zone.leader_stays}"
-        remedy = "Repair it" + (", or run 'onezone server-promote'." if others else ".")
+        remedy = "Repair it, or choose another leader with 'onezone server-promote'."
         yield Concern(leader.name, "stays", DEGRADED, text, remedy)
     if leader and others and not any(it.state in {State.FIT, State.UNKNOWN} for it in others):
         text = f"No fit server could take over from {leader.name}"

@@ -14,12 +14,15 @@ from typing import TYPE_CHECKING, Any
 from prometheus_client import (
     CONTENT_TYPE_PLAIN_1_0_0,
     CollectorRegistry,
+    Counter,
     Gauge,
     Histogram,
     PlatformCollector,
     ProcessCollector,
     generate_latest,
 )
+
+from oned.fitness import impairments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -135,6 +138,7 @@ class Metrics:
             "oned_voters_needed", "Voters that make a majority; on the leader only.", "server"
         )
         self._make_snapshot_gauges()
+        self._make_fitness_metrics()
         self._one_is_leader = self._gauge(
             "opennebula_ha_is_leader", "As oned_is_leader.", "one_server_fqdn"
         )
@@ -181,6 +185,34 @@ class Metrics:
             "oned_snapshot_received_bytes", "Bytes received of the current snapshot."
         )
 
+    def _make_fitness_metrics(self) -> None:
+        self._impairment = self._gauge(
+            "oned_impairment",
+            "1 while this server has the impairment, else 0. The severity is critical, degraded"
+            " or notice.",
+            "name",
+            "severity",
+        )
+        self._clock_offset = self._gauge(
+            "oned_clock_offset_seconds",
+            "How far this server's clock is ahead of the majority's; absent without a majority of"
+            " clocks.",
+            "server",
+        )
+        self._kept = self._gauge(
+            "oned_leader_kept",
+            "1 while an administrator lets this server lead despite impairments.",
+        )
+        self._auto_transfer = self._gauge(
+            "oned_automatic_transfers_enabled", "0 if RAFT/AUTO_TRANSFER is off on this server."
+        )
+        self._transfers = Counter(
+            "oned_automatic_transfers",
+            "Transfers of leadership that this server began because it was impaired.",
+            registry=self.registry,
+        )
+        self._transfers_counted = 0
+
     def observe_status(self, status: Mapping[str, Any]) -> None:
         """Update the gauges from ``/status``."""
         state = status["state"]
@@ -213,6 +245,8 @@ class Metrics:
         self._one_is_leader.labels(self._server).set(leads)
         self._one_members.labels(self._server).set(len(members))
         self._observe_members(status, leads=leads)
+        if "fitness" in status:
+            self._observe_fitness(status["fitness"])
         self._floating.clear()
         for address, doubt in status["floating_addresses"].items():
             if doubt is not None:
@@ -221,6 +255,22 @@ class Metrics:
         unrouted = self.route_seconds()
         if unrouted is not None:
             self._unrouted.labels(self._server).set(unrouted)
+
+    def _observe_fitness(self, fitness: Mapping[str, Any]) -> None:
+        """Export only this server's own findings, so that each has one series in a zone."""
+        (own,) = (it for it in fitness["servers"] if it["name"] == fitness["server"])
+        self._impairment.clear()
+        for declared in impairments.ALL.values():
+            self._impairment.labels(declared.name, declared.severity.name.lower()).set(0)
+        for found in own["impairments"]:
+            self._impairment.labels(found["name"], found["severity"]).set(1)
+        self._clock_offset.clear()
+        if (offset := own["clock_offset_seconds"]) is not None:
+            self._clock_offset.labels(self._server).set(offset)
+        self._kept.set(bool(own["despite"]))
+        self._auto_transfer.set(fitness["auto_transfer"])
+        self._transfers.inc(max(fitness["transfers_made"] - self._transfers_counted, 0))
+        self._transfers_counted = fitness["transfers_made"]
 
     def _observe_snapshots(self, snapshots: Mapping[str, Any]) -> None:
         self._sending.clear()

@@ -97,4 +97,21 @@ class Transfer(Form):
         return ApiCall("one.zone.transferleader", self.viewer.services.zone_id, self.id)
 
     def notes(self) -> list[str]:
-        return ["Changes pause for a moment while the leadership moves."]
+        notes = ["Changes pause for a moment while the leadership moves."]
+        zone = self.viewer.document("one.zone.fitness", self.viewer.services.zone_id)
+        for server in zone.iterfind(f"SERVER_POOL/SERVER[ID='{self.id}'][STATE='impaired']"):
+            name = server.findtext("NAME")
+            notes += [f"{name} {it.text}." for it in server.iterfind("IMPAIRMENT/DETAIL")]
+            if zone.findtext("AUTO_TRANSFER") == "1" and not server.findtext("DESPITE"):
+                notes.append("It will hand over again if another server is fitter.")
+        return notes
+
+
+class Release(Form):
+    NAME, TITLE, REHEARSES = "zone-release", "Release", False
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.zone.releaseleader", self.viewer.services.zone_id)
+
+    def notes(self) -> list[str]:
+        return ["The server is no longer kept. If it is impaired, it hands over to a fitter one."]

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 from contextlib import suppress
+from dataclasses import asdict
 from datetime import datetime
 from functools import cached_property
 from urllib.parse import urljoin
+
+import msgspec
 
 from oned.console import problems
 from oned.console.selection import Selection
 from oned.console.views.base import Json, View
 from oned.console.views.pools import POOLS
+from oned.fitness import outlook
+from oned.fitness.overview import Overview
 from oned.model.calls.failures import Failure
 from oned.resources.federation import overview
 from oned.resources.zone.maintenance import SILENCE_SECONDS_MAX
@@ -51,7 +56,8 @@ class ZoneView(ServerView):
         }
         if federation := zone["federation"]:
             zone["zones"] = [self._member(each) for each in overview.zones(federation)]
-        return zone | {"problems": [it._asdict() for it in problems.find(zone, services.now())]}
+        zone["problems"] = [it._asdict() for it in problems.find(zone, services.now())]
+        return zone | {"notices": problems.notices(zone)}
 
     def _member(self, member: overview.ZoneLag) -> Json:
         """Describe a zone of the federation, with the URL of its console."""
@@ -80,6 +86,7 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
     members = (leader or own)["members"] or [alone]
     servers = [_server(member, reports, own) for member in members]
     return {
+        "concerns": _add_fitness(servers, [leader or own, own, *answers]),
         "term": term,
         "commit": max(report["commit"] for report in answers),
         "level": (leader or own)["level"],
@@ -87,6 +94,27 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
         "servers": servers,
         "elections": _elections(answers, {it["id"]: it["name"] for it in servers}, now),
     }
+
+
+def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Json]:
+    """Give each server its fitness, by the first report that has any. Return the concerns."""
+    views = []
+    for report in reports:
+        with suppress(msgspec.ValidationError):  # of another release
+            views.append(msgspec.convert(report.get("fitness"), Overview))
+    if not views:
+        return []
+    zone = outlook.combine(views)
+    by_name = {it.name: it for it in zone.servers}
+    for server in servers:
+        if (found := by_name.get(server["name"])) is not None:
+            server["fitness"] = {
+                "state": found.state.value,
+                "impairments": sorted({it.name for it in found.impairments}),
+                "is_kept": bool(found.despite),
+            }
+    concerns = [each for server in zone.servers for each in outlook.of_fitness(server)]
+    return [asdict(each) for each in (*concerns, *outlook.of_leadership(zone, views))]
 
 
 def _server(member: Json, reports: dict[int, Json | None], own: Json) -> Json:

@@ -6,19 +6,20 @@ import { formButton } from "../forms.js";
 import { badge, by, callout, card, command, facts, heading, icon, link, mono, muted, toneOf, wholeTable } from "../widgets.js";
 
 const ROLE_TONES = { leader: "accent", solo: "accent", follower: "good", candidate: "warn", down: "bad" };
+const FITNESS = { fit: ["good", "Fit to lead"], impaired: ["warn", "Impaired"], unknown: ["plain", "Fitness unknown"] };
 
 export const zone = {
   views: () => ({ main: { view: "zone" }, vms: { view: "vms", limit: 0 } }),
 
   render(page, { main, vms }) {
     if (!main) return heading("Zone");
-    const { problems, level } = main;
+    const { problems, level, notices = [] } = main;
     const health = problems.some((it) => it.is_critical) ? ["bad", "Needs attention"] : problems.length ? ["warn", "Degraded"] : ["good", "Healthy"];
     return [
       heading("Zone", { beside: badge(...health) }),
       activation(main.activation, main.activation_advice, main.id),
       main.is_disabled && callout("warn", "This zone is disabled", h("p", "It refuses changes until you enable it:"), command(`onezone enable ${main.id}`)),
-      problems.length > 0 && h("ul.problems", problems.map(problem)),
+      problems.length + notices.length > 0 && h("ul.problems", problems.map(problem), notices.map((it) => h("li.callout.info", explained(it)))),
       h("div.tiles",
         tile("Virtual machines", "vms", vms?.counts),
         tile("Hosts", "hosts", main.hosts),
@@ -42,8 +43,10 @@ function activation(phase, advice, id) {
       command(`onezone activate ${id} --check\nonezone activate ${id}`));
 }
 
-const problem = ({ is_critical, text, runbook }) =>
-  h(`li.callout.${is_critical ? "bad" : "warn"}`, h("span", text), link(`runbook?name=${runbook}`, "Runbook"));
+const explained = ({ text, remedy }) => h("div", h("p", text), remedy && h("p.remedy", remedy));
+
+const problem = (it) =>
+  h(`li.callout.${it.is_critical ? "bad" : "warn"}`, explained(it), link(`runbook?name=${it.runbook}`, "Runbook"));
 
 function tile(title, path, counts = {}) {
   const present = Object.entries(counts).filter(([, number]) => number);
@@ -74,11 +77,16 @@ function server(page, it, leader) {
   return h(`div.server.${it.role}`, { "data-name": it.name },
     h("header", icon("hosts"), h("h3", it.name), badge(ROLE_TONES[role] ?? "plain", words(role))),
     it.role === "down" ? h("p.muted", "It does not answer.") : facts({ Term: it.term, Applied: it.applied && count(it.applied), Lag: it.lag === null ? "–" : count(it.lag) }),
+    it.role !== "down" && fitness(it.fitness),
     Object.entries(it.floating_addresses ?? {}).map(([address, doubt]) => h("p", badge(doubt ? "bad" : "accent", ["Floating address ", mono(address)]))),
     h("footer",
       h("small", [it.version, it.is_self && "serves this page"].filter(Boolean).join(" · ")),
+      leader && it.fitness?.is_kept && formButton("Release", { form: "zone-release", id: it.id }, { subject: it.name, style: "small" }),
       canLead && formButton("Make leader", { form: "zone-transfer", id: it.id }, { subject: it.name, style: "small" })));
 }
+
+const fitness = ({ state, impairments, is_kept } = {}) =>
+  FITNESS[state] && h("p.fitness", badge(...FITNESS[state]), is_kept && badge("plain", "Kept"), impairments.length > 0 && h("small", impairments.join(", ")));
 
 /** Only the master knows the lag of other zones. */
 function zones(page, members, own) {
