@@ -19,6 +19,7 @@ from benchmarks import machine
 from benchmarks.generator import Outcome
 from benchmarks.measure import Generator
 from benchmarks.systems.on_machines import OnedOnMachines, running
+from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table, ms
 from lab.processes import BenchmarkError, wait_until
 from lab.zonelab.distance import Distance
@@ -53,7 +54,7 @@ def spinning(count: int, seconds: float) -> Iterator[None]:
             spinner.wait()
 
 
-def newest_term(zone: OnedOnMachines) -> int:
+def newest_term(zone: Oned) -> int:
     """The highest term of any server, once all have answered."""
     terms: dict[str, int] = {}
 
