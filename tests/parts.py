@@ -343,8 +343,8 @@ SLOW = (
         _files(
             "tests/e2e",
             """api_server_stopped clients_without_timeouts drain failover_time floating_address
-            leader_node_cut_off leader_node_killed lost_volume operator_away operator_interrupted
-            operator_node_cut_off soak""",
+            impaired_leader leader_node_cut_off leader_node_killed lost_volume operator_away
+            operator_interrupted operator_node_cut_off soak""",
         ),
     ),
     _on_kind(

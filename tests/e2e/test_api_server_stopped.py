@@ -48,6 +48,11 @@ class Server:
             return False
         return status["state"] == "leader" and bool(status["serving"])
 
+    def without_address(self) -> set[str]:
+        """The servers that could not write the route, as this one knows."""
+        known = json.loads(self.get("/status"))["fitness"]["servers"]
+        return {it["name"] for it in known for one in it["impairments"] if one["name"] == "address"}
+
     def allocate(self, session: str, name: str) -> str:
         """Write through this server; the answer."""
         body = CALL.format(session=session, name=name, kind=onezones.DOCUMENT_TYPE)
@@ -73,11 +78,12 @@ def servers(zone: onezones.Zone) -> list[Server]:
 def api_server_stopped() -> Iterator[None]:
     """The process stands still: connections to it hang, which is worse than being refused."""
     node = kube.entry_node()
+    (process,) = kube.docker("exec", node, "pgrep", "-x", "kube-apiserver").split()
     try:
-        kube.docker("exec", node, "pkill", "-STOP", "-x", "kube-apiserver")
+        kube.docker("exec", node, "kill", "-STOP", process)
         yield
     finally:
-        kube.docker("exec", node, "pkill", "-CONT", "-x", "kube-apiserver")
+        kube.docker("exec", node, "kill", "-CONT", process)
 
 
 def unconfirmed_seconds(leader: Server) -> float:
@@ -85,6 +91,25 @@ def unconfirmed_seconds(leader: Server) -> float:
     found = UNCONFIRMED.search(leader.get("/metrics"))
     assert found, "the leader does not tell for how long its route is unconfirmed"
     return float(found[1])
+
+
+def test_an_outage_for_all_moves_no_leader(nodes: None, zone: onezones.Zone) -> None:
+    """Neither when it begins, which the leader notices first, nor when it ends."""
+    known, term = servers(zone), zone.route().term
+    leader = next(server for server in known if server.leads())
+    with clients.RetryingClient(zone.url(), zone.session()) as client:
+        with api_server_stopped():
+            kube.wait_until(
+                "every server is impaired",
+                lambda: len(leader.without_address()) == len(known),
+                timeouts.FITNESS,
+            )
+            time.sleep(timeouts.IMPAIRED_LEADER)  # what must not happen cannot be waited for
+        kube.wait_until("none is impaired", lambda: not leader.without_address(), timeouts.FITNESS)
+        time.sleep(timeouts.IMPAIRED_LEADER)
+    assert json.loads(leader.get("/status"))["term"] == term
+    assert not client.failed
+    zone.wait_until_ready(3, timeouts.SERVER_BACK)
 
 
 def test_zone_goes_on_and_the_route_follows(nodes: None, zone: onezones.Zone) -> None:

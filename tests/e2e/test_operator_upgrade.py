@@ -1,4 +1,4 @@
-"""A newer chart with a newer operator, and back again; and the way from the last release to here.
+"""A newer chart with a newer operator, and back again; and the way from earlier releases to here.
 
 What docs/how-to/upgrade.md tells users to type is what runs here.
 """
@@ -19,16 +19,19 @@ import pytest
 import yaml
 
 from lab import history
+from oned.model.tables.levels import Level
 from tests.e2e import clients, kube, onezones, timeouts
 from tests.e2e.releases import former_image, image_of
 from tests.e2e.test_backup_to_s3 import ask
+from tests.e2e.writer import Writer
 from tools.artifacts import images
 from tools.envs import clusters
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
 NEWER = "0.5.999"
-LAST, LAST_TAG, LAST_LEVEL = history.RELEASES["0.3"], "0.3.0-dev", 4
+LEVELS = {"0.3": 4, "0.4": 5}
+"""The releases that are upgraded from, with their zone levels."""
 TAG = yaml.safe_load((clusters.CHART / "Chart.yaml").read_text())["appVersion"]
 FINALIZERS = "onezones.onezone.dev/finalizers"
 MARK = "example.org/upgrade"
@@ -201,27 +204,31 @@ def test_newer_and_back_without_a_restart(
     client.assert_nothing_lost(zone)
 
 
-@pytest.fixture
-def last_release(
-    cluster: clusters.Cluster, nodes: None, namespace: str, tmp_path: Path
-) -> Iterator[None]:
-    """The last release's CRDs, chart and operator, which manages only this test's namespace."""
-    present = images.build()
+@pytest.fixture(params=LEVELS)
+def release(
+    cluster: clusters.Cluster,
+    nodes: None,
+    namespace: str,
+    tmp_path: Path,
+    request: pytest.FixtureRequest,
+) -> Iterator[str]:
+    """An earlier release's CRDs, chart and operator, which manages only this test's namespace."""
+    present, commit = images.build(), history.RELEASES[request.param]
     for name in present.values():
         retag(name, TAG)
-        retag(former_image(cluster, name, LAST, tmp_path), LAST_TAG)
-    history.extract(LAST, tmp_path, "charts", "crds")
+        retag(former_image(cluster, name, commit, tmp_path), f"{request.param}.0-dev")
+    history.extract(commit, tmp_path, "charts", "crds")
     slowly = {"seconds": timeouts.OPERATOR_READY}
     kube.run("helm", "uninstall", clusters.RELEASE, *WHERE, "--wait", **slowly)
     try:
         kube.kubectl("apply", "--server-side", "--force-conflicts", "-f", tmp_path / "crds")
         install = ("helm", "install", clusters.RELEASE, tmp_path / "charts" / "onezone-operator")
         kube.run(*install, *WHERE, "--set", f"watchNamespaces={{{namespace}}}", "--wait", **slowly)
-        # The cluster has OwnerReferencesPermissionEnforcement, which that chart does not cover.
+        # The cluster has OwnerReferencesPermissionEnforcement, which 0.3's chart does not cover.
         create, account = ("-n", namespace, "create"), f"{clusters.NAMESPACE}:{clusters.RELEASE}"
         kube.kubectl(*create, "role", "owner", "--verb=update", f"--resource={FINALIZERS}")
         kube.kubectl(*create, "rolebinding", "owner", "--role=owner", f"--serviceaccount={account}")
-        yield
+        yield request.param
     finally:
         clusters.install_operator(present)
 
@@ -233,18 +240,17 @@ def versions(zone: onezones.Zone) -> set[tuple[str, int]]:
 
 
 @timeouts.limit(1200)
-@pytest.mark.usefixtures("last_release")
-def test_from_the_last_release(namespace: str) -> None:
+def test_from_an_earlier_release(namespace: str, release: str) -> None:
     """One zone follows the chart's image. The other names its own, and is left alone until then."""
     manifest = onezones.example("three-servers")
     following = onezones.declare(namespace, manifest | {"metadata": {"name": "following"}}, 3)
-    manifest["spec"]["image"] = f"{images.REPOSITORY}/oned:{LAST_TAG}"
+    manifest["spec"]["image"] = f"{images.REPOSITORY}/oned:{release}.0-dev"
     pinned = onezones.declare(namespace, manifest, 3)
     zones = (following, pinned)
     for zone in zones:
         zone.wait_until_ready(3, timeouts.ZONE_READY * 2)
-        assert versions(zone) == {("0.3", LAST_LEVEL)}
-    assert "Reconciled" not in str(pinned.get())
+        assert versions(zone) == {(release, LEVELS[release])}
+    assert ("Reconciled" in str(pinned.get())) == (release != "0.3")
     ask(namespace, "failed", zoneRef={"name": pinned.name})
     wait = ("-n", namespace, "wait", "--timeout=50s", "onezonebackup/failed")
     kube.kubectl(*wait, "--for=condition=Succeeded=false")
@@ -255,6 +261,8 @@ def test_from_the_last_release(namespace: str) -> None:
             zone: stack.enter_context(clients.RetryingClient(zone.url(), zone.session()))
             for zone in zones
         }
+        # This client repeats no call.
+        plain = stack.enter_context(Writer(following))
         kube.step("upgrading the operator")
         upgrade_operator(clusters.CHART)
         following.wait_until_reconciled(timeouts.ZONE_READY * 2)
@@ -269,12 +277,16 @@ def test_from_the_last_release(namespace: str) -> None:
         change = change.replace("registry.example.org/onezone", images.REPOSITORY)
         kube.run(*patch, change, "-n", namespace)
         pinned.wait_until_reconciled(timeouts.ZONE_READY * 2)
-        risen = {(TAG[:3], LAST_LEVEL + 1)}
+        risen = {(TAG[:3], max(Level))}
         for zone, writer in writers.items():
             kube.wait_until(
                 "the level has risen", lambda z=zone: versions(z) == risen, timeouts.STEP
             )
             writer.first_after(time.time(), timeouts.FAILOVER)
+            fit = ("--for=condition=AllServersFit", f"--timeout={timeouts.FITNESS - 10}s")
+            kube.kubectl("-n", namespace, "wait", *fit, f"onezone/{zone.name}")
+    assert not plain.errors
+    plain.assert_nothing_lost()
     for zone, writer in writers.items():
         assert not writer.failed
         writer.assert_nothing_lost(zone)

@@ -149,6 +149,11 @@ BAD = {
     "no type": ({"zoneRef": {"name": "zone"}}, "spec.type"),
     "unknown type": ({"type": "Explode"}, "supported values"),
     "nobody to replace": ({"type": "ReplaceServer"}, "needs server"),
+    "nobody to keep": ({"type": "HandOver", "despite": ["clock"]}, "despite belongs to"),
+    "unknown impairment": (
+        {"type": "HandOver", "server": "zone-1", "despite": ["clok"]},
+        "supported values",
+    ),
     "no backup": ({"type": "Restore"}, "one of backupRef and location"),
     "two backups": (
         {"type": "Restore", "location": "s3://b/z.bck", "backupRef": {"name": "b"}},

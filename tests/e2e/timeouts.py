@@ -68,6 +68,12 @@ HAND_OVER = 5
 """The longest time without an acknowledged write around a transfer that a task asked for: a call
 that comes before the leader Service has followed is sent on."""
 
+IMPAIRED_LEADER = 10
+"""An impaired leader hands over to a fitter server (docs/explanation/fitness.md)."""
+
+FITNESS = 60
+"""A fault, or its end, shows in the servers' fitness and in the OneZone."""
+
 BACKUP = 180
 """A backup is asked for, taken, started as a server, and stored; images and claims come first."""
 
