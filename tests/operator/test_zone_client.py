@@ -116,6 +116,16 @@ async def test_leadership_is_handed_over_and_the_answer_is_who_leads(server, cli
         await client.transfer_leadership(HERE, "oneadmin:x", server_id=2)
 
 
+async def test_a_leader_is_kept_and_released(server, client):
+    calls, _ = server
+    await client.keep_leader(HERE, "oneadmin:x", server_id=2, despite=("clock", "cpu"))
+    await client.release_leader(HERE, "oneadmin:x")
+    assert calls == [
+        ("one.zone.transferleader", "oneadmin:x", 0, 2, "clock,cpu"),
+        ("one.zone.releaseleader", "oneadmin:x", 0),
+    ]
+
+
 async def test_servers_are_added_and_deleted(server, client):
     calls, _ = server
     await client.add_server(

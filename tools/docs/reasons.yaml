@@ -51,6 +51,9 @@ conditions:
   Stalled:
     healthy: 'False'
     means: The spec is refused, or cannot come into force until you correct something.
+  AllServersFit:
+    healthy: 'True'
+    means: Every server is [fit to lead](../explanation/fitness.md). No other condition depends on it. A zone has it once a server runs 0.5 or later.
   Activated:
     healthy: 'True'
     means: An imported or restored zone manages its hosts. Other zones do not have this condition.
@@ -66,6 +69,9 @@ reasons:
   AddressPending:
     means: The leader Service is a LoadBalancer, and has no address yet.
     do: 'If it lasts, check that the cluster has a load balancer: `kubectl describe service ZONE`.'
+  AllFit:
+    means: Every server could lead.
+    do: Nothing.
   AllReady:
     means: All servers are ready.
     do: Nothing.
@@ -144,6 +150,9 @@ reasons:
   FenceRefused:
     means: Without this server the quorum would be lost.
     do: 'Restore other servers first: [Fence a server](../how-to/replace-a-server.md#fence-a-server).'
+  FitnessUnknown:
+    means: A server is unreachable, or runs 0.4 or earlier. No other is impaired.
+    do: Restore or upgrade the server that the message names.
   Founding:
     means: The zone is being rebuilt from one server or a backup.
     do: If the message names trouble of the pod, correct that.
@@ -186,6 +195,9 @@ reasons:
   LeaderApproval:
     means: Only the leader still has to be updated, and `updateStrategy.leader` is `Manual`.
     do: Run the command in the message.
+  LeaderImpaired:
+    means: The leader is impaired. The message says how, and why it does not hand over.
+    do: 'Follow the message: see [Impaired servers](../how-to/operate-on-kubernetes.md#impaired-servers).'
   LeadsToLeader:
     means: The leader Service routes to the leader.
     do: Nothing.
@@ -300,9 +312,15 @@ reasons:
   ServersFenced:
     means: Servers are fenced (`spec.fencedServers`).
     do: '`kubectl onezone unfence ZONE SERVER` when you have finished.'
+  ServersImpaired:
+    means: The zone works, but a server would do badly as its next leader.
+    do: 'Follow the message: see [Impaired servers](../how-to/operate-on-kubernetes.md#impaired-servers).'
   ServersNotReady:
     means: Some servers are not ready or do not vote.
     do: '`kubectl onezone status ZONE` shows which, and why.'
+  SettingsDiffer:
+    means: Every server could lead, but they differ in settings that decide calls. The message names them.
+    do: Nothing during a rollout. Otherwise `status.plan` says what the rollout waits for.
   ShrinkRefused:
     means: Volumes cannot shrink.
     do: Set the size that the message names.
@@ -403,6 +421,7 @@ events:
   RouteRepaired: The operator corrected the leader Service.
   ServerAdded: A server joined the zone.
   ServerRemoved: A server was removed from the zone.
+  ServersImpaired: A server has become unfit to lead.
   ServersNotReady: Servers are missing or not ready.
   ShrinkRefused: '`storage.size` is less than the size of the volumes.'
   StatefulSetRecreated: The StatefulSet was recreated; pods kept running.
@@ -419,4 +438,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: [Auto, AwaitingApproval, Checking, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]
+other: [Auto, AwaitingApproval, Checking, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]

@@ -166,6 +166,10 @@ spec:
                     maximum: 10000000
                     minimum: 100
                     type: integer
+                  autoTransfer:
+                    default: true
+                    description: Whether an impaired leader hands over to a fitter server.
+                    type: boolean
                 default:
                   electionTimeoutMs: 1000
                   heartbeatMs: 150
@@ -173,6 +177,7 @@ spec:
                   logRetention: 250000
                   logPurgeSeconds: 60
                   logPurgeLimit: 100000
+                  autoTransfer: true
               database:
                 description: Where the tables are kept.
                 type: object
@@ -3561,6 +3566,7 @@ spec:
                 logRetention: 250000
                 logPurgeSeconds: 60
                 logPurgeLimit: 100000
+                autoTransfer: true
               database:
                 backend: sqlite
               storage:
@@ -3919,7 +3925,8 @@ spec:
               conditions:
                 description: Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing,
                   Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated,
-                  Reconciled, Reconciling and Stalled; in an imported zone also Activated.
+                  Reconciled, Reconciling and Stalled; with servers of 0.5 or later also AllServersFit,
+                  and in an imported zone Activated.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type

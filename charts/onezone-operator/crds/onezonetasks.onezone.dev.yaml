@@ -44,6 +44,9 @@ spec:
               rule: has(self.type) == has(oldSelf.type) && (!has(self.type) || self.type == oldSelf.type)
             - message: 'server cannot be changed: delete the task and make another'
               rule: has(self.server) == has(oldSelf.server) && (!has(self.server) || self.server == oldSelf.server)
+            - message: 'despite cannot be changed: delete the task and make another'
+              rule: has(self.despite) == has(oldSelf.despite) && (!has(self.despite) || self.despite ==
+                oldSelf.despite)
             - message: 'backupRef cannot be changed: delete the task and make another'
               rule: has(self.backupRef) == has(oldSelf.backupRef) && (!has(self.backupRef) || self.backupRef
                 == oldSelf.backupRef)
@@ -63,6 +66,8 @@ spec:
             - message: type Restore needs one of backupRef and location, or archive
               rule: self.type != 'Restore' || [has(self.backupRef), has(self.location), has(self.archive)].exists_one(it,
                 it)
+            - message: 'despite belongs to type HandOver, and needs server: the one that is to lead'
+              rule: '!has(self.despite) || (self.type == ''HandOver'' && has(self.server))'
             - message: archive belongs to type Restore
               rule: self.type == 'Restore' || !has(self.archive)
             - message: backupRef and location belong to type Restore
@@ -80,15 +85,17 @@ spec:
                     minLength: 1
                     type: string
               type:
-                description: 'HandOver: transfer leadership. ReplaceServer: give a server a new, empty
-                  volume. RecoverQuorum: rebuild a zone that lost most of its servers from one that is
-                  left. Restore: replace the zone''s content with a backup, or with a point in its archive.
-                  The last two show in status.preview what they would do, and wait for confirm.'
+                description: 'HandOver: transfer leadership. ReleaseLeader: no longer keep a leader despite
+                  its impairments. ReplaceServer: give a server a new, empty volume. RecoverQuorum: rebuild
+                  a zone that lost most of its servers from one that is left. Restore: replace the zone''s
+                  content with a backup, or with a point in its archive. The last two show in status.preview
+                  what they would do, and wait for confirm.'
                 enum:
                 - HandOver
                 - ReplaceServer
                 - RecoverQuorum
                 - Restore
+                - ReleaseLeader
                 type: string
               server:
                 maxLength: 63
@@ -98,6 +105,29 @@ spec:
                   ReplaceServer: the server to replace. RecoverQuorum: the server to rebuild from; the
                   one with the most recent log when absent. Restore: the server to restore on first; the
                   first server when absent.'
+              despite:
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
+                description: 'HandOver: the impairments despite which server is to lead. The zone keeps
+                  it until a task ReleaseLeader, or a switchover to another server. Without this, an impaired
+                  server is refused.'
+                items:
+                  enum:
+                  - address
+                  - database
+                  - no_hosts
+                  - hosts
+                  - clock
+                  - peers
+                  - cpu
+                  - disk_speed
+                  - disk_space
+                  - key
+                  - hook_script
+                  - settings
+                  - all
+                  type: string
               backupRef:
                 description: 'Restore: the backup.'
                 required:
@@ -238,6 +268,9 @@ spec:
                 maxLength: 253
                 type: string
                 description: 'HandOver: the leader when it was started.'
+              formerTerm:
+                type: integer
+                description: 'HandOver: the term when it was started.'
               location:
                 maxLength: 1024
                 type: string

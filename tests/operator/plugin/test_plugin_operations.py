@@ -21,6 +21,7 @@ from onezone_operator.errors import OperatorError
 from onezone_operator.kube.observe import secret_data
 from onezone_operator.plugin import follow
 from onezone_operator.plugin import main as plugin
+from tests.operator.convergence.test_fitness_in_a_world import watch, with_fitness
 from tests.operator.convergence.test_model_world import grown, settle
 from tests.operator.support.kube_server import KubeServer
 from tests.operator.support.operations import DELETED
@@ -101,6 +102,42 @@ async def test_promote_works_without_an_operator(run, server):
     assert (answer.exit_code, answer.stdout) == (0, "zone-1 leads\n")
     assert server.world.leader == "zone-1"
     assert server.written == []
+
+
+@pytest.mark.parametrize("way", [(), ("--direct",)])
+async def test_an_impaired_server_is_shown_refused_kept_and_released(run, server, way):
+    world = await with_fitness(server.world, "zone-2")
+    shown = await run("status", "zone", works=False)
+    assert shown.exit_code == 0, shown.output
+    assert "Fitness:  ServersImpaired: zone-2 has a clock that is 61 s behind" in shown.stdout
+    data = json.loads((await run("status", "zone", "-o", "json", works=False)).stdout)
+    assert [it["fitness"]["state"] for it in data["servers"]] == ["fit", "fit", "impaired"]
+    answer = await run("promote", "zone", "2", *way)
+    assert (answer.exit_code, world.leader) == (1, "zone-0")
+    assert "set despite (--despite) to clock. zone-2 has a clock" in answer.stderr
+    world.objects = {key: it for key, it in world.objects.items() if key[0] != naming.TASK_KIND}
+    answer = await run("promote", "zone", "2", "--despite", "Clock, cpu", *way)
+    assert answer.stdout == "zone-2 leads, and is kept despite clock, cpu\n", answer.output
+    await watch(world)
+    assert world.leader == "zone-2"
+    answer = await run("release", "zone", *way)
+    assert answer.stdout == "No leader is kept despite its impairments\n", answer.output
+    await watch(world)
+    assert world.leader != "zone-2"
+
+
+@pytest.mark.parametrize(
+    ("words", "error"),
+    [
+        (("2", "--despite", "clok"), "name some of address, database"),
+        (("2", "--despite", ""), "name some of address, database"),
+        (("--despite", "clock"), "--despite needs a SERVER"),
+    ],
+)
+async def test_a_wrong_despite_creates_no_task(run, server, words, error):
+    answer = await run("promote", "zone", *words, works=False)
+    assert (answer.exit_code, tasks(server)) == (2, {})
+    assert error in answer.stderr
 
 
 async def test_promote_works_where_the_zone_speaks_https(run, server):

@@ -111,14 +111,22 @@ class KubeServer:
         *scheme, name, port = place.split(":")
         assert port == "2633"
         assert scheme == (["https"] if self.world.zone().spec.tls.enabled else [])
-        (session, zone, server), method = xmlrpc.client.loads(body)
-        assert (method, zone) == ("one.zone.transferleader", 0)
-        address = self.world.objects[("Pod", name)]["status"]["podIP"]
+        (session, zone, *rest), method = xmlrpc.client.loads(body)
+        assert zone == 0
+        address = ApiAddress(self.world.objects[("Pod", name)]["status"]["podIP"], name)
         try:
-            leader = await self.world.transfer_leadership(
-                ApiAddress(address, name), session, server_id=server
-            )
-            answer = [True, leader, 0]
+            match method, *rest:
+                case "one.zone.transferleader", server:
+                    value = await self.world.transfer_leadership(address, session, server_id=server)
+                case "one.zone.transferleader", value, despite:
+                    names = despite.split(",")
+                    await self.world.keep_leader(address, session, server_id=value, despite=names)
+                case ("one.zone.releaseleader",):
+                    await self.world.release_leader(address, session)
+                    value = zone
+                case unknown:
+                    raise AssertionError(unknown)
+            answer = [True, value, 0]
         except ZoneError as error:
             answer = [False, str(error), 0x800]
         text = xmlrpc.client.dumps((answer,), methodresponse=True)
@@ -155,6 +163,9 @@ class KubeServer:
                 }
                 for which, each in report["certificates"].items()
             }
+            level = report["level"]
+            report["level"] = level and {**level, "held": level["is_held"]}
+            report["fitness"] = self.world.overview(name)
             return web.json_response({**report, "database": "ok", "certificates": certificates})
         if subresource == ["log"]:
             text = self.logs.get(name, b"")

@@ -5,10 +5,14 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
+from oned.fitness import choice
+from oned.fitness.impairments import Finding
+from oned.model.tables.levels import Level
 from onezone_operator import naming
 from onezone_operator.errors import ZoneRefused, ZoneUnreachable
 from onezone_operator.models.companions import ZoneAnswer
@@ -24,6 +28,7 @@ from onezone_operator.models.quantity import amount
 from onezone_operator.zone.interface import ApiAddress
 from tests.operator.support.certificates import Certificates, check_acceptance, run_kubelet
 from tests.operator.support.cluster import NAMESPACE, ZONE, Cluster, Disk, ViolationError
+from tests.operator.support.fitness import overview, reported
 
 LONG_AGO = datetime(2025, 12, 31, tzinfo=UTC)
 """The last contact with a server that is down."""
@@ -83,6 +88,12 @@ class Servers(Cluster):
     """The zone's ENDPOINT, unless it is the leader Service."""
     changed_password: str = ""
     """That of serveradmin, once the zone has only its hash."""
+    findings: dict[str, list[Finding]] = field(default_factory=dict)
+    """By server. Images that do not support the level ``FITNESS`` know nothing of them."""
+    kept: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """The server that is kept as the leader, and despite what."""
+    automatic_transfers: list[float] = field(default_factory=list)
+    _choice: choice.Choice = field(default_factory=choice.Choice)
     _unsettled: int = 0
     _leading_pod: str = ""
     _ids: int = 0
@@ -199,8 +210,47 @@ class Servers(Cluster):
             if member.voter:
                 disk.commit = self.commit
         self._raise_level()
+        self._hand_over_if_impaired()
         if self.hook_works:
             self._write_route()
+
+    def _findings_of(self, name: str) -> list[Finding] | None:
+        knows = name in self.running() and (self._known_level(name) or 0) >= Level.FITNESS
+        return self.findings.get(name, []) if knows else None
+
+    def _hand_over_if_impaired(self) -> None:
+        """Let the daemon's own rules decide."""
+        leader, now = str(self.leader), self.now.timestamp()
+        others = {it.id: it.name for it in self.voters() if it.name != leader}
+        self._choice = choice.choose(
+            choice.Situation(
+                now,
+                self._findings_of(leader) or (),
+                [choice.Rival(it, self._findings_of(name)) for it, name in others.items()],
+                despite=self.kept.get(leader, ()),
+                transfers=self.automatic_transfers,
+                fitter_since=self._choice.fitter_since,
+            )
+        )
+        if self._choice.to is not None:
+            self.automatic_transfers.append(now)
+            self._lead(others[self._choice.to])
+
+    def _lead(self, name: str) -> None:
+        self.leader, self.term, self._choice = name, self.term + 1, choice.Choice()
+        self._leading_pod = self._uid(name)
+
+    def overview(self, name: str) -> dict[str, Any] | None:
+        """``fitness`` in a server's ``/status``."""
+        if self._findings_of(name) is None:
+            return None
+        names = [each.name for each in self.members]
+        return overview(
+            {each: self._findings_of(each) for each in names},
+            unreachable=set(names) - self.running(),
+            kept=self.kept,
+            stays=self._choice.stays,
+        )
 
     def _known_level(self, name: str) -> int | None:
         return self.known_levels.get(self.objects["Pod", name]["image"])
@@ -294,14 +344,31 @@ class Servers(Cluster):
         heirs = [m for m in heirs if m.name != self.leader or m.id == server_id]
         if not heirs:
             raise ZoneRefused(f"Server {server_id} is not a member of this zone")
+        if self._findings_of(str(self.leader)) is not None:
+            heirs.sort(key=lambda it: choice.rank(choice.Rival(it.id, self._findings_of(it.name))))
+        self.kept = {name: it for name, it in self.kept.items() if name == heirs[0].name}
         if heirs[0].name != self.leader:
-            self.leader, self.term = heirs[0].name, self.term + 1
-            self._leading_pod = self._uid(self.leader)
+            self._lead(heirs[0].name)
             self.hand_overs += 1
             if self.hook_works:
                 self._write_route()
         self._end()
         return heirs[0].id
+
+    async def keep_leader(
+        self, address: ApiAddress, session: str, *, server_id: int, despite: Sequence[str]
+    ) -> None:
+        self._check_call(address, session)
+        if self.level < Level.FITNESS:
+            raise ViolationError("a zone was asked to keep a leader before it has the level")
+        await self.transfer_leadership(address, session, server_id=server_id)
+        self.kept = {str(self.leader): tuple(sorted(despite))}
+
+    async def release_leader(self, address: ApiAddress, session: str) -> None:
+        self._begin("release the leader", writes=True)
+        self._check_call(address, session)
+        self.kept = {}
+        self._end()
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         self._begin(f"hold the level: {held}", writes=True)
@@ -430,7 +497,9 @@ class Servers(Cluster):
             raise ViolationError(f"deleting {name} costs the quorum")
         if takes_part and any(not member.voter for member in self.members):
             raise ViolationError(f"deleting {name} while another server catches up")
-        if takes_part and name == self.leader and len(self.voters()) > 1 and not self.is_late:
+        heirs = [each.name for each in self.voters() if each.name != name]
+        can_hand_over = not all(self.findings.get(each) for each in heirs)
+        if takes_part and name == self.leader and can_hand_over and not self.is_late:
             raise ViolationError(f"deleting {name}, which leads, without a hand-over")
 
     def _report(self, name: str) -> ServerReport:
@@ -455,6 +524,7 @@ class Servers(Cluster):
             configuration_committed=not self._unsettled,
             certificates=self._certificates_of(name),
             level=self._level_of(name),
+            fitness=reported(self.overview(name)),
             zone_id=self.zone_id,
             federation=ReportedFederation("slave") if self.zone_id else None,
             activation="inactive" if self.is_standby else "active",

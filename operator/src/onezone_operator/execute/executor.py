@@ -74,6 +74,7 @@ from onezone_operator.reconcile.steps import (
     RecordBootstrap,
     RecreateStatefulSet,
     RegisterMember,
+    ReleaseLeader,
     RemoveMember,
     RepairRoute,
     ReplacePod,
@@ -374,7 +375,12 @@ class Executor:
     async def _hand_over(self, step: HandOver) -> None:
         address, session, _ = await self._confirm_leader(step.leader)
         try:
-            await self.zone_api.transfer_leadership(address, session, server_id=step.server_id)
+            if step.despite:
+                await self.zone_api.keep_leader(
+                    address, session, server_id=step.server_id, despite=step.despite
+                )
+            else:
+                await self.zone_api.transfer_leadership(address, session, server_id=step.server_id)
         except ZoneRefused as error:
             if step.task is not None:
                 # The task is retried until its deadline; show the reason in the meantime.
@@ -383,6 +389,11 @@ class Executor:
                 if status != step.task.status:
                     await write_task_status(self.kube, step.task, status)
             raise FactsChanged(f"{step.leader} cannot transfer leadership: {error}") from error
+
+    @_do.register
+    async def _release_leader(self, step: ReleaseLeader) -> None:
+        address, session, _ = await self._confirm_leader(step.leader)
+        await self.zone_api.release_leader(address, session)
 
     @_do.register
     async def _hold_level(self, step: HoldLevel) -> None:

@@ -97,6 +97,54 @@ class ReportedStandby:
 
 
 @dataclass(frozen=True, slots=True)
+class Impairment:
+    """Something that keeps a server from doing a leader's job, or a notice.
+
+    Attributes:
+        severity: "critical", "degraded" or "notice".
+        detail: a phrase that follows the server's name. Its figures keep changing.
+    """
+
+    name: str
+    severity: str
+    detail: str
+    remedy: str
+
+
+@dataclass(frozen=True, slots=True)
+class Fitness:
+    """Whether a server could lead.
+
+    Attributes:
+        state: "fit", "impaired", "unknown" or "unreachable".
+        despite: the impairments despite which an administrator keeps it as the leader.
+    """
+
+    state: str
+    impairments: tuple[Impairment, ...] = ()
+    despite: tuple[str, ...] = ()
+
+    @property
+    def impairing(self) -> list[str]:
+        """The names of the impairments that count against it, which notices do not."""
+        return sorted({each.name for each in self.impairments if each.severity != "notice"})
+
+
+@dataclass(frozen=True, slots=True)
+class ReportedFitness:
+    """One server's view of each member's fitness.
+
+    Attributes:
+        is_automatic: whether it hands over if it leads and is impaired.
+        leader_stays: why an impaired leader still leads.
+    """
+
+    servers: Mapping[str, Fitness]
+    is_automatic: bool = True
+    leader_stays: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class ServerReport:
     """A server's ``/status``."""
 
@@ -133,6 +181,8 @@ class ServerReport:
     """None while the zone stands alone."""
     standby: ReportedStandby | None = None
     """Only the leader of a standby reports this."""
+    fitness: ReportedFitness | None = None
+    """None from 0.4 and earlier."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,9 +9,15 @@ from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field
 
-from onezone_operator.models.base import Model, Name, Text, rules, unchanged
+from onezone_operator.models.base import ATOMIC, Model, Name, Text, rules, unchanged
 from onezone_operator.models.recovery import HistoryName, RecoveryTarget
 from onezone_operator.models.request import Request, RequestSpec, RequestStatus
+
+ImpairmentName = Literal[
+    "address", "database", "no_hosts", "hosts", "clock", "peers", "cpu", "disk_speed", "disk_space",
+    "key", "hook_script", "settings", "all",
+]  # fmt: skip
+"""What ``one.zone.transferleader`` accepts in ``despite``."""
 
 
 class BackupReference(Model):
@@ -31,6 +37,7 @@ class OneZoneTaskSpec(RequestSpec):
                 "zoneRef",
                 "type",
                 "server",
+                "despite",
                 "backupRef",
                 "location",
                 "archive",
@@ -49,6 +56,10 @@ class OneZoneTaskSpec(RequestSpec):
                 ),
                 "type Restore needs one of backupRef and location, or archive",
             ),
+            (
+                "!has(self.despite) || (self.type == 'HandOver' && has(self.server))",
+                "despite belongs to type HandOver, and needs server: the one that is to lead",
+            ),
             ("self.type == 'Restore' || !has(self.archive)", "archive belongs to type Restore"),
             (
                 "self.type == 'Restore' || (!has(self.location) && !has(self.backupRef))",
@@ -57,16 +68,27 @@ class OneZoneTaskSpec(RequestSpec):
         )
     )
 
-    type: Literal["HandOver", "ReplaceServer", "RecoverQuorum", "Restore"]
-    """HandOver: transfer leadership. ReplaceServer: give a server a new, empty volume.
-    RecoverQuorum: rebuild a zone that lost most of its servers from one that is left. Restore:
-    replace the zone's content with a backup, or with a point in its archive. The last two show in
-    status.preview what they would do, and wait for confirm."""
+    type: Literal["HandOver", "ReplaceServer", "RecoverQuorum", "Restore", "ReleaseLeader"]
+    """HandOver: transfer leadership. ReleaseLeader: no longer keep a leader despite its
+    impairments. ReplaceServer: give a server a new, empty volume. RecoverQuorum: rebuild a zone
+    that lost most of its servers from one that is left. Restore: replace the zone's content with a
+    backup, or with a point in its archive. The last two show in status.preview what they would do,
+    and wait for confirm."""
 
     server: Annotated[str, Field(min_length=1, max_length=63)] | None = None
     """Name of a server. HandOver: the new leader; the best server when absent. ReplaceServer: the
     server to replace. RecoverQuorum: the server to rebuild from; the one with the most recent log
     when absent. Restore: the server to restore on first; the first server when absent."""
+
+    despite: (
+        Annotated[
+            list[ImpairmentName], Field(min_length=1, max_length=16, json_schema_extra=ATOMIC)
+        ]
+        | None
+    ) = None
+    """HandOver: the impairments despite which server is to lead. The zone keeps it until a task
+    ReleaseLeader, or a switchover to another server. Without this, an impaired server is
+    refused."""
 
     backup_ref: BackupReference | None = None
     """Restore: the backup."""
@@ -101,6 +123,8 @@ class OneZoneTaskStatus(RequestStatus):
     """ReplaceServer: uid of the PVC that the server had."""
     former_leader: Name | None = None
     """HandOver: the leader when it was started."""
+    former_term: int | None = None
+    """HandOver: the term when it was started."""
     location: Annotated[str, Field(max_length=1024)] | None = None
     """Restore: the backup that it was started with."""
     history: HistoryName | None = None

@@ -13,7 +13,7 @@ from onezone_operator.models.base import (
 
 
 class RaftSettings(Model):
-    """Raft timeouts and log retention: OpenNebula's RAFT attributes."""
+    """Raft timeouts, log retention and automatic transfers: the RAFT attributes of oned.conf."""
 
     model_config = ConfigDict(
         json_schema_extra=rules(
@@ -44,3 +44,6 @@ class RaftSettings(Model):
 
     log_purge_limit: Annotated[int, Field(ge=100, le=10_000_000)] = 100_000
     """Entries that one purge deletes at most."""
+
+    auto_transfer: bool = True
+    """Whether an impaired leader hands over to a fitter server."""

@@ -183,7 +183,8 @@ class OneZoneStatus(Model):
     )
     """Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing, Degraded,
     ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated, Reconciled,
-    Reconciling and Stalled; in an imported zone also Activated."""
+    Reconciling and Stalled; with servers of 0.5 or later also AllServersFit, and in an imported
+    zone Activated."""
 
     def condition(self, kind: str) -> Condition | None:
         """The condition of one type, None before it was first written."""

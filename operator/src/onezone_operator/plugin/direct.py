@@ -5,41 +5,93 @@ The user must be allowed to read oneadmin's credentials.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
 from onezone_operator import naming
-from onezone_operator.errors import Forbidden, NotFound, ZoneUnreachable
+from onezone_operator.errors import Forbidden, Invalid, NotFound, ZoneUnreachable
 from onezone_operator.kube import KubeReader
 from onezone_operator.kube.apply import secret_data
+from onezone_operator.models.observed import Fitness, ServerReport
+from onezone_operator.models.zone_objects import Parameter
 from onezone_operator.plugin.view import Facts
 from onezone_operator.reconcile import diagnose
 from onezone_operator.reconcile.identity import zone_uuid
-from onezone_operator.reconcile.steps import BEST_SERVER
+from onezone_operator.reconcile.quorum import Diagnosis
+from onezone_operator.reconcile.servers.fitness import (
+    build_hand_over,
+    can_keep,
+    find_objection,
+    qualify,
+    read_fitness,
+)
 from onezone_operator.zone.codec import decode_answer, encode_call
 
 
-async def hand_over(kube: KubeReader, facts: Facts, server: str | None) -> str:
+async def hand_over(
+    kube: KubeReader, facts: Facts, server: str | None, despite: Sequence[str] = ()
+) -> str:
     """Transfer leadership to a server, or to the best one, and return the new leader's name.
+
+    A zone that can keep a leader keeps that server ``despite`` these impairments.
 
     Raises:
         OperatorError: the transfer failed, or its outcome is unknown; the message says which.
     """
-    zone, observed = facts.zone, facts.observed
-    diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
+    diagnosis = _diagnose(facts)
     if diagnosis.leader is None:
         raise ZoneUnreachable(f"the zone is {diagnosis.health}: leadership cannot be transferred")
     ids = {member.name: member.id for member in diagnosis.members}
     if server is not None and server not in ids:
         raise NotFound(f"{server} is not a member of the zone, which has: {', '.join(sorted(ids))}")
-    body = encode_call(
-        "one.zone.transferleader",
-        await _session(kube, facts),
-        diagnosis.leader.zone_id,
-        BEST_SERVER if server is None else ids[server],
-    )
-    answer = await kube.call_server(
-        zone.namespace, diagnosis.leader.name, body, scheme=zone.spec.tls.scheme
-    )
+    if server is not None and (despite or server != diagnosis.leader.name):
+        fitness = read_fitness(facts.observed, diagnosis)[server]
+        if objection := find_objection(server, fitness, despite):
+            raise Invalid(objection)
+    best = build_hand_over(None, facts.observed, diagnosis).server_id
+    parameters: list[Parameter] = [best if server is None else ids[server]]
+    if despite and can_keep(diagnosis):
+        parameters.append(",".join(despite))
+    answer = await _call(kube, facts, diagnosis.leader, "one.zone.transferleader", *parameters)
     names = {number: name for name, number in ids.items()}
-    return names.get(decode_answer(answer), "another server")
+    return names.get(answer, "another server")
+
+
+def describe_leader(facts: Facts, leader: str, despite: Sequence[str]) -> str:
+    """Say who leads after ``hand_over``, as a task does."""
+    diagnosis = _diagnose(facts)
+    fitness = read_fitness(facts.observed, diagnosis).get(leader, Fitness("unknown"))
+    if despite and can_keep(diagnosis):
+        fitness = replace(fitness, despite=tuple(despite))
+    return f"{leader} leads{qualify(leader, fitness, is_asked_to_stay=bool(despite))}"
+
+
+async def release(kube: KubeReader, facts: Facts) -> None:
+    """No longer keep a leader despite its impairments.
+
+    Raises:
+        OperatorError: the call failed, or its outcome is unknown.
+    """
+    diagnosis = _diagnose(facts)
+    if diagnosis.leader is None:
+        raise ZoneUnreachable(f"the zone is {diagnosis.health}: its leader cannot be released")
+    if can_keep(diagnosis):
+        await _call(kube, facts, diagnosis.leader, "one.zone.releaseleader")
+
+
+def _diagnose(facts: Facts) -> Diagnosis:
+    return diagnose(facts.observed, zone_uuid=zone_uuid(facts.zone, facts.observed))
+
+
+async def _call(
+    kube: KubeReader, facts: Facts, leader: ServerReport, method: str, *parameters: Parameter
+) -> Any:
+    zone = facts.zone
+    body = encode_call(method, await _session(kube, facts), leader.zone_id, *parameters)
+    return decode_answer(
+        await kube.call_server(zone.namespace, leader.name, body, scheme=zone.spec.tls.scheme)
+    )
 
 
 async def _session(kube: KubeReader, facts: Facts) -> str:

@@ -6,8 +6,8 @@ which the operation continues.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, get_args
 
 import click
 
@@ -15,6 +15,7 @@ from onezone_operator import naming
 from onezone_operator.errors import Invalid, NotFound, OperatorError
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
+from onezone_operator.models.onezonetask import ImpairmentName
 from onezone_operator.plugin import completion, direct, gather
 from onezone_operator.plugin.follow import EXIT_FAILED, MANAGER, create, follow, preview_first
 from onezone_operator.plugin.session import (
@@ -25,6 +26,14 @@ from onezone_operator.plugin.session import (
     output_option,
     rendered,
     run,
+)
+from onezone_operator.reconcile.servers.fitness import RELEASED
+
+_direct_option = click.option(
+    "--direct",
+    is_flag=True,
+    help="Call the zone itself, through the API server: works without the operator, and needs the "
+    "zone's Secret.",
 )
 
 
@@ -55,31 +64,66 @@ def _server(zone: str, text: str | None) -> str | None:
     return naming.server_name(zone, int(text))
 
 
+def _impairments(_context: click.Context, _option: click.Parameter, text: str | None) -> list[str]:
+    if text is None:
+        return []
+    names, known = {each.strip().lower() for each in text.split(",")}, get_args(ImpairmentName)
+    if not names <= set(known):
+        raise click.BadParameter(f"name some of {', '.join(known)}, separated by commas")
+    return sorted(names)
+
+
 @click.command()
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("server", required=False, shell_complete=completion.servers)
 @click.option(
-    "--direct",
-    is_flag=True,
-    help="Call the zone itself, through the API server: works without the operator, and needs the "
-    "zone's Secret.",
+    "--despite",
+    metavar="NAMES",
+    callback=_impairments,
+    help="Keep SERVER as the leader despite these impairments, such as clock,hosts or all, until "
+    "'release'.",
 )
+@_direct_option
 @_task_options
 def promote(
     zone: str, server: str | None, *, direct: bool, wait: bool, seconds: float, output: str,
-    **options: Any,
+    despite: Sequence[str] = (), **options: Any,
 ) -> None:  # fmt: skip
     """Transfer leadership to SERVER (name or number); default: to the best server."""
+    if despite and server is None:
+        raise click.UsageError("--despite needs a SERVER")
     login, wanted = login_from(options), _server(zone, server)
 
     async def call() -> int:
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
             if direct:
-                return await _promote_directly(kube, raw, wanted, output)
+                return await _promote_directly(kube, raw, wanted, despite, output)
             task = await create(
-                kube, raw, naming.TASK_KIND, "handover", type="HandOver", server=wanted
-            )
+                kube, raw, naming.TASK_KIND, "handover", type="HandOver", server=wanted,
+                despite=despite or None,
+            )  # fmt: skip
+            return await follow(kube, task, wait=wait, seconds=seconds, output=output)
+
+    run(call)
+
+
+@click.command()
+@click.argument("zone", shell_complete=completion.zones)
+@_direct_option
+@_task_options
+def release(
+    zone: str, *, direct: bool, wait: bool, seconds: float, output: str, **options: Any
+) -> None:
+    """No longer keep a leader despite its impairments: it hands over if another is fitter."""
+    login = login_from(options)
+
+    async def call() -> int:
+        async with login.open() as (kube, namespace):
+            raw = await gather.read_one(kube, namespace, zone)
+            if direct:
+                return await _release_directly(kube, raw, output)
+            task = await create(kube, raw, naming.TASK_KIND, "release", type="ReleaseLeader")
             return await follow(kube, task, wait=wait, seconds=seconds, output=output)
 
     run(call)
@@ -265,7 +309,7 @@ def _fence(zone: str, server: str, login: Login, *, is_fenced: bool) -> None:
     run(call)
 
 
-COMMANDS = (promote, replace, recover, backup, restore, fence, unfence)
+COMMANDS = (promote, release, replace, recover, backup, restore, fence, unfence)
 
 
 def _restored_zone(zone: Manifest, name: str, source: dict[str, Any]) -> Manifest:
@@ -315,15 +359,28 @@ def _spec_of_copy(spec: Manifest) -> Manifest:
 
 
 async def _promote_directly(
-    kube: KubeReader, zone: Manifest, server: str | None, output: str
+    kube: KubeReader, zone: Manifest, server: str | None, despite: Sequence[str], output: str
 ) -> int:
     facts = await gather.gather(kube, zone)
     try:
-        leader = await direct.hand_over(kube, facts, server)
+        leader = await direct.hand_over(kube, facts, server, despite)
     except OperatorError as error:
-        click.echo(f"error: {error}", err=True)
-        click.echo(f"try:   kubectl onezone status {facts.zone.name}", err=True)
-        return EXIT_FAILED
-    text = f"{leader} leads"
+        return _failed_directly(facts.zone.name, error)
+    text = direct.describe_leader(facts, leader, despite)
     click.echo(text if output == "table" else rendered({"leader": leader}, output))
     return 0
+
+
+async def _release_directly(kube: KubeReader, zone: Manifest, output: str) -> int:
+    facts = await gather.gather(kube, zone)
+    try:
+        await direct.release(kube, facts)
+    except OperatorError as error:
+        return _failed_directly(facts.zone.name, error)
+    click.echo(RELEASED if output == "table" else rendered({"message": RELEASED}, output))
+    return 0
+
+
+def _failed_directly(zone: str, error: OperatorError) -> int:
+    click.echo(f"error: {error}\ntry:   kubectl onezone status {zone}", err=True)
+    return EXIT_FAILED

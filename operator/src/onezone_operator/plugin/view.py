@@ -8,12 +8,14 @@ from datetime import datetime
 from typing import Any
 
 from onezone_operator.models.federation import FederationStatus
-from onezone_operator.models.observed import ObservedZone, ReportedStandby
+from onezone_operator.models.observed import Fitness, ObservedZone, ReportedStandby
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import LevelStatus
-from onezone_operator.reconcile import Health, Step, build_status, plan
+from onezone_operator.reconcile import Health, Step, build_status, diagnose, plan
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
+from onezone_operator.reconcile.reporting.fitness import explain_fitness
+from onezone_operator.reconcile.servers.fitness import read_fitness
 from onezone_operator.reconcile.steps import Nothing, Wait
 
 EXIT_UNHEALTHY = 1
@@ -48,6 +50,7 @@ class ServerView:
     database: str | None
     node: str | None
     note: str
+    fitness: Fitness | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +62,8 @@ class ZoneView:
         step: kind of the next step.
         waiting_for: what it waits for, in one word; None if it does not wait.
         planned_by: ``plugin`` if the step was just planned, ``operator`` if it is from the status.
+        fitness: the reason of the condition AllServersFit.
+        findings: the lines of its message, with the present figures.
     """
 
     namespace: str
@@ -78,6 +83,8 @@ class ZoneView:
     servers: tuple[ServerView, ...]
     federation: str | None = None
     standby: str | None = None
+    fitness: str | None = None
+    findings: tuple[str, ...] = ()
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
@@ -91,6 +98,8 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
     by_operator = facts.unread or zone.status.plan.waiting_for == NOT_ALLOWED
     shown = zone.status.plan if by_operator else status.plan
     leader = observed.reports.get(status.leader or "")
+    diagnosis = diagnose(observed, zone_uuid=status.zone_uuid)
+    fitness, verdict = read_fitness(observed, diagnosis), explain_fitness(zone, observed, diagnosis)
     servers = []
     for server in status.servers:
         report, pod = observed.reports.get(server.name), observed.pod(server.name)
@@ -111,6 +120,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
                 database=(report.database or None) if report is not None else None,
                 node=server.node,
                 note="; ".join(each for each in notes if each),
+                fitness=fitness.get(server.name),
             )
         )
     return ZoneView(
@@ -131,6 +141,8 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         servers=tuple(servers),
         federation=_federation(status.federation),
         standby=_standby(leader.standby if leader else None),
+        fitness=verdict.reason if verdict else None,
+        findings=tuple(verdict.message.splitlines()) if verdict else (),
     )
 
 
@@ -221,6 +233,9 @@ def render_table(view: ZoneView) -> str:
         head.insert(-1, ("Role", view.federation))
     if view.standby is not None:
         head.insert(-1, ("Standby", view.standby))
+    if view.fitness is not None:
+        findings = f"\n{'':<10}".join(view.findings)
+        head.append(("Fitness", f"{view.fitness}: {findings}"))
     rows = [
         (
             server.name,

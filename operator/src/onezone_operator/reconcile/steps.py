@@ -368,12 +368,28 @@ class HandOver(Step):
     leader: str
     server: str | None
     server_id: int
+    despite: tuple[str, ...] = ()
+    """The impairments despite which the zone is to keep that server."""
 
     @property
     def sentence(self) -> str:
+        if self.despite:
+            return f"Making {self.server} the leader despite {', '.join(self.despite)}"
         successor = "the best server" if self.server is None else self.server
         purpose = "" if self.task else ", before its pod is replaced"
         return f"Transferring leadership from {self.leader} to {successor}{purpose}"
+
+
+@dataclass(frozen=True, slots=True)
+class ReleaseLeader(Step):
+    """No longer keep a server as the leader despite its impairments."""
+
+    leader: str
+    server: str
+
+    @property
+    def sentence(self) -> str:
+        return f"No longer keeping {self.server} as the leader"
 
 
 @dataclass(frozen=True, slots=True)

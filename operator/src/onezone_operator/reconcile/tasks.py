@@ -12,16 +12,25 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.models.base import timestamp
-from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.observed import Fitness, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 from onezone_operator.reconcile.quorum import Diagnosis, majority
+from onezone_operator.reconcile.servers.fitness import (
+    RELEASED,
+    build_hand_over,
+    can_keep,
+    find_objection,
+    qualify,
+    read_fitness,
+    would_hand_back,
+)
 from onezone_operator.reconcile.servers.membership import build_registration, own_members
 from onezone_operator.reconcile.steps import (
-    BEST_SERVER,
     DeleteObject,
     DeleteVolume,
     HandOver,
+    ReleaseLeader,
     RemoveMember,
     ReportTask,
     Step,
@@ -61,7 +70,7 @@ def plan_finished_tasks(observed: ObservedZone, now: datetime) -> Step | None:
 def plan_task(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan the next step of a HandOver or ReplaceServer task.
+    """Plan the next step of a HandOver, ReleaseLeader or ReplaceServer task.
 
     Requires a quorum. Returns None if there is no such task, or if it needs the rest of the plan.
     """
@@ -69,35 +78,66 @@ def plan_task(
     if task is None or diagnosis.leader is None:
         return None
     if task.spec.type == "HandOver":
-        return _plan_hand_over(task, diagnosis, now)
+        return _plan_hand_over(task, observed, diagnosis, now)
+    if task.spec.type == "ReleaseLeader":
+        return _plan_release(task, observed, diagnosis, now)
     if task.spec.type == "ReplaceServer":
         return _plan_replacement(zone, observed, diagnosis, task, now)
     return None
 
 
-def _plan_hand_over(task: OneZoneTask, diagnosis: Diagnosis, now: datetime) -> Step | None:
+def _plan_hand_over(
+    task: OneZoneTask, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
+) -> Step | None:
     assert diagnosis.leader is not None
-    leader, wanted = diagnosis.leader.name, task.spec.server
+    leader, term, wanted = diagnosis.leader.name, diagnosis.leader.term, task.spec.server
+    if not task.is_started and (fault := _hand_over_fault(wanted, diagnosis)):
+        return fail(task, fault, now)
+    fitness = read_fitness(observed, diagnosis)
+    asked = task.spec.despite or ()
+    despite = tuple(sorted(set(asked))) if can_keep(diagnosis) else ()
+    is_reached = leader == wanted if wanted else task.status.former_leader not in {None, leader}
+    if is_reached and despite in {(), fitness[leader].despite}:
+        return succeed(task, _who_leads(task, leader, fitness[leader]), now)
+    # This is checked at each attempt, since a server that has handed back is not tried again.
+    if wanted in fitness and (objection := find_objection(wanted, fitness[wanted], asked)):
+        return fail(task, objection, now)
     if task.status.started_at is None:
-        fault = _hand_over_fault(wanted, diagnosis)
-        if fault:
-            return fail(task, fault, now)
-        if wanted == leader:
-            return succeed(task, f"{leader} leads already", now)
-        heir = wanted or "the best server"
-        return start(
-            task, f"Transferring leadership from {leader} to {heir}", now, former_leader=leader
-        )
-    if leader == wanted or (wanted is None and leader != task.status.former_leader):
-        return succeed(task, f"{leader} leads", now)
+        text = f"Transferring leadership from {leader} to {wanted or 'the best server'}"
+        text = f"Keeping {leader} as the leader" if is_reached else text
+        return start(task, text, now, former_leader=leader, former_term=term)
+    is_back = wanted is None and term > (task.status.former_term or term)
+    if is_back and would_hand_back(observed, diagnosis):
+        return fail(task, f"{leader} leads again, because all other servers are impaired", now)
     if now - datetime.fromisoformat(task.status.started_at) > HAND_OVER_WITHIN:
         return fail(task, f"{leader} still leads. {task.status.message}", now)
-    if wanted is not None and wanted not in diagnosis.healthy:
+    if wanted is None:
+        return build_hand_over(task, observed, diagnosis)
+    if wanted not in diagnosis.healthy:
         return Wait("HandOverWaiting", f"Waiting for {wanted} to follow before it can lead")
     ids = {member.name: member.id for member in diagnosis.members}
-    if wanted is not None and wanted not in ids:
-        return fail(task, f"{wanted} is no longer a member of the zone", now)
-    return HandOver(task, leader, wanted, BEST_SERVER if wanted is None else ids[wanted])
+    return HandOver(task, leader, wanted, ids[wanted], despite)
+
+
+def _who_leads(task: OneZoneTask, leader: str, fitness: Fitness) -> str:
+    text = f"{leader} leads" if task.is_started else f"{leader} leads already"
+    return text + qualify(leader, fitness, is_asked_to_stay=bool(task.spec.despite))
+
+
+def _plan_release(
+    task: OneZoneTask, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
+) -> Step:
+    assert diagnosis.leader is not None
+    fitness = read_fitness(observed, diagnosis)
+    kept = next((name for name, each in fitness.items() if each.despite), None)
+    if kept is None:
+        return succeed(task, RELEASED, now)
+    step = ReleaseLeader(diagnosis.leader.name, kept)
+    if task.status.started_at is None:
+        return start(task, step.sentence, now, server=kept)
+    if now - datetime.fromisoformat(task.status.started_at) > HAND_OVER_WITHIN:
+        return fail(task, f"{kept} is still kept: see the operator's log", now)
+    return step
 
 
 def _hand_over_fault(wanted: str | None, diagnosis: Diagnosis) -> str:
@@ -131,8 +171,8 @@ def _plan_replacement(
         veto = _replacement_veto(diagnosis, server)
         if veto:
             return Wait("TooFewHealthyServers", veto, is_trouble=True)
-        if leader == server:
-            return HandOver(task, leader, None, BEST_SERVER)
+        if leader == server and not would_hand_back(observed, diagnosis):
+            return build_hand_over(task, observed, diagnosis)
         return RemoveMember(server, member.id, leader)
     step = _plan_volume_deletion(observed, task, ordinal=ordinal, zone=zone, leader=leader)
     if step is not None:

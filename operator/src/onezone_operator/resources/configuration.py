@@ -69,6 +69,8 @@ def _own_attributes(zone: OneZone, shared: Mapping[str, str]) -> str:
     address = naming.ANY_ADDRESS[zone.address_type]
     events = f'HM_MAD = [ ARGUMENTS = "-p {naming.EVENTS_PORT} -b {address}" ]\n'
     raft = zone.spec.raft
+    # The default is left out: any change of the text would restart the servers of existing zones.
+    transfers = "" if raft.auto_transfer else ', AUTO_TRANSFER = "NO"'
     route = naming.leader_slice_name(zone.name)
     return f"""\
 # Made by {naming.OPERATOR} from the OneZone {zone.name}; changes made here are undone.
@@ -83,7 +85,7 @@ RAFT = [
     LOG_PURGE_TIMEOUT = {raft.log_purge_seconds},
     ELECTION_TIMEOUT_MS = {raft.election_timeout_ms},
     BROADCAST_TIMEOUT_MS = {raft.heartbeat_ms},
-    XMLRPC_TIMEOUT_MS = {raft.rpc_timeout_ms}{shared["RAFT"]}
+    XMLRPC_TIMEOUT_MS = {raft.rpc_timeout_ms}{transfers}{shared["RAFT"]}
 ]
 PEER = [ LISTEN_ADDRESS = "{address}", PORT = {naming.PEER_PORT}, DIRECTORY = "/etc/one/peers" ]
 ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import json
 import ssl
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Self
 
@@ -111,6 +111,21 @@ class ZoneClient:
         if not isinstance(answer, int):
             raise ZoneError("one.zone.transferleader answers with no id")
         return answer
+
+    async def keep_leader(
+        self, address: ApiAddress, session: str, *, server_id: int, despite: Sequence[str]
+    ) -> None:
+        await self._call(
+            address,
+            "one.zone.transferleader",
+            session,
+            address.zone_id,
+            server_id,
+            ",".join(despite),
+        )
+
+    async def release_leader(self, address: ApiAddress, session: str) -> None:
+        await self._call(address, "one.zone.releaseleader", session, address.zone_id)
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         await self._call(address, "one.zone.holdlevel", session, address.zone_id, held)

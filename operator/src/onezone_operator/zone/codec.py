@@ -11,10 +11,13 @@ from xml.parsers.expat import ExpatError
 from onezone_operator.errors import ZoneError, ZoneRefused
 from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import (
+    Fitness,
+    Impairment,
     Member,
     ReportedArchive,
     ReportedCertificate,
     ReportedFederation,
+    ReportedFitness,
     ReportedLevel,
     ReportedStandby,
     ServerReport,
@@ -114,6 +117,7 @@ def parse_report(data: Any) -> ServerReport:
             zone_id=_typed(data.get("zone_id") or 0, int),
             federation=_parse_federation(data["federation"]) if data.get("federation") else None,
             standby=_parse_standby(data["standby"]) if data.get("standby") else None,
+            fitness=_parse_overview(data["fitness"]) if data.get("fitness") else None,
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error
@@ -143,6 +147,27 @@ def _parse_standby(data: Any) -> ReportedStandby:
         is_handed_over=_typed(data["handed_over"], bool),
         error=_typed(data["error"], str)[:_TEXT_MAX],
     )
+
+
+def _parse_overview(data: Any) -> ReportedFitness:
+    return ReportedFitness(
+        servers={_text(each["name"]): _parse_fitness(each) for each in data["servers"]},
+        is_automatic=_typed(data["auto_transfer"], bool),
+        leader_stays=_text(data["leader_stays"]),
+    )
+
+
+def _parse_fitness(data: Any) -> Fitness:
+    impairments = tuple(
+        Impairment(*(_text(each[key]) for key in ("name", "severity", "detail", "remedy")))
+        for each in data["impairments"]
+    )
+    return Fitness(_text(data["state"]), impairments, tuple(map(_text, data["despite"])))
+
+
+def _text(value: Any) -> str:
+    """Return one printable line of limited length: it may quote a user, and goes to a terminal."""
+    return "".join(it if it.isprintable() else " " for it in _typed(value, str)[:_TEXT_MAX])
 
 
 def _parse_member(data: Any) -> Member:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -53,6 +53,16 @@ class ZoneApi(Protocol):
         self, address: ApiAddress, session: str, *, server_id: int
     ) -> int:
         """Transfer leadership to a server, or to the best one (-1). Return the new leader's ID."""
+        ...
+
+    async def keep_leader(
+        self, address: ApiAddress, session: str, *, server_id: int, despite: Sequence[str]
+    ) -> None:
+        """Make a server the leader, and keep it despite these impairments. It may lead already."""
+        ...
+
+    async def release_leader(self, address: ApiAddress, session: str) -> None:
+        """No longer keep a leader despite its impairments. It may be repeated."""
         ...
 
     async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:

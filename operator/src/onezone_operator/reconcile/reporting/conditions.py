@@ -15,6 +15,7 @@ from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.reporting.fitness import judge_fitness
 from onezone_operator.reconcile.reporting.standing import judge_standing
 from onezone_operator.reconcile.servers.fencing import fenced_servers
 from onezone_operator.reconcile.servers.hibernation import is_asleep
@@ -60,7 +61,8 @@ def judge(
         zone, observed, diagnosis, step, conditions=verdicts | activated, now=now
     )
     verdicts |= standing.verdicts
-    return {kind: verdicts[kind] for kind in CONDITIONS} | activated
+    fitness = judge_fitness(zone, observed, diagnosis)
+    return {kind: verdicts[kind] for kind in CONDITIONS} | activated | fitness
 
 
 def _judge_health(

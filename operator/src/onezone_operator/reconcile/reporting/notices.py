@@ -6,6 +6,7 @@ Steps have their own Events (``Step.notice``).
 from __future__ import annotations
 
 from onezone_operator.models.status import OneZoneStatus
+from onezone_operator.reconcile.reporting.fitness import CONDITION as FITNESS
 from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
 from onezone_operator.reconcile.servers.volumes import REFUSALS
 from onezone_operator.reconcile.steps import Notice
@@ -18,6 +19,7 @@ CHANGES: dict[str, tuple[str, str, str]] = {
     VOLUMES: ("VolumesInSync", "", ""),
     "CertificatesReady": ("CertificatesReady", "CertificatesNotReady", ""),
     "Degraded": ("ZoneDegraded", "ZoneRecovered", ""),
+    FITNESS: ("", "ServersImpaired", ""),
 }
 """For each condition, the Event's reason when it becomes True, False and Unknown; empty for no
 Event.

@@ -1,8 +1,9 @@
-"""Plans the rollout of outdated pods, one at a time: broken ones first, the leader last.
+"""Plans the rollout of outdated pods, one at a time: broken or impaired first, the leader last.
 
 Pods are deleted, not evicted: the disruption budget would block an eviction exactly when it is
 needed. The leader first transfers leadership in a step of its own, so that it can still forward
-calls that arrive on the old route. If the transfer fails, it keeps its pod.
+calls that arrive on the old route. If the transfer fails, it keeps its pod. A leader that would
+get leadership back at once transfers it only as it stops.
 """
 
 from __future__ import annotations
@@ -13,9 +14,14 @@ from onezone_operator import naming
 from onezone_operator.models.observed import ObservedPod, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis, majority
+from onezone_operator.reconcile.servers.fitness import (
+    build_hand_over,
+    read_fitness,
+    would_hand_back,
+)
 from onezone_operator.reconcile.servers.level import plan_lone_server
 from onezone_operator.reconcile.servers.maintenance_windows import find_opening
-from onezone_operator.reconcile.steps import BEST_SERVER, HandOver, ReplacePod, Step, Wait
+from onezone_operator.reconcile.steps import ReplacePod, Step, Wait
 
 BROKEN_AFTER = timedelta(seconds=30)
 """How long a pod that is neither ready nor answering may take to start."""
@@ -62,8 +68,10 @@ def plan_rollout(
     if not outdated:
         return None
     leader = diagnosis.leader.name
-    candidates = sorted(outdated, key=lambda pod: (pod.ready, pod.name == leader, pod.name))
-    chosen = candidates[0]
+    impaired = {name for name, it in read_fitness(observed, diagnosis).items() if it.impairing}
+    chosen = min(
+        outdated, key=lambda it: (it.ready, it.name == leader, it.name not in impaired, it.name)
+    )
     for member in diagnosis.members:
         pod = observed.pod(member.name)
         is_ready = member.name in observed.ready_servers
@@ -93,8 +101,8 @@ def plan_rollout(
         approval = _plan_approval(zone, observed, leader)
         if approval is not None:
             return approval
-        if len(voters) > 1:
-            return HandOver(None, leader, None, BEST_SERVER)
+        if len(voters) > 1 and not would_hand_back(observed, diagnosis):
+            return build_hand_over(None, observed, diagnosis)
         stuck = plan_lone_server(zone, diagnosis)
         if stuck is not None:
             return stuck

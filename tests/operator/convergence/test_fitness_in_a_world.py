@@ -1,0 +1,95 @@
+"""The operator beside servers that hand over by themselves, as the daemon's own rules decide."""
+
+from __future__ import annotations
+
+import pytest
+
+from oned.fitness.impairments import CLOCK
+from oned.model.tables.levels import Level
+from tests.operator.convergence.test_model_world import grown, settle
+from tests.operator.support.world import World
+
+LATE = CLOCK.found("has a clock that is 61 s behind the majority's")
+
+
+async def with_fitness(world: World, *impaired: str) -> World:
+    """Give a zone servers that report their fitness."""
+    world.known_levels = dict.fromkeys(("oned:1", "oned:2"), int(Level.FITNESS))
+    world.findings = {name: [LATE] for name in impaired}
+    await watch(world)
+    return world
+
+
+async def watch(world: World) -> None:
+    """Let more time pass than an impaired leader needs to hand over."""
+    for _ in range(5):
+        world.step()
+        await world.run_pass()
+
+
+async def slowly(world: World) -> None:
+    """An operator that is slower than the automatic transfers."""
+    for _ in range(60):
+        await world.run_pass()
+        for _ in range(4):
+            world.step()
+        if world.is_as_desired():
+            return
+    raise AssertionError(world.zone().status.plan)
+
+
+async def test_an_upgrade_from_a_release_without_fitness_ends_with_a_fit_leader():
+    world = await grown(3)
+    world.known_levels, world.findings = {"oned:1": 5, "oned:2": 6}, {"zone-1": [LATE]}
+    world.declare(image="oned:2")
+    await slowly(world)
+    assert (world.leader, world.hand_overs, world.automatic_transfers) == ("zone-2", 1, [])
+
+
+async def test_a_rollout_does_not_play_ping_pong_with_impaired_followers():
+    world = await with_fitness(await grown(3), "zone-1", "zone-2")
+    world.declare(image="oned:2")
+    await slowly(world)
+    assert world.hand_overs == 0
+    assert len(world.automatic_transfers) <= 1
+
+
+@pytest.mark.parametrize("passes", range(0, 12, 2))
+async def test_a_rollout_survives_an_automatic_transfer_at_any_time(passes):
+    world = await with_fitness(await grown(3))
+    world.declare(image="oned:2")
+    for _ in range(passes):
+        await world.run_pass()
+        world.step()
+    impaired = str(world.leader)
+    world.findings = {impaired: [LATE]}
+    await settle(world)
+    await watch(world)
+    assert world.leader != impaired
+    assert world.hand_overs + len(world.automatic_transfers) <= 2
+
+
+@pytest.mark.parametrize("server", ["zone-0", "zone-2"])
+async def test_a_chosen_leader_is_kept_until_it_is_released(server):
+    world = await with_fitness(await grown(3))
+    world.ask("keep", type="HandOver", server=server, despite=["cpu", "clock"])
+    await settle(world)
+    assert world.task("keep").status.message == f"{server} leads, and is kept despite clock, cpu"
+    world.findings = {server: [LATE]}
+    await watch(world)
+    assert world.leader == server
+    assert "an administrator keeps it" in world.zone().status.condition("AllServersFit").message
+    world.ask("release", type="ReleaseLeader")
+    await watch(world)
+    assert world.task("release").has_succeeded
+    assert world.leader != server
+
+
+async def test_a_rollout_restarts_a_kept_leader():
+    world = await with_fitness(await grown(3), "zone-2")
+    world.ask("keep", type="HandOver", server="zone-2", despite=["all"])
+    await settle(world)
+    assert world.leader == "zone-2"
+    world.declare(image="oned:2")
+    await settle(world)
+    assert (world.leader, world.kept) == ("zone-0", {})
