@@ -91,7 +91,7 @@ class ApiServer:
     ) -> None:
         self._database = database
         self._config = config
-        self._certificates = certificates
+        self.certificates = certificates
         self._forwarder = forwarder or Forwarder(
             context=None if certificates is None else certificates.client
         )
@@ -153,7 +153,7 @@ class ApiServer:
             # Leave half of the descriptors for peers, the database, probes and hooks.
             most=min(limits.max_conn, descriptors // 2),
             most_by_address=limits.max_conn_per_address,
-            context=None if self._certificates is None else self._certificates.server,
+            context=None if self.certificates is None else self.certificates.server,
             rejected=self._rejected,
             until_due=self._turns.until_due,
             front=partial(
@@ -167,8 +167,8 @@ class ApiServer:
         await self._listener.start()
         await self._onegate.start()
         await self._listener.share(wanted=not self._database.is_removed)
-        if self._certificates is not None:
-            self._certificates.start()
+        if self.certificates is not None:
+            self.certificates.start()
         _log.info(
             "listening for calls",
             address=self._config.listen_address,
@@ -199,8 +199,8 @@ class ApiServer:
             await self._runner.cleanup()
             self._runner = None
         await self._forwarder.close()
-        if self._certificates is not None:
-            await self._certificates.stop()
+        if self.certificates is not None:
+            await self.certificates.stop()
 
     async def _drain_calls(self) -> None:
         """Wait for calls in progress, then cancel the rest, which report an unknown outcome."""

@@ -9,6 +9,7 @@ from typing import Literal
 from oned.config import kinds
 from oned.config.declarations import (
     lenient,
+    per_server,
     section,
     single,
 )
@@ -218,8 +219,8 @@ class OneGateSettings:
     """The URL that guests call, and where this server listens for them."""
 
     endpoint: str = lenient("ONEGATE_ENDPOINT", _GATE_URL, "")
-    listen_address: str = single("ONEGATE_LISTEN_ADDRESS", kinds.OptionalHost(), "")
-    port: int = single("ONEGATE_PORT", types.Integer(0, 65535), 5030)
+    listen_address: str = per_server(single("ONEGATE_LISTEN_ADDRESS", kinds.OptionalHost(), ""))
+    port: int = per_server(single("ONEGATE_PORT", types.Integer(0, 65535), 5030))
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from oned.config import kinds
-from oned.config.declarations import single
+from oned.config.declarations import per_server, single
 from oned.template import types
 
 
@@ -22,4 +22,4 @@ class ConsoleSettings:
 
     enabled: bool = single("ENABLED", types.BOOLEAN, True)
     session_seconds: int = single("SESSION_TIME", types.Integer(60, 86400), 28800)
-    novnc: Path | None = single("NOVNC", kinds.OptionalPath(), None)
+    novnc: Path | None = per_server(single("NOVNC", kinds.OptionalPath(), None))

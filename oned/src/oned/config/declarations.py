@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from types import MappingProxyType
 from typing import Any
 
 from oned.config import kinds
 
 METADATA = "oned.conf"
+PER_SERVER = "per server"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +46,15 @@ def single(name: str, kind: kinds.Kind, default: Any, *, repr: bool = True) -> A
 
 def lenient(name: str, kind: kinds.Kind, default: Any) -> Any:
     return field(default=default, metadata={METADATA: Single(name, kind, lenient=True)})
+
+
+def per_server(declared: Any) -> Any:
+    """Mark a setting or section in which the servers of a zone may differ.
+
+    All others are compared: see ``comparison``.
+    """
+    declared.metadata = MappingProxyType({**declared.metadata, PER_SERVER: True})
+    return declared
 
 
 def section(name: str, settings: type[Any]) -> Any:

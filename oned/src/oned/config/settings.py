@@ -41,6 +41,7 @@ from oned.config.declarations import (
     group,
     lenient,
     optional,
+    per_server,
     section,
     single,
 )
@@ -113,11 +114,13 @@ class FederationSettings:
     mode: str = single(
         "MODE", types.Choice("STANDALONE", "MASTER", "SLAVE", later=("CACHE",)), "STANDALONE"
     )
-    zone_id: int = single("ZONE_ID", types.Integer(0), 0)
-    server_id: int | Literal["AUTO"] = single("SERVER_ID", kinds.ServerNumber(), kinds.SOLO)
-    master_oned: str = single("MASTER_ONED", kinds.Endpoint(required=False), "")
-    listen_address: str = single("LISTEN_ADDRESS", kinds.OptionalHost(), "")
-    port: int = lenient("PORT", kinds.PORT, FEDERATION_PORT)
+    zone_id: int = per_server(single("ZONE_ID", types.Integer(0), 0))
+    server_id: int | Literal["AUTO"] = per_server(
+        single("SERVER_ID", kinds.ServerNumber(), kinds.SOLO)
+    )
+    master_oned: str = per_server(single("MASTER_ONED", kinds.Endpoint(required=False), ""))
+    listen_address: str = per_server(single("LISTEN_ADDRESS", kinds.OptionalHost(), ""))
+    port: int = per_server(lenient("PORT", kinds.PORT, FEDERATION_PORT))
     addresses: tuple[str, ...] = lenient("ADDRESSES", kinds.HostPorts(), ())
 
     @property
@@ -144,12 +147,12 @@ class RaftSettings:
         xmlrpc_timeout_ms: has no effect.
     """
 
-    limit_purge: int = single("LIMIT_PURGE", types.Integer(1), 100_000)
-    log_retention: int = single("LOG_RETENTION", types.Integer(1), 250_000)
-    log_purge_timeout_seconds: int = single("LOG_PURGE_TIMEOUT", types.Integer(1), 60)
-    election_timeout_ms: int = single("ELECTION_TIMEOUT_MS", kinds.MILLISECONDS, 1000)
-    broadcast_timeout_ms: int = single("BROADCAST_TIMEOUT_MS", kinds.MILLISECONDS, 150)
-    corruption_check_seconds: int = single("CORRUPTION_CHECK", types.Integer(0), 60)
+    limit_purge: int = per_server(single("LIMIT_PURGE", types.Integer(1), 100_000))
+    log_retention: int = per_server(single("LOG_RETENTION", types.Integer(1), 250_000))
+    log_purge_timeout_seconds: int = per_server(single("LOG_PURGE_TIMEOUT", types.Integer(1), 60))
+    election_timeout_ms: int = per_server(single("ELECTION_TIMEOUT_MS", kinds.MILLISECONDS, 1000))
+    broadcast_timeout_ms: int = per_server(single("BROADCAST_TIMEOUT_MS", kinds.MILLISECONDS, 150))
+    corruption_check_seconds: int = per_server(single("CORRUPTION_CHECK", types.Integer(0), 60))
     xmlrpc_timeout_ms: int = single("XMLRPC_TIMEOUT_MS", types.Integer(0), 1000)
     auto_transfer: bool = single("AUTO_TRANSFER", types.BOOLEAN, True)
 
@@ -209,9 +212,11 @@ class ApiTlsSettings:
             None.
     """
 
-    certificate: Path = single("CERTIFICATE", kinds.Directory(), Path("/etc/one/tls/tls.crt"))
-    key: Path = single("KEY", kinds.Directory(), Path("/etc/one/tls/tls.key"))
-    authority: Path | None = single("CA", kinds.OptionalPath(), None)
+    certificate: Path = per_server(
+        single("CERTIFICATE", kinds.Directory(), Path("/etc/one/tls/tls.crt"))
+    )
+    key: Path = per_server(single("KEY", kinds.Directory(), Path("/etc/one/tls/tls.key")))
+    authority: Path | None = per_server(single("CA", kinds.OptionalPath(), None))
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,19 +248,19 @@ class XmlRpcSettings:
         log_result_length: characters of each parameter of a call in the log.
     """
 
-    max_conn: int = single("MAX_CONN", types.Integer(1), 1024)
-    max_conn_per_address: int = single("MAX_CONN_PER_ADDRESS", types.Integer(1), 512)
-    max_conn_backlog: int = single("MAX_CONN_BACKLOG", types.Integer(1), 128)
-    keepalive_timeout_seconds: int = single("KEEPALIVE_TIMEOUT", types.Integer(1), 15)
+    max_conn: int = per_server(single("MAX_CONN", types.Integer(1), 1024))
+    max_conn_per_address: int = per_server(single("MAX_CONN_PER_ADDRESS", types.Integer(1), 512))
+    max_conn_backlog: int = per_server(single("MAX_CONN_BACKLOG", types.Integer(1), 128))
+    keepalive_timeout_seconds: int = per_server(single("KEEPALIVE_TIMEOUT", types.Integer(1), 15))
     keepalive_max_conn: int = single("KEEPALIVE_MAX_CONN", types.Integer(1), 1_000_000)
-    timeout_seconds: int = single("TIMEOUT", types.Integer(1), 15)
+    timeout_seconds: int = per_server(single("TIMEOUT", types.Integer(1), 15))
     rpc_log: bool = single("RPC_LOG", types.BOOLEAN, False)
     message_size: int = single("MESSAGE_SIZE", types.Size(1024, 2**30, "B"), 64 * 2**20)
     bulk_write_rate: int = single("BULK_WRITE_RATE", types.Size(unit="KB"), 128)
     log_call_format: str = single(
         "LOG_CALL_FORMAT", kinds.Text(), "Req:%i UID:%u IP:%A %m invoked %l20"
     )
-    log_result_length: int = single("LOG_RESULT_LENGTH", types.Integer(0), 20)
+    log_result_length: int = per_server(single("LOG_RESULT_LENGTH", types.Integer(0), 20))
 
 
 @dataclass(frozen=True, slots=True)
@@ -319,13 +324,13 @@ class Config:
         path: the file's path.
     """
 
-    port: int = single("PORT", kinds.PORT, RPC_PORT)
-    listen_address: str = single("LISTEN_ADDRESS", kinds.Host(), "0.0.0.0")  # noqa: S104
-    shared_port: int = single("SHARED_PORT", types.Integer(0, 65535), 0)
+    port: int = per_server(single("PORT", kinds.PORT, RPC_PORT))
+    listen_address: str = per_server(single("LISTEN_ADDRESS", kinds.Host(), "0.0.0.0"))  # noqa: S104
+    shared_port: int = per_server(single("SHARED_PORT", types.Integer(0, 65535), 0))
     session_expiration_time_seconds: int = single("SESSION_EXPIRATION_TIME", types.Integer(0), 900)
     default_auth: str = single("DEFAULT_AUTH", kinds.Text(required=True), "default")
     onegate: OneGateSettings = group(OneGateSettings)
-    ldap_auth_conf: Path | None = lenient("LDAP_AUTH_CONF", kinds.OptionalPath(), None)
+    ldap_auth_conf: Path | None = per_server(lenient("LDAP_AUTH_CONF", kinds.OptionalPath(), None))
     mac_prefix: str = single("MAC_PREFIX", kinds.MAC_PREFIX, "02:00")
     default_umask: int = single("DEFAULT_UMASK", kinds.Umask(), 0o177)
     enable_other_permissions: bool = single("ENABLE_OTHER_PERMISSIONS", types.BOOLEAN, True)
@@ -366,18 +371,18 @@ class Config:
     vnc_ports: VncPortSettings = section("VNC_PORTS", VncPortSettings)
     vlan_ids: VlanSettings = section("VLAN_IDS", VlanSettings)
     vxlan_ids: VxlanSettings = section("VXLAN_IDS", VxlanSettings)
-    log: LogSettings = section("LOG", LogSettings)
-    database: DatabaseSettings = section("DB", DatabaseSettings)
+    log: LogSettings = per_server(section("LOG", LogSettings))
+    database: DatabaseSettings = per_server(section("DB", DatabaseSettings))
     federation: FederationSettings = section("FEDERATION", FederationSettings)
     raft: RaftSettings = section("RAFT", RaftSettings)
     archive: ArchiveSettings | None = optional("ARCHIVE", ArchiveSettings, "LOCATION")
     standby: StandbySettings | None = optional("STANDBY", StandbySettings, "LOCATION")
-    leader_hook: HookSettings | None = _hook("RAFT_LEADER_HOOK")
-    follower_hook: HookSettings | None = _hook("RAFT_FOLLOWER_HOOK")
-    events: EventSettings = section("HM_MAD", EventSettings)
+    leader_hook: HookSettings | None = per_server(_hook("RAFT_LEADER_HOOK"))
+    follower_hook: HookSettings | None = per_server(_hook("RAFT_FOLLOWER_HOOK"))
+    events: EventSettings = per_server(section("HM_MAD", EventSettings))
     hook_log: HookLogSettings = section("HOOK_LOG_CONF", HookLogSettings)
-    peer: PeerSettings = section("PEER", PeerSettings)
-    admin: AdminSettings = section("ADMIN", AdminSettings)
+    peer: PeerSettings = per_server(section("PEER", PeerSettings))
+    admin: AdminSettings = per_server(section("ADMIN", AdminSettings))
     console: ConsoleSettings = section("CONSOLE", ConsoleSettings)
     xmlrpc: XmlRpcSettings = group(XmlRpcSettings)
     restricted_attributes: dict[str, tuple[str, ...]] = field(

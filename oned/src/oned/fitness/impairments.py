@@ -124,14 +124,15 @@ DISK_SPACE = Impairment(
 KEY = Impairment(
     "key",
     Severity.DEGRADED,
-    "It lacks a key that the zone uses, or has another one",
-    "Copy the key from a server that has it, for example with 'onezone serversync'.",
+    "It lacks the zone's one_key, the SSH key for its hosts, a valid LDAP file or API certificate,"
+    " or the archive's directory or credentials",
+    "Provide what the message names. 'onezone serversync' copies keys from a server that has them.",
 )
 
 HOOK_SCRIPT = Impairment(
     "hook_script",
     Severity.DEGRADED,
-    "It lacks the script of a hook that runs on the leader",
+    "It lacks the script of a hook, or cannot run it",
     "Copy the script from a server that has it, for example with 'onezone serversync'.",
 )
 

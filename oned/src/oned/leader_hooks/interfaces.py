@@ -81,7 +81,7 @@ class Interfaces:
     async def obstacle(self, floating: Floating, *, is_held: bool) -> str:
         """Say why this server could not hold an address, or "". This changes nothing."""
         interface, ip = floating.interface, floating.address.ip
-        if trouble := await self._run(_interface_trouble, floating):
+        if trouble := await self.run(_interface_trouble, floating):
             return f"{trouble}, for the floating IP {ip}"
         if not is_held and (error := await self._permission.error(lambda: self._try(interface))):
             return f"cannot add the floating IP {ip}: {error}"
@@ -146,7 +146,7 @@ class Interfaces:
             HookError: the interface cannot be set to promote secondaries.
         """
         others = dependents(address, present)
-        if others and not await self._run(_promote, interface):
+        if others and not await self.run(_promote, interface):
             raise HookError(
                 f"{', '.join(map(str, others))} would go with {address}: set"
                 f" net.ipv4.conf.{interface}.promote_secondaries to 1"
@@ -164,7 +164,7 @@ class Interfaces:
             return  # not Ethernet, so there are no neighbour caches to update
         try:
             frames = neighbours.announcements(hardware, address)
-            await self._run(neighbours.send, interface, frames)
+            await self.run(neighbours.send, interface, frames)
         except PermissionError:
             if not _has_arping(floating):
                 raise HookError("neither CAP_NET_RAW nor arping") from None
@@ -183,7 +183,7 @@ class Interfaces:
         if hardware is None:
             return []
         try:
-            question = await self._run(neighbours.Question, interface, hardware, address)
+            question = await self.run(neighbours.Question, interface, hardware, address)
         except PermissionError:
             if not sudo or not _has_arping(floating):
                 return []
@@ -203,13 +203,14 @@ class Interfaces:
 
     async def _kernel(self, work: Callable[..., _T], *arguments: object) -> _T:
         try:
-            return await self._run(work, *arguments)
+            return await self.run(work, *arguments)
         except PermissionError:
             raise
         except OSError as error:
             raise HookError(f"the kernel refuses an address: {error.strerror}") from error
 
-    async def _run(self, work: Callable[..., _T], *arguments: object) -> _T:
+    async def run(self, work: Callable[..., _T], *arguments: object) -> _T:
+        """Call into the kernel, in the thread of these interfaces."""
         return await asyncio.get_running_loop().run_in_executor(self._thread, work, *arguments)
 
 

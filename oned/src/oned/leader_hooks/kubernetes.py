@@ -149,8 +149,6 @@ class KubernetesHook:
     async def rehearse(self, arguments: Sequence[str], *, afresh: bool) -> str:
         """Report the leader's failing request, or else make a dry run. See ``Rehearses``."""
         request = _parse(arguments)
-        if request.side is Side.FOLLOWER:
-            return ""
         error = self._trouble[0] or await self._rehearsal.error(
             lambda: self._dry_run(request), afresh=afresh
         )

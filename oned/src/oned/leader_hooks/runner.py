@@ -91,6 +91,8 @@ class _ResidentHook:
     async def rehearse(self, *, afresh: bool) -> str:
         if not isinstance(self.resident, Rehearses):
             return ""
+        if self.arguments[0] == Side.FOLLOWER:
+            return 'has a RAFT_LEADER_HOOK whose ARGUMENTS begin with "follower"'
         return await self.resident.rehearse(self.arguments, afresh=afresh)
 
 

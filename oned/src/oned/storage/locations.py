@@ -321,8 +321,8 @@ class Bucket:
         with self._translated("reach"):
             return S3Store(self.bucket, client_options=client, retry_config=retries, **settings)
 
-    def _credentials(self, region: str) -> dict[str, Any]:
-        """Return keys or their provider. With neither, obstore would ask a metadata address."""
+    def credential_variables(self) -> tuple[str, ...]:
+        """Name the variables that have the credentials, or raise ``StorageError``."""
         given = self.environ
         needed = next((it for it in (_KEYS, VARIABLES) if any(map(given.get, it))), None)
         if needed is None:
@@ -331,7 +331,12 @@ class Bucket:
             )
         if missing := [name for name in needed if not given.get(name)]:
             raise StorageError(f"s3://{self.bucket} needs {missing[0]} set")
-        if needed is VARIABLES:
+        return needed
+
+    def _credentials(self, region: str) -> dict[str, Any]:
+        """Return keys or their provider. With neither, obstore would ask a metadata address."""
+        given = self.environ
+        if self.credential_variables() is VARIABLES:
             return {"credential_provider": WebIdentity(given, region)}
         names = (*_KEYS, "AWS_SESSION_TOKEN")
         return {name.removeprefix("AWS_").lower(): given[name] for name in names if given.get(name)}

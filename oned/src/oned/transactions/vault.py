@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import structlog
@@ -32,6 +33,17 @@ class Vault:
         self._places = places
         self._cipher: AttributeCipher | None = None
         self._has_warned = False
+
+    def read(self) -> AttributeCipher | None:
+        """Return the cipher of the files as they are now, and log nothing. This blocks."""
+        for place in self._places:
+            with suppress(OSError, ValueError):
+                return AttributeCipher(_read_key(place))
+        return None
+
+    def use(self, cipher: AttributeCipher) -> None:
+        """Replace the key that was loaded, so that a corrected file needs no restart."""
+        self._cipher = cipher
 
     def cipher(self) -> AttributeCipher | None:
         """Return the cipher. The key is loaded on demand, since it may appear after startup."""

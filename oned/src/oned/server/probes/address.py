@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from oned.fitness.impairments import ADDRESS, Finding, listed
 from oned.leader_hooks.runner import HookRunner
-from oned.server.probes.repeated import Repeated
+from oned.server.probes.repeated import FAILURES, Repeated
 
 WITNESS_SECONDS = 10.0
 """How long a failing leader waits for its peers to try the API server."""
@@ -26,7 +26,7 @@ class Facts:
     """
 
     addresses: tuple[str, ...] | None = None
-    fails: bool = False
+    failing: tuple[str, ...] = ()
     doubt: str = ""
     passed: tuple[str, ...] = ()
 
@@ -41,6 +41,9 @@ class Address(Repeated[Facts]):
 
     name = "address"
     shares = Facts
+    impairment = ADDRESS
+    pause_seconds = 0.5
+    leader_failures = FAILURES  # clients are waiting
 
     def __init__(
         self,
@@ -48,42 +51,43 @@ class Address(Repeated[Facts]):
         leads: Callable[[], bool],
         now: Callable[[], float] = time.monotonic,
     ) -> None:
-        super().__init__(now)
-        self._hooks, self._leads = hooks, leads
+        super().__init__(leads, now)
+        self._hooks = hooks
         self._doubt, self._doubted_at = "", 0.0
         self._asked: set[str] = set()
         self._passed: set[str] = set()
 
-    async def check(self) -> str:
+    async def check(self) -> Mapping[str, str]:
         asked = self._asked
         obstacle = await self._hooks.obstacle(afresh=not asked <= self._passed)
         self._passed = set() if obstacle else asked
-        if not obstacle or not self._hooks.writes_route or not self._leads():
+        if not obstacle or not self._hooks.writes_route or not self.leads():
             self._doubt = ""
         elif not self._doubt:
             self._doubt, self._doubted_at = secrets.token_hex(4), self.now()
-        return obstacle
+        return {"hook": obstacle} if obstacle else {}
 
     def facts(self) -> Facts:
         addresses = self._hooks.addresses
         ips = None if addresses is None else tuple(str(it.address.ip) for it in addresses)
-        return Facts(ips, self.fails, self._doubt, tuple(self._passed))
+        return Facts(ips, self.failing, self._doubt, tuple(self._passed))
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
         self._asked = {it.doubt for it in peers.values() if it.doubt}
-        if not self._asked <= self._passed and not self.fails:
+        if not self._asked <= self._passed and not self.failing:
             self.hurry()
-        if self._hooks.is_suspended:
+        if self._hooks.is_suspended or self._awaits(peers):
             return
-        detail = self.fault(it.fails for it in peers.values()) or _lack(self.facts(), peers)
-        if detail and not self._awaits(peers):
-            yield ADDRESS.found(detail)
+        if lack := _lack(self.facts(), peers):
+            yield ADDRESS.found(lack)
+        else:
+            yield from self.findings([it.failing for it in peers.values()])
 
     def _awaits(self, peers: Mapping[str, Facts]) -> bool:
         return (
             bool(self._doubt)
             and self.now() - self._doubted_at < WITNESS_SECONDS
-            and not all(it.fails or self._doubt in it.passed for it in peers.values())
+            and not all(it.failing or self._doubt in it.passed for it in peers.values())
         )
 
 

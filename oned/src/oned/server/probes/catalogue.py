@@ -11,17 +11,29 @@ from oned.leader_hooks.runner import HookRunner
 from oned.node import Node
 from oned.server.probes import machine
 from oned.server.probes.address import Address
+from oned.server.probes.keys import Keys
+from oned.server.probes.network import Network
+from oned.server.probes.scripts import Scripts
+from oned.server.probes.settings import Settings
 
 
 def build(
     node: Node,
-    api: ApiServer,  # noqa: ARG001
+    api: ApiServer,
     hooks: HookRunner,
-    config: Config,  # noqa: ARG001
+    config: Config,
     environment: Environment,
 ) -> list[Probe[Any]]:
+    def leads() -> bool:
+        return node.core.is_leading
+
+    scripts = environment.var / "remotes" / "hooks"
     return [
         machine.Cpu(),
         machine.Disk(environment.var),
-        Address(hooks, lambda: node.core.is_leading),
+        Address(hooks, leads),
+        Network(hooks, leads),
+        Keys(api.changes.services, api.certificates, environment, leads),
+        Scripts(lambda: api.changes.outbox.hooks.value, scripts, leads),
+        Settings(config),
     ]

@@ -1,29 +1,31 @@
 """The base of probes that repeat a check of their own server.
 
-A fault of all servers, such as a switch that restarts or a file that is still being copied, ends on
-one after the other. So the first to recover stays impaired for a moment, and the leader stays.
+A fault of all servers, such as a switch that restarts or a file that is still being copied, begins
+and ends on one after the other. That must not move the leader. So the first server to recover stays
+impaired for a moment, and a leader can be told to check more often before it reports.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import math
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import TypeVar
 
+from oned.fitness.impairments import Finding, Impairment, Severity
 from oned.fitness.probe import Probe
 
 F = TypeVar("F")
 
-CHECK_SECONDS = 0.5
-
 FAILURES = 2
-"""This many checks in a row must fail."""
+"""This many checks in a row must find a fault."""
+
+FAULTS_SHOWN = 4
 
 LINGER_SECONDS = 4.0
-"""How long a server that has recovered waits for peers that still fail.
+"""How long a server that has recovered waits for peers that still have the fault.
 
 With the time that a leader waits anyway, it still hands over within ten seconds.
 """
@@ -33,18 +35,24 @@ class Repeated(Probe[F]):
     """Runs ``check`` again and again.
 
     Attributes:
-        failures: how many checks in a row have failed.
+        failing: the names of the faults that this server has now.
     """
 
-    def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
-        self.now = now
-        self.failures = 0
-        self._fault = ""
-        self._failed_at = -math.inf
+    impairment: Impairment
+    pause_seconds = 1.0
+    leader_failures = FAILURES + 1
+
+    def __init__(
+        self, leads: Callable[[], bool], now: Callable[[], float] = time.monotonic
+    ) -> None:
+        self.leads, self.now = leads, now
+        self.failing: tuple[str, ...] = ()
+        self._counts: dict[str, int] = {}
+        self._recent: dict[str, tuple[float, str]] = {}
         self._sooner = asyncio.Event()
 
-    async def check(self) -> str:
-        """Return what is wrong with this server, as a finding's detail, or ""."""
+    async def check(self) -> Mapping[str, str]:
+        """Return a phrase for each fault, by a name that is the same on all servers."""
         raise NotImplementedError
 
     async def run(self) -> None:
@@ -52,24 +60,36 @@ class Repeated(Probe[F]):
             self._sooner.clear()
             await self.step()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(CHECK_SECONDS):
+                async with asyncio.timeout(self.pause_seconds):
                     await self._sooner.wait()
 
     async def step(self) -> None:
         """Check once, and record the result."""
-        fault = await self.check()
-        self.failures = self.failures + 1 if fault else 0
-        if self.fails:
-            self._fault, self._failed_at = fault, self.now()
+        faults, now = await self.check(), self.now()
+        needed = self.leader_failures if self.leads() else FAILURES
+        self._counts = {name: self._counts.get(name, 0) + 1 for name in faults}
+        self.failing = tuple(name for name, count in self._counts.items() if count >= needed)
+        recent = {name: it for name, it in self._recent.items() if now - it[0] < LINGER_SECONDS}
+        self._recent = recent | {name: (now, faults[name]) for name in self.failing}
 
     def hurry(self) -> None:
         self._sooner.set()
 
-    @property
-    def fails(self) -> bool:
-        return self.failures >= FAILURES
+    def findings(self, peers: Sequence[Collection[str]], notice: str = "") -> Iterator[Finding]:
+        """Yield one finding at most, given ``failing`` of each peer.
 
-    def fault(self, peers_fail: Iterable[bool]) -> str:
-        """Return the detail of the finding, or "", given ``fails`` of each peer."""
-        lingers = self.now() - self._failed_at < LINGER_SECONDS and any(peers_fail)
-        return self._fault if self.fails or lingers else ""
+        Args:
+            peers: their faults.
+            notice: what to report if there is no fault.
+        """
+        theirs = [set(each) for each in peers]
+        open_faults = set(self.failing).union(*theirs)
+        own = {name: text for name, (_, text) in self._recent.items() if name in open_faults}
+        # Findings are compared by name, so a fault of all would hide that a peer has a further one.
+        is_best = all(it >= own.keys() for it in theirs) and any(it > own.keys() for it in theirs)
+        texts = [own[name] for name in sorted(own, key=lambda it: all(it in t for t in theirs))]
+        if len(texts) > FAULTS_SHOWN:
+            texts[FAULTS_SHOWN:] = [f"and {len(texts) - FAULTS_SHOWN} more"]
+        if detail := "; ".join(texts) or notice:
+            found = self.impairment.found(detail)
+            yield found if own and not is_best else replace(found, severity=int(Severity.NOTICE))

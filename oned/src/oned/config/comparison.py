@@ -1,0 +1,107 @@
+"""Digests of the settings that all servers of a zone should share.
+
+Every setting counts, unless it is declared ``per_server``. Servers of different releases compare
+these digests, so the form of a value must not change.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from collections.abc import Iterator
+from dataclasses import fields
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from oned.config import guards, kinds, ldap, names, restricted
+from oned.config.archive import Location
+from oned.config.declarations import METADATA, PER_SERVER, Group, Section, Single
+from oned.config.settings import ENCRYPTED_SUFFIX, RESTRICTED_SUFFIX, Config, VmOperationSettings
+from oned.errors import ConfigError
+from oned.template.ranks import RANK
+
+_ANY_CASE = ("DEFAULT_AUTH", "MAC_PREFIX")
+_NOT_COMPARED_IN_LDAP = ("password", "attributes", "mapping_filename", "mapping_timeout")
+
+
+def digests(config: Config) -> dict[str, str]:
+    """Return a digest of each setting's meaning, by its name in oned.conf."""
+    values = dict(_values(config))
+    for resource in guards.RESOURCES:
+        guarded = set(config.restricted_attributes.get(resource, ()))
+        guarded |= {implied for name, implied in restricted.IMPLIED.items() if name in guarded}
+        values[resource + RESTRICTED_SUFFIX] = sorted(guarded)
+        values[resource + ENCRYPTED_SUFFIX] = sorted(config.encrypted_attributes.get(resource, ()))
+    return {name: _digest(it) for name, it in values.items() if name not in names.WITHOUT_EFFECT}
+
+
+def ldap_digest(path: Path) -> str:
+    """Return a digest of what the LDAP file means, without its passwords."""
+    try:
+        directories = ldap.load(path)
+    except ConfigError:
+        return "invalid"
+    order = [[*map(_given, each)] for each in directories.order]
+    patterns = [[it.pattern, *map(_given, each)] for it, each in directories.by_pattern.items()]
+    return _digest([order, patterns])
+
+
+def _given(server: ldap.Server) -> dict[str, object]:
+    """Leave out defaults, so that a release with a further option has the same digest."""
+    given = {
+        it.name: value
+        for it in msgspec.structs.fields(server)
+        if (value := getattr(server, it.name)) != it.default
+        and it.name not in _NOT_COMPARED_IN_LDAP
+    }
+    return given | {"encryption": server.tls and server.tls.method}
+
+
+def _values(settings: Any, prefix: str = "") -> Iterator[tuple[str, object]]:
+    for item in fields(settings):
+        value = getattr(settings, item.name)
+        match None if item.metadata.get(PER_SERVER) else item.metadata.get(METADATA):
+            case Single(name, kind):
+                yield prefix + name, _meaning(name, kind, value)
+            case Section(name, optional=is_optional):
+                if is_optional:
+                    yield name, value is not None
+                if value is not None:
+                    yield from _values(value, f"{name}/")
+            case Group() if isinstance(value, VmOperationSettings):
+                yield from _operations(value)
+            case Group():
+                yield from _values(value)
+            case _:
+                pass
+
+
+def _meaning(name: str, kind: kinds.Kind, value: Any) -> object:
+    """Return the same for all ways to write a value."""
+    text = kind.format(value)
+    if isinstance(kind, kinds.Rights):
+        return sorted(set(text.split("+")) - {"", "-"})
+    if isinstance(kind, kinds.PortRanges):
+        return sorted(set().union(*value))
+    if isinstance(kind, kinds.HostPorts):
+        return sorted(value)
+    if isinstance(kind, Location):
+        return text.removeprefix("file://").rstrip("/")
+    if kind is RANK:
+        return re.findall(r'"[^"]*"|[\w.]+|\S', text)
+    return text.lower() if name in _ANY_CASE else text
+
+
+def _operations(settings: VmOperationSettings) -> Iterator[tuple[str, object]]:
+    decided: set[str] = set()
+    for right in ("admin", "manage", "use"):  # The strictest list wins.
+        words = set(getattr(settings, right).lower().replace(",", " ").split())
+        yield f"VM_{right.upper()}_OPERATIONS", sorted(words - decided)
+        decided |= words
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:12]

@@ -1,0 +1,163 @@
+"""Finds out whether this server has the keys and other files that a leader needs."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+
+from oned.config import Environment, ldap
+from oned.errors import ConfigError, StorageError
+from oned.fitness.impairments import KEY, Finding, listed
+from oned.model.common import sealing
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables.orders import SSH
+from oned.net import tls
+from oned.net.pki import ssh
+from oned.resources.hosts.model import DRIVERS
+from oned.server.probes.files import Background, Watched, why_unreadable
+from oned.server.probes.repeated import Repeated
+from oned.storage import locations
+from oned.transactions.services import TransactionServices
+
+HOSTS_SECONDS = 2.0
+"""While the SSH key is missing, the interval at which the zone is searched for a real host."""
+
+_REAL_HOST = "SELECT oid FROM host_pool WHERE instr(body, ?) LIMIT 1"
+_HANGS = "cannot read {} in time"
+
+
+@dataclass(frozen=True, slots=True)
+class Facts:
+    """What a server lacks, and a keyed fingerprint of its one_key, or "". Only peers see this."""
+
+    failing: tuple[str, ...] = ()
+    fingerprint: str = ""
+
+
+class Keys(Repeated[Facts]):
+    """Checks one_key, the SSH key, the LDAP file, the API's certificate and the archives.
+
+    What the zone has encrypted tells which one_key is right. Until there is any, the majority does.
+    """
+
+    name = "keys"
+    shares = Facts
+    impairment = KEY
+
+    def __init__(
+        self,
+        services: TransactionServices,
+        certificates: tls.Certificates | None,
+        environment: Environment,
+        leads: Callable[[], bool],
+    ) -> None:
+        super().__init__(leads)
+        self._services, self._certificates, config = services, certificates, services.config
+        self._ssh_key = environment.ssh_directory / ssh.KEY
+        self._ldap = Watched(config.ldap_file, _is_ldap_file) if config.uses_ldap() else None
+        self._files: Background[tuple[AttributeCipher | None, dict[str, str]]] = Background()
+        self._archives: Background[dict[str, str]] = Background()
+        self._fingerprint = self._notice = ""
+        self._others: dict[str, str] = {}
+        self._has_hosts, self._searched_at = False, -math.inf
+
+    async def check(self) -> Mapping[str, str]:
+        if (found := await self._files.result(self._look)) is None:
+            return {"": _HANGS.format("its keys")}
+        (cipher, faults), self._notice = found, ""
+        if "ssh" in faults and not self._needs_ssh():
+            del faults["ssh"]
+        faults |= {"one_key": self._key_fault(cipher), "api": self._certificate_fault()}
+        config, follows = self._services.config, self._services.is_read_only
+        wanted = {"ARCHIVE": config.archive, "STANDBY": config.standby if follows else None}
+        if places := {name: it.location for name, it in wanted.items() if it}:
+            faults |= await self._archives.result(
+                lambda: {name: _archive_fault(name, it) for name, it in places.items()}
+            ) or {name: _HANGS.format(f"{name}/LOCATION") for name in places}
+        return {name: text for name, text in faults.items() if text}
+
+    def facts(self) -> Facts:
+        return Facts(self.failing, self._fingerprint)
+
+    def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
+        self._others = {name: it.fingerprint for name, it in peers.items() if it.fingerprint}
+        return self.findings([it.failing for it in peers.values()], self._notice)
+
+    def _look(self) -> tuple[AttributeCipher | None, dict[str, str]]:
+        faults = {}
+        if trouble := why_unreadable(self._ssh_key):
+            faults["ssh"] = f"cannot log in to hosts: {self._ssh_key} {trouble}"
+        if self._ldap is not None and not self._ldap.value():
+            faults["ldap"] = "has no valid ldap_auth.conf: 'oned check' there says why"
+        return self._services.vault.read(), faults
+
+    def _key_fault(self, cipher: AttributeCipher | None) -> str:
+        reader = self._services.database.reader
+        self._fingerprint = own = cipher.sign("fingerprint")[:32] if cipher else ""
+        is_in_use = not sealing.is_zones_key(reader, None)
+        if cipher is None:
+            return "lacks the file one_key" if is_in_use or self._others else ""
+        if not sealing.is_zones_key(reader, cipher):
+            return "has another one_key than the zone's attributes are encrypted with"
+        self._services.vault.use(cipher)
+        differing = [name for name, it in self._others.items() if it != own]
+        if is_in_use or not differing:
+            return ""
+        counts, text = (
+            Counter([own, *self._others.values()]),
+            f"has another one_key than {listed(differing)}",
+        )
+        if counts[own] < max(counts.values()):
+            return text
+        if counts[own] * 2 <= counts.total():
+            self._notice = text
+        return ""
+
+    def _needs_ssh(self) -> bool:
+        if self.now() - self._searched_at >= HOSTS_SECONDS:
+            rows, self._searched_at = self._services.database.reader.rows, self.now()
+            real = [f"<VM_MAD><![CDATA[{name}]]>" for name, it in DRIVERS.items() if it == SSH]
+            self._has_hosts = any(rows(_REAL_HOST, (each,)) for each in real)
+        return self._has_hosts
+
+    def _certificate_fault(self) -> str:
+        if self._certificates is None:
+            return ""
+        report, now = self._certificates.report(), self._services.sources.wall()
+        if now >= datetime.fromisoformat(report["not_after"]).timestamp():
+            return f"has an API certificate that expired at {report['not_after']}"
+        if now < datetime.fromisoformat(report["not_before"]).timestamp():
+            return f"has an API certificate that is not valid before {report['not_before']}"
+        if report["refused"]:
+            self._notice = "has refused its new API certificate, and still uses the one before"
+        return ""
+
+
+def _is_ldap_file(path: Path) -> bool:
+    try:
+        ldap.load(path)
+    except ConfigError:
+        return False
+    return True
+
+
+def _archive_fault(name: str, location: str) -> str:
+    """Check what can be checked without asking a bucket's store. This blocks."""
+    try:
+        place = locations.place(location)
+        if isinstance(place, locations.Bucket):
+            place.credential_variables()
+            for variable in ("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CA_BUNDLE"):
+                if (file := place.environ.get(variable)) and (why := why_unreadable(Path(file))):
+                    return f"cannot use {name}/LOCATION: the file of {variable} {why}"
+    except StorageError:
+        return f"lacks the AWS_* variables for {name}/LOCATION"
+    rights = os.R_OK | os.X_OK | (os.W_OK if name == "ARCHIVE" else 0)
+    if isinstance(place, locations.Directory) and not os.access(place.path, rights):
+        return f"cannot use the directory of {name}/LOCATION"
+    return ""

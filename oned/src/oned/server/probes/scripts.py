@@ -1,0 +1,120 @@
+"""Finds out whether this server has the scripts of the zone's hooks."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from itertools import chain
+from pathlib import Path
+from typing import NamedTuple
+
+from oned.controller.drivers.hook_executor import SCRIPT_BYTES_MAX
+from oned.fitness.impairments import HOOK_SCRIPT, Finding, listed
+from oned.leader_hooks.process import why_not_executable
+from oned.resources.hooks.model import Hook
+from oned.server.probes.files import Background, Watched, why_unreadable
+from oned.server.probes.repeated import Repeated
+
+NAME_LENGTH = 40
+
+_PLAIN = re.compile(r"[\w./+@-]{1,255}")
+"""Only the shell knows which file any other command runs, and it might contain a secret."""
+
+
+@dataclass(frozen=True, slots=True)
+class Facts:
+    """The scripts that a server cannot run, and the digests of those in ``remotes/hooks``."""
+
+    failing: tuple[str, ...] = ()
+    digests: dict[str, str] = field(default_factory=dict)
+
+
+class Need(NamedTuple):
+    """A script, and a hook that needs it. The leader only reads that of a remote hook."""
+
+    program: str
+    is_run: bool
+    hook: str
+
+
+def needs(hooks: Iterable[Hook]) -> list[Need]:
+    """Return each file that a leader needs for these hooks once."""
+    found: dict[str, Need] = {}
+    for hook in sorted(hooks, key=lambda it: (it.is_remote, it.oid)):
+        program = "".join(hook.template.get("COMMAND").split(maxsplit=1)[:1])
+        is_on_host = hook.is_remote and program.startswith("/")
+        if hook.trigger and not is_on_host and _PLAIN.fullmatch(program):
+            label = f"hook {hook.oid} ({hook.name[:NAME_LENGTH]})"
+            found.setdefault(program, Need(program, not hook.is_remote, label))
+    return list(found.values())
+
+
+class Scripts(Repeated[Facts]):
+    """Checks the scripts. A finding never shows a hook's arguments.
+
+    Args:
+        hooks: returns the zone's hooks by trigger, as the same object until they change.
+        directory: ``remotes/hooks``.
+    """
+
+    name = "scripts"
+    shares = Facts
+    impairment = HOOK_SCRIPT
+
+    def __init__(
+        self,
+        hooks: Callable[[], Mapping[str, Iterable[Hook]]],
+        directory: Path,
+        leads: Callable[[], bool],
+    ) -> None:
+        super().__init__(leads)
+        self._hooks, self._directory = hooks, directory
+        self._known: object = None
+        self._files: dict[Need, Watched[str]] = {}
+        self._digests: dict[str, str] = {}
+        self._background: Background[tuple[dict[str, str], dict[str, str]]] = Background()
+
+    async def check(self) -> Mapping[str, str]:
+        if (hooks := self._hooks()) is not self._known:
+            self._known = hooks
+            self._files = {
+                it: Watched(self._directory / it.program, _digest)
+                for it in needs(chain.from_iterable(hooks.values()))
+            }
+        found = await self._background.result(self._look) if self._files else ({}, {})
+        faults, self._digests = found or ({"": "cannot read the hooks' scripts in time"}, {})
+        return faults
+
+    def _look(self) -> tuple[dict[str, str], dict[str, str]]:
+        faults, digests = {}, {}
+        for (program, is_run, hook), file in self._files.items():
+            why_not = why_not_executable if is_run else why_unreadable
+            if trouble := why_not(self._directory / program):
+                faults[program] = f"cannot run {hook}: {program} {trouble}"
+            elif not program.startswith("/"):  # installed programs may differ in their version
+                digests[program] = file.value()
+        return faults, digests
+
+    def facts(self) -> Facts:
+        return Facts(self.failing, self._digests)
+
+    def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
+        differing = [
+            (name, program)
+            for name, it in peers.items()
+            for program, digest in self._digests.items()
+            if it.digests.get(program, digest) != digest
+        ]
+        names, programs = ({it[part] for it in differing} for part in (0, 1))
+        notice = f"has another version of {listed(programs)} than {listed(names)}" if names else ""
+        return self.findings([it.failing for it in peers.values()], notice)
+
+
+def _digest(path: Path) -> str:
+    try:
+        with path.open("rb") as file:
+            return hashlib.sha256(file.read(SCRIPT_BYTES_MAX)).hexdigest()[:16]
+    except OSError:
+        return ""
