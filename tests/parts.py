@@ -247,7 +247,7 @@ SLOW = (
     ),
     Part(
         "migration",
-        _files("tests/cloud", "days_work migration migration_orders plans uefi"),
+        _files("tests/cloud", "days_work lost_hosts migration migration_orders plans uefi"),
         needs=("host lab", "UEFI guest"),
         workers_per_cpu=1,
     ),
