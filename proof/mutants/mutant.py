@@ -8,7 +8,11 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-SUITES = ZONE, CLOUD, SERIES, FEDERATION = "zone", "cloud", "series", "federation"
+ZONE, CLOUD, SERIES, FEDERATION = "zone", "cloud", "series", "federation"
+FITNESS, CLOUD_FITNESS = "fitness", "cloud-fitness"
+SUITES = ZONE, CLOUD, SERIES, FEDERATION, FITNESS, CLOUD_FITNESS
+"""Named as in ``proof.sim.suites``."""
+
 SCENARIO = "scenario="
 """Precedes the name of a scenario that runs alone, without random faults."""
 
@@ -52,7 +56,7 @@ class Mutant:
 
     @property
     def is_of_vms(self) -> bool:
-        return self.runs not in (ZONE, FEDERATION) and not is_test(self.runs)
+        return self.runs not in (ZONE, FEDERATION, FITNESS) and not is_test(self.runs)
 
 
 def is_test(runs: str) -> bool:

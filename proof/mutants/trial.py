@@ -11,7 +11,7 @@ import sys
 from contextlib import redirect_stdout
 
 from proof.mutants import catalogue, hook
-from proof.mutants.mutant import CLOUD, FEDERATION, SCENARIO, SERIES, SUITES, ZONE, Mutant, is_test
+from proof.mutants.mutant import SCENARIO, SUITES, Mutant, is_test
 
 CONTROL = "control"
 """In place of a mutant's name: the source as it is shipped."""
@@ -29,16 +29,12 @@ def _judged(runs: str, seed: int) -> tuple[str, str]:
     from proof.sim import suites  # noqa: PLC0415 (loads the servers)
     from proof.sim.cloud.sweep import sweep  # noqa: PLC0415
 
-    suite = {
-        ZONE: suites.ZONE,
-        CLOUD: suites.CLOUD,
-        SERIES: suites.SERIES,
-        FEDERATION: suites.FEDERATION,
-    }.get(runs)
+    suite = getattr(suites, runs.upper().replace("-", "_")) if runs in SUITES else None
     operation, _, _ = runs.partition("/")
     try:
         if runs.startswith(SCENARIO):
-            violation = suites.ZONE.simulate(seed, scenario=runs.removeprefix(SCENARIO)).violation
+            name = runs.removeprefix(SCENARIO)
+            violation = suites.SCENARIOS[name].simulate(seed, scenario=name).violation
         else:
             violation = (suite.simulate(seed) if suite else sweep(operation, [runs])).violation
     except AssertionError as error:

@@ -9,6 +9,7 @@ logs        the servers' logs, with simulated time
 disk        SQLite in memory; a crash may lose unsynced commits
 network     delayed, lost, duplicated and reordered messages; partitions; resets
 machine     one server: a process with a disk and a clock
+probes      what tells a server of its impairments
 clients     XML-RPC clients that record their histories
 faults      the faults, and each seed's plan of them
 ledger      the ground truth: leaders, committed entries, the reference tables
@@ -21,6 +22,7 @@ trial       the operations and queries that faults and scenarios use
 run         one seed, from the first event to the verdict
 cloud       the same with hosts and virtual machines
 federation  the same with three federated zones
+fitness     the same with servers that are alive, but unfit to lead
 suites      the kinds of seeds
 fork        tries something on a copy of a world
 shrink      finds the smallest plan that still breaks a rule

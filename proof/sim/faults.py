@@ -51,7 +51,7 @@ def _any(trial: Trial, chance: random.Random) -> Machine:
     return trial.world.machines[chance.choice(sorted(trial.world.machines))]
 
 
-def _leader_or_any(trial: Trial, chance: random.Random) -> Machine:
+def leader_or_any(trial: Trial, chance: random.Random) -> Machine:
     leader = trial.world.leader()
     return leader if leader is not None and chance.random() < 0.7 else _any(trial, chance)
 
@@ -60,7 +60,7 @@ def _leader_or_any(trial: Trial, chance: random.Random) -> Machine:
 
 
 def _crash(trial: Trial, chance: random.Random) -> Stop:
-    victim = _leader_or_any(trial, chance)
+    victim = leader_or_any(trial, chance)
     victim.crash(power_lost=True)
     return victim.start
 
@@ -79,19 +79,19 @@ def _power_cut(trial: Trial, chance: random.Random) -> Stop:
 
 
 def _kill(trial: Trial, chance: random.Random) -> Stop:
-    victim = _leader_or_any(trial, chance)
+    victim = leader_or_any(trial, chance)
     victim.crash(power_lost=False)
     return victim.start
 
 
 def _stop(trial: Trial, chance: random.Random) -> Stop:
-    victim = _leader_or_any(trial, chance)
+    victim = leader_or_any(trial, chance)
     victim.stop()
     return victim.start
 
 
 def _pause(trial: Trial, chance: random.Random) -> Stop:
-    victim = _leader_or_any(trial, chance)
+    victim = leader_or_any(trial, chance)
     victim.pause()
     return victim.resume
 
@@ -120,13 +120,13 @@ def _partition(trial: Trial, chance: random.Random) -> Stop:
 
 
 def _isolate(trial: Trial, chance: random.Random) -> Stop:
-    victim = _leader_or_any(trial, chance).name
+    victim = leader_or_any(trial, chance).name
     others = [name for name in sorted(trial.world.machines) if name != victim]
     return cut_off(trial, chance, _between([victim], others))
 
 
 def _one_way(trial: Trial, chance: random.Random) -> Stop:
-    victim = _leader_or_any(trial, chance).name
+    victim = leader_or_any(trial, chance).name
     others = [name for name in sorted(trial.world.machines) if name != victim]
     deaf = chance.random() < 0.5
     some = chance.sample(others, chance.randint(1, len(others)))
@@ -142,7 +142,7 @@ def _bridge(trial: Trial, chance: random.Random) -> Stop:
 
 def _refuse(trial: Trial, chance: random.Random) -> Stop:
     """Close and refuse connections to a live server, and sometimes also those from it."""
-    network, victim = trial.world.network, _leader_or_any(trial, chance).name
+    network, victim = trial.world.network, leader_or_any(trial, chance).name
     others = [name for name in sorted(trial.world.machines) if name != victim]
     some = chance.sample(others, chance.randint(1, len(others)))
     to = {(other, victim) for other in some}
@@ -173,7 +173,7 @@ def _weather(weather: Weather) -> Begin:
 
 def _slow_disk(seconds: tuple[float, float]) -> Begin:
     def begin(trial: Trial, chance: random.Random) -> Stop:
-        disk = _leader_or_any(trial, chance).disk
+        disk = leader_or_any(trial, chance).disk
         before, disk.sync_seconds = disk.sync_seconds, chance.uniform(*seconds)
 
         def mend() -> None:
@@ -185,20 +185,20 @@ def _slow_disk(seconds: tuple[float, float]) -> Begin:
 
 
 def _full_disk(trial: Trial, chance: random.Random) -> Stop:
-    machine = _leader_or_any(trial, chance)
+    machine = leader_or_any(trial, chance)
     machine.disk.full = True
     return machine.disk.mend
 
 
 def _broken_disk(trial: Trial, chance: random.Random) -> Stop:
-    machine = _leader_or_any(trial, chance)
+    machine = leader_or_any(trial, chance)
     machine.disk.broken = True
     return machine.disk.mend
 
 
 def _lost_disk(trial: Trial, chance: random.Random) -> Stop | None:
     """Replace a disk with an empty one, if the zone can tolerate that now."""
-    victim = _leader_or_any(trial, chance)
+    victim = leader_or_any(trial, chance)
     if not trial.world.can_lose(victim):
         return None
     victim.wipe()
@@ -239,7 +239,7 @@ def _lying_disk(trial: Trial, chance: random.Random) -> Stop | None:
     The durability note next to the database survives, and reveals the loss. Losing both would be
     indistinguishable from a rollback.
     """
-    victim = _leader_or_any(trial, chance)
+    victim = leader_or_any(trial, chance)
     if any(machine.disk.lying for machine in trial.world.machines.values()):
         return None
     victim.disk.lying = True
@@ -254,7 +254,7 @@ def _lying_disk(trial: Trial, chance: random.Random) -> Stop | None:
 
 def _rotten_disk(trial: Trial, chance: random.Random) -> Stop | None:
     """A bit of a stored log record flips while the server is down."""
-    victim = _leader_or_any(trial, chance)
+    victim = leader_or_any(trial, chance)
     if not trial.world.can_lose(victim):
         return None
     victim.crash(power_lost=True)
@@ -263,7 +263,7 @@ def _rotten_disk(trial: Trial, chance: random.Random) -> Stop | None:
 
 
 def _clock_step(trial: Trial, chance: random.Random) -> None:
-    clock = _leader_or_any(trial, chance).clock
+    clock = leader_or_any(trial, chance).clock
     clock.wall_step += chance.choice((-1, 1)) * chance.choice((0.4, 3.0, 3600.0))
 
 
@@ -299,7 +299,7 @@ def _remove_server(trial: Trial, chance: random.Random) -> Stop | None:
 
 def _burst(trial: Trial, chance: random.Random) -> None:
     """Send many calls at once, usually to the leader."""
-    machine = _leader_or_any(trial, chance)
+    machine = leader_or_any(trial, chance)
     trial.burst(machine, chance.randint(10, 40))
 
 

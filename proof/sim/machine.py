@@ -17,7 +17,7 @@ from typing_extensions import override
 from oned.api.dispatcher import Dispatcher
 from oned.api.services import Services
 from oned.api.steps.request import Envelope
-from oned.config import default_text, parse_config
+from oned.config import Config, default_text, parse_config
 from oned.model.tables import levels
 from oned.node import Node, Observers, Runtime, Settings
 from oned.raft.timing import Options
@@ -28,6 +28,7 @@ from oned.storage import durability_note, export, snapshot
 from oned.storage.applying import Applied
 from oned.storage.mirror import Mirror
 from oned.storage.store import Store
+from proof.sim import probes
 from proof.sim.clock import Clock
 from proof.sim.disk import Disk, Engine
 from proof.sim.loop import Agenda, Loop
@@ -44,6 +45,9 @@ DIGEST_PASS_SECONDS = 3.0
 KNOCKS = 10
 """SYN retransmissions before a connection attempt fails."""
 
+LIMP_SECONDS = 0.6
+"""A limping process stands still for a share of each such period."""
+
 REGISTRY = all_methods()
 CONFIG = parse_config(default_text().replace("SERVER_ID   = -1", 'SERVER_ID = "AUTO"'))
 
@@ -53,7 +57,7 @@ MIXED_EVERY = 5
 
 
 class Former(Options):
-    """An older version, which supports only the first level and assumes a longer lease."""
+    """An older version, with only the first level, a longer lease, and no notion of fitness."""
 
     @property
     @override
@@ -90,6 +94,7 @@ class Surroundings(Protocol):
     def level(self) -> int: ...
     def can_lose(self, victim: Machine) -> bool: ...
     def note(self, text: str) -> None: ...
+    def later(self, seconds: float, work: Callable[[], object]) -> None: ...
 
 
 class Host:
@@ -131,7 +136,7 @@ class Host:
         """
         network, far = self.world.network, self.world.machine_at(address)
         for _ in range(KNOCKS):
-            if network.passes(self.name, far.name) and not far.loop.paused:
+            if network.passes(self.name, far.name) and (far.limp or not far.loop.paused):
                 break
             await asyncio.sleep(connect_seconds / KNOCKS)
         else:
@@ -164,7 +169,13 @@ class WatchedStore(Store):
 
 
 class Machine(Host):
-    """A server's machine. ``node`` is the running process's, None while it is down."""
+    """A server's machine.
+
+    Attributes:
+        node: of the running process; None while it is down.
+        limp: the share of the time for which the process stands still.
+        is_busy: the process's own work is the cause of that.
+    """
 
     config = CONFIG
     keys: Sequence[Path] = ()
@@ -174,16 +185,22 @@ class Machine(Host):
         self.directory = directory
         self.listening = False
         self.release: type[Options] | None = None  # of its next start; else chance decides
+        self.on_start: Callable[[Node], None] = lambda _node: None
         self.node: Node | None = None
         self.peers: SimPeers | None = None
         self._dispatcher: Dispatcher | None = None
         self.stopping = self._start_again = False
+        self.limp, self.is_busy, self._is_limping = 0.0, False, False
         self._conversations: list[asyncio.Task[Any]] = []
         self.loop.kill()
 
     @property
     def up(self) -> bool:
         return not self.loop.dead
+
+    @property
+    def is_former(self) -> bool:
+        return self.node is not None and isinstance(self.node.settings.options, Former)
 
     @property
     def endpoint(self) -> str:
@@ -199,6 +216,7 @@ class Machine(Host):
             self._start_again = self.stopping
             return
         self.stopping = self._start_again = False
+        self.world.network.revive(self.name)
         self.loop = self.new_loop()
         self.do(lambda: self.loop.create_task(self._serve()))
 
@@ -216,10 +234,15 @@ class Machine(Host):
         )
         node.failed.add_done_callback(self._failed)
         self.node = node
-        self.peers = SimPeers(self, node.peer_events, self.world.zone_uuid)
+        self.peers = SimPeers(
+            self, node.peer_events, self.world.zone_uuid, is_former=self.is_former
+        )
+        if not self.is_former:
+            node.fitness.add(*probes.of(self))
         services = Services(node, self.config, sources=node.sources, keys=self.keys)
         self._dispatcher = Dispatcher(services, REGISTRY, SimForwarder(self))
         self._wire(node, self._dispatcher)
+        self.on_start(node)
         await node.start(self.peers)
 
     def _observers(self) -> Observers:
@@ -241,6 +264,7 @@ class Machine(Host):
             random=lambda: self.world.chance("process").random(),
             token=self.world.token,
             export=_export,
+            asleep=lambda: 0.0,
         )
 
     def _settings(self) -> Settings:
@@ -255,6 +279,7 @@ class Machine(Host):
             name=self.name,
             digest_pass_seconds=DIGEST_PASS_SECONDS,
             latest_level=levels.FIRST if release is Former else LATEST,
+            config=Config(raft=self.config.raft),
         )
 
     def start_upgraded(self) -> None:
@@ -301,12 +326,18 @@ class Machine(Host):
         network = self.world.network
         for connection in list(network.connections):
             for end in (connection.near, connection.far):
-                if end.loop is self.loop:
+                if end.loop is self.loop and self.name not in network.dead:
                     connection.break_off(told=(connection.other(end),))
         lies_come_true = power_lost and self.disk.lying and self.world.can_lose(self)
         self.disk.crash(power_lost=power_lost, truly=lies_come_true)
         self._damage_files()
         self.world.rules.crashed(self)
+
+    def die(self) -> None:
+        """The machine loses power, and not one more packet tells its peers of that."""
+        if self.up:
+            self.world.network.dead.add(self.name)
+            self.crash(power_lost=True)
 
     def _damage_files(self) -> None:
         """Truncate half-received snapshots at random, since they are not synced."""
@@ -365,6 +396,19 @@ class Machine(Host):
 
     def resume(self) -> None:
         self.loop.resume()
+
+    def set_limp(self, share: float, *, is_busy: bool = False) -> None:
+        """Stop the process for this share of the time, as a throttled one is; 0 ends that."""
+        self.limp, self.is_busy = share, is_busy
+        if not self._is_limping:
+            self._stumble()
+
+    def _stumble(self) -> None:
+        self._is_limping = bool(self.limp)
+        if self._is_limping:
+            self.pause()
+            self.world.later(self.limp * LIMP_SECONDS, self.resume)
+            self.world.later(LIMP_SECONDS, self._stumble)
 
     def run(self, work: Callable[[], Coroutine[Any, Any, Any]]) -> None:
         """Have the process run something beside its work, if it lives."""

@@ -2,7 +2,8 @@
 
 A connection keeps its order, like TCP, unless a seed makes the network lossy. Then single Raft
 messages are lost, duplicated and reordered, which Raft allows. Data that is sent over a cut
-direction waits, and arrives stale once the cut heals, or is lost in a reset.
+direction waits, and arrives stale once the cut heals, or is lost in a reset. A machine's kernel
+acknowledges a knock even while its process is paused.
 """
 
 from __future__ import annotations
@@ -17,7 +18,11 @@ from typing import Any
 
 import aiohttp
 
+from oned.net.tcp import TcpState
 from proof.sim.loop import Agenda, Callback, Loop
+
+CLIENTS = "clients"
+"""The name of the clients' machine."""
 
 GREETING_KINDS = frozenset((0, 1))
 """First bytes of Hello and Adopt: the frames that only a connection's own order protects."""
@@ -37,7 +42,7 @@ class Weather:
 
 
 class Network:
-    """All connections of a world."""
+    """All connections of a world. Machines that are ``dead`` neither send nor answer a packet."""
 
     def __init__(self, agenda: Agenda, chance: random.Random) -> None:
         self.agenda = agenda
@@ -45,6 +50,7 @@ class Network:
         self.weather = Weather()
         self.cut: set[tuple[str, str]] = set()
         self.refused: set[tuple[str, str]] = set()
+        self.dead: set[str] = set()
         self.connections: list[Connection] = []
         self.messages = 0
         self.digest = 0
@@ -57,11 +63,21 @@ class Network:
 
     def passes(self, one: str, other: str) -> bool:
         """Whether a connection between the two can be made or used."""
-        return (one, other) not in self.cut and (other, one) not in self.cut
+        return not (self.drops(one, other) or self.drops(other, one))
+
+    def drops(self, source: str, target: str) -> bool:
+        return (source, target) in self.cut or source in self.dead or target in self.dead
+
+    def revive(self, host: str) -> None:
+        """Let a dead machine boot. It resets the connections that its peers still have."""
+        if host in self.dead:
+            self.dead.remove(host)
+            self.reset(lambda c: host in (c.near.host, c.far.host))
 
     def connect(self, near: End, far: End) -> None:
         connection = Connection(self, near, far)
         near.connection = far.connection = connection
+        near.heard_at = far.heard_at = self.agenda.now
         self.connections.append(connection)
 
     def set_cut(self, cut: set[tuple[str, str]]) -> None:
@@ -103,7 +119,11 @@ class Network:
 
 @dataclass(slots=True, eq=False)
 class End:
-    """One end of a connection: its host, and its callbacks."""
+    """One end of a connection: its host, its callbacks, and what its kernel knows.
+
+    Attributes:
+        round_trip: of the last knock that was acknowledged.
+    """
 
     host: str
     loop: Loop
@@ -113,6 +133,14 @@ class End:
     arrives_at: float = 0.0
     held: deque[bytes] = field(default_factory=deque)
     held_since: float | None = None
+    heard_at: float = 0.0
+    received: int = 0
+    is_owed: bool = False
+    round_trip: float = 0.0
+
+    def hear(self) -> None:
+        self.heard_at = self.loop.agenda.now
+        self.received += 1
 
 
 class Connection:
@@ -135,7 +163,7 @@ class Connection:
         network, to = self.network, self.other(end)
         if not self.open:
             return
-        if (end.host, to.host) in network.cut:
+        if network.drops(end.host, to.host):
             end.held.append(data)
             if end.held_since is None:
                 end.held_since = network.agenda.now
@@ -158,7 +186,7 @@ class Connection:
         to = self.other(end)
         if not self.open:
             return
-        if (end.host, to.host) in self.network.cut:
+        if self.network.drops(end.host, to.host):
             end.held.append(data)
             if end.held_since is None:
                 end.held_since = self.network.agenda.now
@@ -167,7 +195,23 @@ class Connection:
         network.messages += 1
         network.digest = zlib.crc32(data, network.digest)
         network.on_frame(end.host, to.host, data)
+        to.hear()
         to.deliver(data)
+
+    def knock(self, end: End) -> None:
+        """Ask the other end's kernel for an acknowledgement."""
+        network, to = self.network, self.other(end)
+        end.is_owed = True
+        if network.drops(end.host, to.host) or network.chance.random() < network.weather.loss:
+            return
+        seconds = network.delay() + network.delay()
+
+        def acknowledge() -> None:
+            if not network.drops(to.host, end.host):
+                end.hear()
+                end.is_owed, end.round_trip = False, seconds
+
+        network.agenda.at(network.agenda.now + seconds, end.loop, Callback(acknowledge))
 
     def release(self, end: End) -> None:
         held, end.held, end.held_since = end.held, deque(), None
@@ -181,7 +225,7 @@ class Connection:
         network, to = self.network, self.other(end)
 
         def arrive() -> None:
-            if self.open and (end.host, to.host) not in network.cut:
+            if self.open and not network.drops(end.host, to.host):
                 to.closed(code, reason)
             self.break_off(told=(to,))
 
@@ -242,6 +286,18 @@ class Socket:
             raise ConnectionResetError("the connection is closed")
         connection.network.on_send(self.end.host, data)
         connection.send(self.end, data)
+
+    async def pong(self) -> None:
+        assert self.end.connection is not None
+        self.end.connection.knock(self.end)
+
+    def observe(self) -> TcpState | None:
+        """Stands for ``oned.net.tcp.observe``."""
+        end = self.end
+        if end.connection is None or not end.connection.open:
+            return None
+        silence = (end.loop.agenda.now - end.heard_at) * end.loop.clock.rate
+        return TcpState(end.received, silence, end.is_owed, end.round_trip, end.round_trip / 4)
 
     async def close(self, *, code: int = 0, message: bytes = b"") -> None:
         connection = self.end.connection

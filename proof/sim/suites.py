@@ -1,4 +1,4 @@
-"""The kinds of seeds: a zone alone, with hosts and VMs, series of operations, three zones."""
+"""The kinds of seeds: a zone alone, with hosts and VMs, series, three zones, impaired servers."""
 
 from __future__ import annotations
 
@@ -12,6 +12,10 @@ from proof.sim.cloud import series, series_steps
 from proof.sim.federation import faults as federation_faults
 from proof.sim.federation import run as federation_run
 from proof.sim.federation.judge import EVENTS
+from proof.sim.fitness import cloud as fitness_cloud
+from proof.sim.fitness import faults as fitness_faults
+from proof.sim.fitness import run as fitness_run
+from proof.sim.fitness import scenarios as fitness_scenarios
 from proof.sim.trial import Fault
 
 
@@ -53,3 +57,24 @@ FEDERATION = Suite(
     {*federation_faults.KINDS, *EVENTS},
     "federation",
 )
+FITNESS = Suite(
+    "python -m proof.sim --fitness",
+    fitness_run.simulate,
+    fitness_run.plan,
+    {*fitness_faults.KINDS, *fitness_scenarios.SCENARIOS},
+    "fitness",
+)
+CLOUD_FITNESS = Suite(
+    "python -m proof.sim --fitness --cloud",
+    fitness_cloud.simulate,
+    fitness_cloud.plan,
+    {*fitness_cloud.KINDS, *fitness_cloud.SCENARIOS},
+    "fitness-vms",
+)
+
+SCENARIOS = {
+    **dict.fromkeys(run.SCENARIOS, ZONE),
+    **dict.fromkeys(fitness_scenarios.SCENARIOS, FITNESS),
+    **dict.fromkeys(fitness_cloud.SCENARIOS, CLOUD_FITNESS),
+}
+"""The suite that can run each scenario alone."""

@@ -11,17 +11,22 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Protocol
 
 import aiohttp
 from multidict import CIMultiDict
+from typing_extensions import override
 
+from oned.api import attempts
 from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
 from oned.api.steps.request import Envelope
 from oned.errors import PeerError
+from oned.fitness.reports import FitnessReport
+from oned.net.tcp import TcpState
 from oned.node import Node
+from oned.node.transport.codec import FITNESS, Frame, Hello, Remembered
 from oned.node.transport.links import Link
 from oned.node.transport.peers import CONNECT_SECONDS, PeerEvents, Peers
 from oned.transactions.fair_scheduling import Account, Work
@@ -59,11 +64,46 @@ class Server(Dialer, Protocol):
     async def answer(self, envelope: Envelope) -> bytes: ...
 
 
+class SimLink(Link):
+    """A link whose kernel is simulated."""
+
+    def __init__(self, name: str, socket: Socket, remembered: Remembered | None = None) -> None:
+        super().__init__(name, socket, remembered)  # type: ignore[arg-type]
+        self._observe = socket.observe
+
+    @override
+    def observe(self) -> TcpState | None:
+        return self._observe()
+
+
+class FormerLink(SimLink):
+    """The link of a release that knows nothing of fitness."""
+
+    @override
+    def supports(self, name: str) -> bool:
+        return name != FITNESS and super().supports(name)
+
+    @override
+    def send(self, frame: Frame) -> bool:
+        if isinstance(frame, Hello):
+            frame = replace(frame, supports=tuple(it for it in frame.supports if it != FITNESS))
+        return super().send(frame)
+
+    @override
+    async def receive(self) -> Frame | None:
+        frame = await super().receive()
+        assert not isinstance(frame, FitnessReport), "a former release is sent an unknown frame"
+        return frame
+
+
 class SimPeers(Peers):
     """The peers of one machine's process."""
 
-    def __init__(self, machine: Server, events: PeerEvents, zone_uuid: str) -> None:
+    def __init__(
+        self, machine: Server, events: PeerEvents, zone_uuid: str, *, is_former: bool
+    ) -> None:
         self._machine = machine
+        self._link_type = FormerLink if is_former else SimLink
         self._now = machine.loop.time
         self._name = machine.name
         self._events = events
@@ -74,10 +114,12 @@ class SimPeers(Peers):
         self._refusals: dict[str, tuple[str, float]] = {}
         self._redialed_at = float("-inf")
         self._lost = {}
-        self._runner = self._listener = None
+        self._runner = self._listener = self._watch = None
 
     async def start(self) -> None:
         self._machine.listening = True
+        if self._link_type is SimLink:
+            self._watch = asyncio.create_task(self._watch_leader())
 
     async def stop(self) -> None:
         self._machine.listening = False
@@ -92,14 +134,14 @@ class SimPeers(Peers):
     async def _connect(self, name: str, address: str) -> bool:
         remembered = self._events.remembers(name)
         socket = await self._machine.open(address, self._accepted_by(), CONNECT_SECONDS)
-        return await self._serve_link(Link(name, socket, remembered))  # type: ignore[arg-type]
+        return await self._serve_link(self._link_type(name, socket, remembered))
 
     def _accepted_by(self) -> Callable[[Server, Socket], Awaitable[Any]]:
         name = self._name
 
         async def accept(far: Server, socket: Socket) -> None:
             assert far.peers is not None
-            link = Link(name, socket, far.peers._events.remembers(name))  # type: ignore[arg-type]
+            link = far.peers._link_type(name, socket, far.peers._events.remembers(name))
             await far.peers._serve_link(link)
 
         return accept
@@ -212,12 +254,16 @@ class Session:
             await socket.receive()
             await socket.send_bytes(MORE + await far.answer(envelope))
 
+        # As ``attempts.Connector`` does for a forwarded call.
+        attempt = attempts._current.get() or attempts.Attempt(bool)
+        attempt.is_unsent = True
         try:
             socket = await self._machine.open(endpoint, serve, CONNECT_TIMEOUT_SECONDS)
         except TimeoutError:
             raise aiohttp.ConnectionTimeoutError from None
         except OSError as error:
             raise aiohttp.ClientConnectorError(None, error) from None  # type: ignore[arg-type]
+        attempt.is_unsent = False
         try:
             await socket.send_bytes(MORE + data)
             message = await socket.receive()

@@ -104,6 +104,11 @@ class Trial:
             for machine in self.world.machines.values()
         )
 
+    @property
+    def is_hostile(self) -> bool:
+        """Whether the faults of a plan are still coming."""
+        return self.world.agenda.now < self._hostile_until
+
     def is_calm(self) -> bool:
         """Whether all servers run and hear each other."""
         world = self.world
@@ -231,7 +236,7 @@ class Trial:
             self.world.later(fault.seconds, lambda: self._end(fault, stop))
 
     def _end(self, fault: Fault, stop: Callable[[], object]) -> None:
-        if self.world.agenda.now < self._hostile_until:
+        if self.is_hostile:
             self.world.note(f"fault {fault.number} ends")
             stop()
 
@@ -244,6 +249,8 @@ class Trial:
         world.network.weather = Weather()
         for machine in world.machines.values():
             machine.disk.mend()
+            machine.clock.wall_step = 0.0
+            machine.set_limp(0.0)
             machine.resume()
             machine.start()
 
@@ -269,6 +276,23 @@ class Trial:
         busy_until = max(machine.loop.works_until for machine in self.world.machines.values())
         self.world.run(max(busy_until - self.world.agenda.now, 0.0))
         self.converge()
+        self.until_all_are_fit()
+
+    def until_all_are_fit(self) -> None:
+        """Wait until the probes have forgotten the faults, so that no transfer is still to come."""
+        end = self.world.agenda.now + CONVERGE_SECONDS
+        while found := self._impairments():
+            if self.world.agenda.now > end:
+                self.world.rules.broken("a healed server is fit", f"{found}")
+            self.world.run(HEARTBEAT)
+        self.converge()
+
+    def _impairments(self) -> list[str]:
+        return [
+            f"{machine.name} {it.detail}"
+            for machine, node in self.world.nodes()
+            for it in node.fitness._assessment.findings
+        ]
 
     def judge(self) -> None:
         """Read everything once more, and check the clients' histories."""

@@ -18,7 +18,7 @@ from oned.storage.store import BOOTSTRAP_INDEX
 from proof.sim.ledger import Ledger, Reference
 from proof.sim.loop import Agenda, Callback, Loop
 from proof.sim.machine import Host, Machine, WatchedStore
-from proof.sim.network import Network
+from proof.sim.network import CLIENTS, Network
 from proof.sim.rules import Broken, Rules
 
 ZONE_UUID = "5a1e5a1e-0000-4000-8000-000000000001"
@@ -69,7 +69,7 @@ class World:
         self.network: Network = (
             beside.network if beside else Network(self.agenda, self.chance("network"))
         )
-        self.clients = Host(self, "clients")
+        self.clients = Host(self, CLIENTS)
         self.outside = self.clients.loop
         self._level = levels.FIRST
         self.machines: dict[str, Machine] = {}

@@ -25,7 +25,7 @@ from proof.mutants.runner import Report, Trial
 from proof.mutants.trial import CONTROL
 from proof.sim.cloud.catalogue import CASES
 from proof.sim.cloud.sweep import SERIES
-from proof.sim.run import SCENARIOS
+from proof.sim.suites import SCENARIOS
 
 ROOT = Path(__file__).parents[2]
 MUTANTS_MIN = 50

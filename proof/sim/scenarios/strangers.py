@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from oned.model.tables.entry import Change, Statement, encode
 from oned.node.transport import codec
-from oned.node.transport.links import Link
 from oned.raft.messages import AppendRequest
 from oned.raft.types import Entry, Index, Term
 from proof.sim.liveness import TIMEOUT
@@ -14,6 +13,7 @@ from proof.sim.machine import HEARTBEAT, Machine
 from proof.sim.network import Socket
 from proof.sim.scenarios.members import FIVE, is_member, remove
 from proof.sim.situations import cut_between, others, transfer
+from proof.sim.transport import SimLink
 
 if TYPE_CHECKING:
     from proof.sim.trial import Trial
@@ -43,7 +43,7 @@ def removed_server_speaks(trial: Trial) -> None:
 
         async def accept(far: Machine, socket: Socket) -> None:
             assert far.peers is not None
-            await far.peers._serve_link(Link(removed.name, socket))  # type: ignore[arg-type]
+            await far.peers._serve_link(SimLink(removed.name, socket))
 
         socket = await trial.world.clients.open(victim.peer_endpoint, accept, 1.0)
         for frame in (greeting, request):
