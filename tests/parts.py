@@ -161,7 +161,7 @@ SLOW = (
     Part(
         "seeds",
         (
-            "proof/tests/test_sim.py::*[many]",
+            "proof/tests/test_sim.py::*[many",
             "proof/tests/test_sim_cloud.py::*if_its_host_reboots",
             "proof/tests/test_sim_cloud.py::*[many]",
             "proof/tests/test_sim_cloud.py::*sample_of_the_sweep",

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from lab.mariadb import MariaDB
+from lab.zonelab.cables import Cables
 from lab.zonelab.network import Network
 from lab.zonelab.trouble import Machine, Trouble, build
 from oned.cli.server.local_server import ADDRESS, LocalServer, stop
@@ -52,10 +53,16 @@ class NotConverged(Exception):
 
 
 class Zone:
-    """The servers, and what can be done to them. With ``databases``, each has one of these."""
+    """The servers, and what can be done to them.
 
-    def __init__(self, directory: Path, databases: Sequence[MariaDB] = ()) -> None:
-        self.databases = databases
+    With ``databases``, each has one of these. With ``cables``, the leader holds a floating IP.
+    """
+
+    def __init__(
+        self, directory: Path, databases: Sequence[MariaDB] = (), cables: Cables | None = None
+    ) -> None:
+        self.databases, self.cables = databases, cables
+        self.created_at = time.monotonic()
         self.local = LocalZone(directory)
         self.network = Network(self.processes)
         self.machines: dict[str, Machine] = {}
@@ -88,6 +95,8 @@ class Zone:
         for name, server in self.local.servers.items():
             if self.databases:
                 self.mariadb(name).attach(server.directory, SCHEMA)
+            if self.cables:
+                self.cables.connect(server)
             if library is not None:
                 self.machines[name] = Machine(server.directory, library)
             port = await self.network.open(name, server.config.peer.port)
@@ -180,6 +189,8 @@ class Zone:
     async def heal(self) -> None:
         """End all faults."""
         self.network.heal()
+        if self.cables:
+            self.cables.repair()
         for machine in self.machines.values():
             machine.suffer(Trouble())
         for database in self.databases:

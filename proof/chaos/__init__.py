@@ -2,9 +2,10 @@
 
 The servers are those of ``lab.zonelab``.
 
-clients    XML-RPC clients that record their histories
-nemesis    the faults, in an order drawn from a seed
-damage     corrupts the files of a database
-judgement  the checks after the zone has healed
-table      saves the results
+clients      XML-RPC clients that record their histories
+nemesis      the faults, in an order drawn from a seed; ``fault`` is their base
+impairments  those that leave the leader alive, and what the zone must do about them
+damage       corrupts the files of a database
+judgement    the checks after the zone has healed
+table        saves the results
 """

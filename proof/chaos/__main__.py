@@ -18,6 +18,7 @@ from pathlib import Path
 from lab import mariadb
 from lab.mariadb import MariaDB
 from lab.results import current_commit
+from lab.zonelab.cables import Cables, own_network
 from lab.zonelab.zone import SCHEMA, NotConverged, Zone
 from oned.errors import OnedError
 from proof.chaos import judgement
@@ -97,13 +98,14 @@ async def run(
     seed: int,
     faults: list[str],
     databases: Sequence[MariaDB] = (),
+    cables: Cables | None = None,
 ) -> Report:
     """One run on a new zone in ``directory``; histories are kept beside it.
 
     Raises:
         ServerFailed: the zone did not come up.
     """
-    zone, records = Zone(directory / "zone", databases), Records()
+    zone, records = Zone(directory / "zone", databases, cables), Records()
     wrong: list[str] = []
     healed, elections = 0.0, 0
     try:
@@ -112,6 +114,7 @@ async def run(
         caller = Caller(zone.endpoints(), zone.session)
         try:
             await _under_fire(caller, records, nemesis, seconds=seconds, seed=seed)
+            wrong += nemesis.wrong
             await zone.heal()
             healed = await zone.converged()
             elections = await zone.term() - 1
@@ -197,6 +200,7 @@ def main() -> int:
         directory.mkdir(parents=True)
         try:
             with ExitStack() as running:
+                cables = running.enter_context(own_network())
                 databases = [
                     running.enter_context(mariadb.in_memory())
                     for _ in range(servers)
@@ -210,6 +214,7 @@ def main() -> int:
                         seed=seed,
                         faults=faults,
                         databases=databases,
+                        cables=cables,
                     )
                 )
         except OnedError as error:

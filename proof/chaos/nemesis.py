@@ -16,6 +16,8 @@ from lab.zonelab.zone import Zone
 from oned.errors import OnedError
 from proof.chaos import damage
 from proof.chaos.clients import Caller
+from proof.chaos.fault import Fault
+from proof.chaos.impairments import IMPAIRMENTS, Unmet
 
 HOLD_SECONDS = (0.5, 5.0)
 CALM_SECONDS = (0.5, 3.0)
@@ -24,34 +26,6 @@ SLOW_SECONDS = (0.02, 0.3)
 SLOW_DISK_MS = (20, 1500)
 HAND_OVERS = (3, 10)
 CLOCK_STEP_SECONDS = 86_400
-
-
-class Fault:
-    """One fault at a time. ``start`` returns a description of what it did."""
-
-    name: ClassVar[str]
-    needs_machine: ClassVar[bool] = False
-    needs_mariadb: ClassVar[bool] = False
-
-    def __init__(self, zone: Zone, random: random.Random) -> None:
-        self.zone, self.random = zone, random
-
-    async def start(self) -> str:
-        raise NotImplementedError
-
-    async def stop(self) -> None:
-        await self.zone.heal()
-
-    def some(self, count: int) -> list[str]:
-        return self.random.sample(self.zone.names, count)
-
-    async def leader(self) -> str:
-        """The leader, or anybody when nobody leads."""
-        return await self.zone.leader() or self.some(1)[0]
-
-    @property
-    def minority(self) -> int:
-        return (len(self.zone.names) - 1) // 2
 
 
 class Kill(Fault):
@@ -300,6 +274,7 @@ FAULTS: dict[str, type[Fault]] = {
         ClockStep,
         KillMariaDB,
         PauseMariaDB,
+        *IMPAIRMENTS,
     )
 }
 
@@ -307,7 +282,11 @@ DEFAULT_FAULTS = list(FAULTS)
 
 
 class Nemesis:
-    """Injects random faults until stopped, and every kind once before it repeats any."""
+    """Injects random faults until stopped, and every kind once before it repeats any.
+
+    Attributes:
+        wrong: what the zone has failed to do about impairments.
+    """
 
     def __init__(
         self, zone: Zone, faults: list[str], seed: int, say: Callable[[str], None]
@@ -320,15 +299,25 @@ class Nemesis:
         for name in faults:
             if FAULTS[name].needs_machine and not zone.machines:
                 say(f"{name} is left out: there is no C compiler (cc) to build it with")
+            elif FAULTS[name].needs_cables and not zone.cables:
+                say(f"{name} is left out: it needs root and ip, for a network namespace")
             elif zone.databases or not FAULTS[name].needs_mariadb:
                 self._faults.append(FAULTS[name](zone, self._random))
         if not self._faults:
             raise OnedError("none of these faults is possible here: see --faults and --mariadb")
         self._say = say
         self.counts: Counter[str] = Counter()
+        self.wrong: list[str] = []
 
     async def run(self, seconds: float) -> None:
         """Inject faults for this long. The caller heals the last one."""
+        try:
+            await self._run(seconds)
+        finally:
+            for fault in self._faults:
+                fault.release()
+
+    async def _run(self, seconds: float) -> None:
         started = time.monotonic()
         end = started + seconds
         while time.monotonic() < end:
@@ -337,7 +326,11 @@ class Nemesis:
                     return
                 self._random.seed(self._plan.random())
                 term = await self._zone.term()
-                did = await fault.start()
+                try:
+                    did = await fault.start()
+                except Unmet as error:
+                    did = "FAIL"
+                    self.wrong.append(f"{fault.name}: {error}")
                 self.counts[fault.name] += 1
                 hold = self._plan.uniform(*HOLD_SECONDS)
                 at = time.monotonic() - started

@@ -42,6 +42,13 @@ def _run(lab: Lab, directory: Path, seeds: range) -> Passed:
                 print(f"logs and journals: {directory}\nagain: make chaos-cloud SEED={seed}")
                 raise
             passed |= {(case.operation, fault, case.moment): seed for case in cases}
+        print("the leader loses one host, and its successor all", flush=True)
+        try:
+            rounds.lose_hosts(cloud, zone, seeds.start)
+        except Exception:
+            again = f"python -m proof.cloud --seed {seeds.start} --rounds 0"
+            print(f"logs: {directory}\nagain: {again}")
+            raise
     return passed
 
 

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from lab.cloudlab import gates
 from lab.cloudlab.cloud import DATASTORES, Cloud, settle
 from lab.cloudlab.gates import Gate, Moment
+from lab.cloudlab.routes import Routes
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import records
 from lab.hostlab.processes import LabError
@@ -21,6 +22,8 @@ ROUNDS = len(Fault) * len(Moment)
 """So many consecutive seeds give each operation every fault at every moment."""
 ATTEMPTS = 3
 ARRANGED_AT_ONCE = 3
+HAND_OVER_SECONDS = 30
+"""The promise is ten seconds; the rest is for a busy machine."""
 
 
 class Case(NamedTuple):
@@ -85,6 +88,43 @@ def _attempt(cloud: Cloud, servers: Servers, fault: Fault, cases: Sequence[Case]
     if logged := servers.exceptions():
         raise LabError(f"a server logged an exception: {logged[0]}")
     return is_hit
+
+
+def lose_hosts(cloud: Cloud, servers: Servers, seed: int) -> None:
+    """Cut the leader alone off from one host, and the next one from all, as operations begin.
+
+    Raises:
+        LabError: unless each hands over once, and the operations end as they must.
+    """
+    routes, chance = Routes(servers, cloud.lab), random.Random(seed)
+    servers.kill_all()  # so that the transfers of earlier rounds do not count against the limit
+    servers.heal()
+    for hosts in ([chance.choice(cloud.lab.hosts)], cloud.lab.hosts):
+        requests = [it.arrange(cloud) for it in chance.sample(OPERATIONS, ARRANGED_AT_ONCE)]
+        leader, _ = servers.leader()
+        for host in hosts:
+            routes.cut(leader, host)
+        subjects = [request() for request in requests]
+        _wait_for_successor(servers, leader)
+        successor = servers.leader()
+        for subject in subjects:
+            settle(subject.problems)
+        _clear(cloud)
+        if (now := servers.leader()) != successor:
+            raise LabError(f"{successor} has replaced {leader}, but now {now} leads")
+        routes.heal()
+        settle(lambda: _impairments(servers))
+    if logged := servers.exceptions():
+        raise LabError(f"a server logged an exception: {logged[0]}")
+
+
+def _wait_for_successor(servers: Servers, leader: str) -> None:
+    settle(lambda: servers.leader()[0] == leader and f"{leader} still leads", HAND_OVER_SECONDS)
+
+
+def _impairments(servers: Servers) -> list[object]:
+    view = servers.local.wait_for_leader()[1]["fitness"]["servers"]
+    return [it for it in view if it["state"] != "fit"]
 
 
 def _not_at_moment(cloud: Cloud, held: Sequence[_Held], since: float) -> list[str]:

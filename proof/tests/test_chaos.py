@@ -14,16 +14,19 @@ from pathlib import Path
 import pytest
 
 from lab import mariadb
+from lab.zonelab.cables import own_network
 from lab.zonelab.network import LOOPBACK, UNKNOWN, Network, owner
 from lab.zonelab.trouble import Machine, Trouble, build
 from lab.zonelab.zone import Zone
 from proof.chaos import clients, judgement
 from proof.chaos.__main__ import run
 from proof.chaos.clients import ALLOCATIONS, Caller, Client, Records
+from proof.chaos.impairments import IMPAIRMENTS
 from proof.chaos.nemesis import DEFAULT_FAULTS
 from proof.linearizability import Operation, Outcome
 
 SECONDS = 60.0
+LASTING = [fault.name for fault in IMPAIRMENTS]
 
 
 @pytest.mark.integration
@@ -31,10 +34,22 @@ SECONDS = 60.0
 async def test_three_servers_under_every_fault_tell_their_clients_the_truth(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    report = await run(tmp_path, servers=3, seconds=SECONDS, seed=1, faults=DEFAULT_FAULTS)
+    faults = [name for name in DEFAULT_FAULTS if name not in LASTING]
+    report = await run(tmp_path, servers=3, seconds=SECONDS, seed=1, faults=faults)
     with capsys.disabled():
         print(f"\n{report.line()}")
     assert not report.wrong, "\n".join(report.wrong)
+
+
+@pytest.mark.integration
+@pytest.mark.timeout(400)
+def test_a_fit_server_replaces_an_impaired_leader_and_transfers_stop(tmp_path: Path) -> None:
+    with own_network() as cables:
+        report = asyncio.run(
+            run(tmp_path, servers=3, seconds=SECONDS, seed=1, faults=LASTING, cables=cables)
+        )
+    assert not report.wrong, "\n".join(report.wrong)
+    assert report.elections >= report.faults.total() > 1
 
 
 @pytest.mark.integration

@@ -83,6 +83,30 @@ def test_a_federation_does_the_same_whatever_the_order_of_hashes(seeds: str) -> 
     assert sorted(once.stdout.splitlines()) == sorted(again.stdout.splitlines())
 
 
+IMPAIRED = {
+    "few": ("--seeds", "0:6"),
+    "vms": ("--cloud", "--seeds", "4:5"),
+    "many": ("--seeds", "6:38"),
+    "many-vms": ("--cloud", "--seeds", "0:10"),
+}
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("sample", IMPAIRED)
+def test_no_rule_is_broken_in_a_sample_with_impaired_servers(sample: str) -> None:
+    done = run("--fitness", *IMPAIRED[sample], "--jobs", "1")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("kind", [(), ("--cloud",)], ids=["many", "many-vms"])
+def test_impaired_servers_do_the_same_whatever_the_order_of_hashes(kind: tuple[str, ...]) -> None:
+    arguments = ("--fitness", *kind, "--seeds", "1:4", "--hashes", "--jobs", "1")
+    once, again = run(*arguments), run(*arguments, hash_seed="1")
+    assert once.returncode == again.returncode == 0, once.stderr + again.stderr
+    assert once.stdout == again.stdout
+
+
 BROKEN = """
 import sys
 from proof.mutants import catalogue, hook
@@ -224,6 +248,25 @@ def test_who_waits_at_a_connection_learns_that_its_own_process_has_closed_it() -
         pass
     assert closing.done()
     assert [task.result().type for task in waiting] == [aiohttp.WSMsgType.CLOSED] * 2
+
+
+@pytest.mark.parametrize("is_dead", [False, True])
+def test_a_paused_process_has_its_knocks_acknowledged_and_a_dead_machine_not(
+    *, is_dead: bool
+) -> None:
+    agenda = Agenda()
+    near, far = Socket("near", loop_of(agenda)), Socket("far", loop_of(agenda))
+    network = Network(agenda, random.Random(0))
+    network.connect(near.end, far.end)
+    far.end.loop.pause()
+    network.dead = {"far"} if is_dead else set()
+    knocking = near.end.loop.create_task(near.pong())
+    while agenda.run_one(1.0) is not None:
+        pass
+    state = near.observe()
+    assert knocking.done()
+    assert state is not None
+    assert (state.is_owed, state.received) == (is_dead, int(not is_dead))
 
 
 def test_coroutines_sleep_in_simulated_time() -> None:

@@ -264,13 +264,7 @@ MUTANTS = (
     Mutant(
         "timeouts-not-random",
         "Election timeouts are random, so that a split vote is not followed by another.",
-        (
-            Edit(
-                STATE,
-                "now + timeout * (1 + self.random())",
-                "now + timeout * 1.5",
-            ),
-        ),
+        (Edit(STATE, "campaigns_last + self.random())", "campaigns_last + 0.5)"),),
         defect="N7",
     ),
     Mutant(
