@@ -69,6 +69,9 @@ class Observer:
     def released(self, domain: Domain) -> None:
         """A guest gives up a device."""
 
+    def locked_out(self, host: Hypervisor, domain: Domain) -> None:
+        """This guest's lock on a disk has made a command fail."""
+
     def failed(self) -> None:
         """A fault has made a command fail."""
 
@@ -231,7 +234,11 @@ class Hypervisor:
         )
 
     def require_unlocked(self, files: Iterable[File]) -> None:
-        if any(map(self.is_locked, files)):
+        if locked := [file for file in files if self.is_locked(file)]:
+            for peer in self.peers.values():
+                for domain in peer.domains.values():
+                    if any(file in locked for file in domain.disks.values()):
+                        self.observer.locked_out(peer, domain)
             raise Failed('Failed to get "write" lock. Is another process using the image?')
 
     def add(self, domain: Domain, halted: str = "") -> None:

@@ -86,6 +86,7 @@ class Judge(Observer):
         self.hosts_failed = False
         self.inconsistencies: list[fsck.Finding] = []
         self._failed_images: set[str] = set()
+        self._unreported: set[str] = set()  # hosts and guests that the zone has lost sight of
         self._starts: Counter[int] = Counter()
         self._reboots: Counter[int] = Counter()
 
@@ -136,6 +137,8 @@ class Judge(Observer):
             requests = self.requests[vm.name]
             if requests.count("recover-success") and before.step_of(vm).kind in _TAKE_VERDICTS:
                 requests.has_skipped_work = True
+        failed = (it for it in self.tables.hosts.values() if it.findtext("TEMPLATE/ERROR"))
+        self._unreported.update(it.findtext("NAME", "") for it in failed)
         for key, (host, order) in self.tables.orders.items():
             name = key.partition("@")[0]
             if host not in self._hosts:
@@ -226,6 +229,8 @@ class Judge(Observer):
         vm = self.vm_in(domain)
         self._world.note(f"{domain.name} starts on {host.name}")
         self._starts[vm.oid] += 1
+        if vm.state == "DONE":
+            self._unreported.add(domain.name)
         if self._starts[vm.oid] > self.requests[vm.name].count(*STARTS):
             self._broken("no VM starts more often than requested", str(vm))
 
@@ -241,6 +246,13 @@ class Judge(Observer):
     def released(self, domain: Domain) -> None:
         vm = self.vm_in(domain)
         self.requests[vm.name].may_lack_devices |= self.tables.step_of(vm).name != "unplug"
+
+    @override
+    def locked_out(self, host: Hypervisor, domain: Domain) -> None:
+        """The zone keeps an image from a second writer only while a host reports the first."""
+        is_unseen = self.hosts_failed or self._unreported & {host.name, domain.name}
+        if is_unseen and JOB.get(None) and self.requests[self.vm_in(domain).name].is_forgotten:
+            self.failed()
 
     @override
     def failed(self) -> None:

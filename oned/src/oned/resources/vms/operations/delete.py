@@ -8,6 +8,7 @@ from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Role, Ru
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
+from oned.resources.vms.storage import disks, forgotten_guests, volumes
 from oned.resources.vms.storage.stored_files import STORED
 
 _HISTORY_ACTION = 13
@@ -67,11 +68,24 @@ class Forget(Operation):
 
     def commit(self, run: Run) -> State:
         if run.began_in is not State.DONE:
+            _note_guests(run)
             was_deleting = run.began_in is State.CLEANUP_DELETE
             teardown.end_vm(run, damaged=was_deleting and _has_unsaved_writes(run.vm))
         for retired in run.placements:
             run.end(retired)
         return State.DONE
+
+
+def _note_guests(run: Run) -> None:
+    written = [
+        int(disk["IMAGE_ID"])
+        for disk in run.vm.spec.vectors("DISK")
+        if "IMAGE_ID" in disk and volumes.is_in_place(disk) and not disks.is_read_only(disk)
+    ]
+    is_off = run.began_in.is_failure or run.began_in in (State.POWEROFF, State.SUSPENDED)
+    time = None if is_off else run.call.now
+    guests = (forgotten_guests.Guest(run.vm.oid, it.host_id, time) for it in run.placements)
+    forgotten_guests.record(run.draft, written, guests)
 
 
 def _has_unsaved_writes(vm: Vm) -> bool:

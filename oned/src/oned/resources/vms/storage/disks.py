@@ -16,6 +16,7 @@ from oned.resources.vms import attributes
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
+from oned.resources.vms.storage import forgotten_guests
 from oned.template import Template
 from oned.template.types import bare
 
@@ -154,6 +155,7 @@ def _disk(
     disk["DISK_ID"] = str(number)
     if has_image(disk):
         disk = images.acquire(draft, vm, disk)
+        forgotten_guests.check(draft, int(disk["IMAGE_ID"]))
         if "ORIGINAL_NEXT_SNAPSHOT" in disk:
             vm.snapshots[number] = draft.edit(Image, int(disk["IMAGE_ID"])).snapshots
         disk = attributes.items("DISK", disk)
