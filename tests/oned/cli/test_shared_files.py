@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 import pytest
 
 from oned.cli.programs.onezone.commands import onezone
@@ -89,3 +91,44 @@ def test_what_is_missing_is_said_before_anything_happens(run, tmp_path, monkeypa
     assert refused.code == 255
     assert "cannot be reached by ssh" in refused.err
     assert [each.name for each in (tmp_path / "etc").iterdir()] == ["oned.conf"]
+
+
+SSH = """#!/bin/sh
+for command; do :; done
+exec sh -c "$(echo "$command" | sed "s|$ONE_LOCATION|$THERE|g; s|/etc/one|$THERE/etc|")"
+"""
+"""Runs the command here, on the files of the other server."""
+
+
+def test_hook_scripts_are_copied(run, tmp_path, monkeypatch):
+    here, there = tmp_path / "here", tmp_path / "there"
+    settings = 'RAFT_LEADER_HOOK = [ COMMAND = "own.sh" ]\n'
+    for home in (here, there):
+        (home / "etc").mkdir(parents=True)
+        (home / "etc/oned.conf").write_text(settings)
+        (home / "var/remotes/hooks").mkdir(parents=True)
+        (home / "var/remotes/hooks/own.sh").write_text(home.name)
+    source, copy = (home / "var/remotes/hooks" for home in (there, here))
+    (source / "a site").mkdir()
+    (source / "a site/dns.sh").write_text("dns")
+    (source / "a site/dns.sh").chmod(0o750)
+    (source / "hard.sh").hardlink_to(source / "a site/dns.sh")
+    (source / "soft.sh").symlink_to("a site/dns.sh")
+    (source / "outside").symlink_to("../../../etc/oned.conf")
+    (tmp_path / "ssh").write_text(SSH)
+    (tmp_path / "ssh").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setenv("ONE_LOCATION", str(here))
+    monkeypatch.setenv("THERE", str(there))
+
+    assert "Files that differ: 4." in run(onezone, "serversync", "there", "--dry-run").out
+    assert [it.name for it in copy.iterdir()] == ["own.sh"]
+    done = run(onezone, "serversync", "there", "--keep-ha")
+    assert (done.code, "not copied: 'outside'" in done.err) == (0, True)
+    assert sorted(it.name for it in copy.iterdir()) == ["a site", "hard.sh", "own.sh", "soft.sh"]
+    for name in ("a site/dns.sh", "hard.sh", "soft.sh"):
+        assert ((copy / name).read_text(), (copy / name).stat().st_mode & 0o777) == ("dns", 0o750)
+    assert (copy / "own.sh").read_text() == "here"
+    run(onezone, "serversync", "there")
+    assert [it.read_text() for it in sorted(copy.glob("own.sh*"))] == ["there", "here"]
+    assert "is the same" in run(onezone, "serversync", "there").out

@@ -62,6 +62,8 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
     server = joining.join(where, token, config_path, os.environ, force=force)
     for path in server.kept:
         echo(f"Kept: {path}")
+    for line in server.left_out:
+        echo(f"Hook scripts that were not copied: {line}", err=True)
     if server.config.api_tls is not None:
         renewal.renew(
             server.config,

@@ -192,8 +192,8 @@ def join(address: str, config_path: Path, *, force: bool, no_start: bool) -> Non
     """Make this machine a server of a zone.
 
     "onezone server-add" prints the whole command: ADDRESS is the server that has the zone's CA, and
-    a token is read from standard input. The machine gets a certificate, credentials and oned.conf
-    from there, and its data from the leader.
+    a token is read from standard input. The machine gets a certificate, credentials, oned.conf and
+    the hook scripts from there, and its data from the leader.
     """
     from oned.cli.server import enrolment  # noqa: PLC0415
 

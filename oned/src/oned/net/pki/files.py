@@ -65,7 +65,7 @@ def key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
 def read_file(path: Path) -> bytes:
     """Read a file of the server's user. Safe for root: links to other users' files are refused."""
     try:
-        with _resolved(path) as file:
+        with resolved(path) as file:
             return file.read_bytes()
     except OSError as error:
         raise PeerError(f"{path} cannot be read: {error.strerror}") from error
@@ -78,7 +78,7 @@ def write(path: Path, content: bytes, mode: int) -> None:
     """
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        with _resolved(path.parent) as directory:
+        with resolved(path.parent) as directory:
             _replace(directory / path.name, content, mode)
     except OSError as error:
         raise PeerError(f"{path} cannot be written: {error.strerror}") from error
@@ -102,7 +102,7 @@ def _replace(path: Path, content: bytes, mode: int) -> None:
 
 
 @contextlib.contextmanager
-def _resolved(path: Path) -> Iterator[Path]:
+def resolved(path: Path) -> Iterator[Path]:
     """Resolve ``path`` to a ``/proc/self/fd`` name, which cannot be redirected afterwards.
 
     A symbolic link in another user's directory must point to a file of that user. Otherwise a

@@ -9,6 +9,7 @@ nor any other machine has to read it.
 - ``zone``: the settings, credentials and certificates that this port hands out
 - ``calls`` and ``messages``: the client and the format of that port
 - ``joining``: a new machine installs what it receives
+- ``hook_scripts``: reads and installs the copy of ``remotes/hooks``
 - ``renewal``: renews certificates before they expire, or after a CA rotation
 - ``first_server``: sets up the first server of a zone
 """

@@ -22,7 +22,7 @@ from oned.errors import ConfigError, OnedError, PeerError
 from oned.net import pki, tls
 from oned.net.listener import Listener
 from oned.net.pki import ssh
-from oned.server.enrolment import messages
+from oned.server.enrolment import hook_scripts, messages
 from oned.server.enrolment.invitations import Invitations
 from oned.server.enrolment.tokens import digest
 from oned.server.enrolment.zone import Zone
@@ -85,6 +85,7 @@ class Issuer:
                 settings=self._zone.settings(),
                 credentials=self._zone.credentials(),
                 ssh=ssh.read(self._zone.environment.ssh_directory),
+                scripts=hook_scripts.read(self._zone.environment.var),
             )
         )
 

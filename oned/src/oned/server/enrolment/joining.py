@@ -1,4 +1,4 @@
-"""Joins a new machine to a zone: it gets a certificate, credentials and settings.
+"""Joins a new machine to a zone: it gets a certificate, credentials, settings and hook scripts.
 
 Its private key is created here and never leaves. It is saved before the token is sent, so an
 interrupted join can be repeated with the same token.
@@ -20,7 +20,7 @@ from oned.net import pki
 from oned.net.pki import ssh
 from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_key, write
 from oned.server import identity
-from oned.server.enrolment import calls, messages
+from oned.server.enrolment import calls, hook_scripts, messages
 from oned.server.enrolment.calls import Address
 from oned.server.enrolment.tokens import Token
 from oned.storage import backup, durability_note
@@ -40,12 +40,14 @@ class Server:
     Attributes:
         name: the server's name in the zone.
         kept: the new paths of files and databases that were moved aside.
+        left_out: the hook scripts that were not copied, each with its reason.
     """
 
     name: str
     config: Config
     environment: Environment
     kept: tuple[Path, ...]
+    left_out: tuple[str, ...] = ()
 
 
 def join(
@@ -99,7 +101,13 @@ def join(
     _forget_lost_database(database)
     kept += _install(joined, config, load_environment(config, environ), pending)
     environment = identity.named(config, load_environment(config, environ))
-    return Server(joined.server, config, environment, tuple(kept))
+    return Server(joined.server, config, environment, tuple(kept), _left_out(joined))
+
+
+def _left_out(joined: messages.Joined) -> tuple[str, ...]:
+    if joined.scripts is None:
+        return ("all, if any: the CA's server runs a former release. Run 'onezone serversync'",)
+    return *joined.scripts.left_out, *hook_scripts.checked(joined.scripts.entries).left_out
 
 
 def _has_other_zone(database: Path, zone_uuid: str) -> bool:
@@ -143,6 +151,8 @@ def _install(
             place = environment.auth_file.with_name(os.path.basename(name))  # noqa: PTH119
         write(place, text.encode(), PRIVATE)
     kept += ssh.install(environment.ssh_directory, joined.ssh, backup_suffix=BEFORE)
+    if joined.scripts:
+        kept += hook_scripts.install(environment.var, joined.scripts, backup_suffix=BEFORE)[1]
     path = config.path
     if path.exists() and path.read_text(encoding="utf-8", errors="replace") != joined.settings:
         kept.append(_move_aside(path))

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+from oned.server.enrolment.hook_scripts import Scripts
+
 JOIN = "/join"
 CERTIFICATE = "/certificate"
 AUTHORITY = "/ca.crt"
@@ -52,6 +54,7 @@ class Joined(msgspec.Struct, frozen=True):
         settings: oned.conf.
         credentials: files of ``.one`` by name.
         ssh: files of ``.ssh`` by name; optional.
+        scripts: ``remotes/hooks``; None from a release that does not send it.
     """
 
     server: str
@@ -60,3 +63,4 @@ class Joined(msgspec.Struct, frozen=True):
     settings: str
     credentials: dict[str, str]
     ssh: dict[str, bytes] = {}
+    scripts: Scripts | None = None

@@ -6,11 +6,12 @@ import io
 import os
 import shlex
 import shutil
+import stat
 import subprocess
 import tarfile
 import tempfile
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path, PurePosixPath
@@ -59,6 +60,8 @@ FETCH_SSH = (
     "cd {directory} 2>/dev/null || exit 0; ls -d {names} 2>/dev/null | tar --dereference -cf - -T -"
 )
 
+FETCH_SCRIPTS = "[ -e {directory} ] || exit 0; tar --hard-dereference -C {directory} -cf - ."
+
 FETCHED_BYTES = 64 * 2**20
 RESTART_SECONDS = 300
 REACH_SECONDS = 60
@@ -80,6 +83,9 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
     The SSH key for hosts, known_hosts and config in /var/lib/one/.ssh are replaced too, and kept
     there as NAME.backup-TIME. So are the keys of FireEdge and OneFlow in /var/lib/one/.one, which
     are kept in its folder backup-TIME.
+
+    Hook scripts in /var/lib/one/remotes/hooks are copied with their modes and folders. Replaced
+    ones are kept as NAME.backup-TIME.
     """
     from oned.cli.settings import default_path  # noqa: PLC0415 (loads what no other command needs)
     from oned.config import parse_config  # noqa: PLC0415
@@ -99,7 +105,7 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
             parse_config(configuration(change.new), path=Path(f"{server}:/etc/one", ONED_CONF))
     differing = len(found) + _sync_ssh_files(server, dry_run=dry_run)
     keys = _sync_service_keys(server, dry_run=dry_run)
-    differing += len(keys)
+    differing += len(keys) + _sync_scripts(server, keep_ha=keep_ha, dry_run=dry_run)
     if dry_run:
         for change in found:
             echo("\n".join(change.difference()))
@@ -147,6 +153,44 @@ def _sync_service_keys(server: str, *, dry_run: bool) -> list[Change]:
     return install_keys(directory, keys, dry_run=dry_run)
 
 
+def _sync_scripts(server: str, *, keep_ha: bool, dry_run: bool) -> int:
+    """Copy the other server's hook scripts, and return how many differed; 1 if it is unknown."""
+    from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
+    from oned.server.enrolment import hook_scripts  # noqa: PLC0415
+
+    var = load_environment(Config()).var
+    folder = hook_scripts.folder(var)
+    command = FETCH_SCRIPTS.format(directory=shlex.quote(str(folder)))
+    try:
+        found = {
+            path: hook_scripts.Entry(mode, content)
+            for path, mode, content in _members(server, _download(server, str(folder), command))
+        }
+    except CommandError as error:  # The settings are still worth copying.
+        echo(f"Hook scripts that were not copied: all: {error}", err=True)
+        return 1
+    scripts, keep = hook_scripts.checked(found), _raft_scripts(folder) if keep_ha else ()
+    changed, _ = hook_scripts.install(
+        var, scripts, backup_suffix=f".{_backup_name()}", keep=keep, dry_run=dry_run
+    )
+    for path in changed:
+        echo(f"{path} {'differs' if dry_run else 'written'}")
+    for line in scripts.left_out:
+        echo(f"Hook scripts that were not copied: {line}", err=True)
+    return len(changed)
+
+
+def _raft_scripts(folder: Path) -> list[str]:
+    """The scripts of this server's leader and follower hooks, by their path in ``folder``."""
+    from oned.cli.settings import default_path, settings  # noqa: PLC0415 (as above)
+
+    with suppress(OnedError):  # A broken oned.conf is about to be replaced.
+        config, _ = settings(default_path())
+        hooks = filter(None, (config.leader_hook, config.follower_hook))
+        return [os.path.relpath(folder / hook.command, folder) for hook in hooks]
+    return []
+
+
 def install_keys(directory: Path, keys: Mapping[str, bytes], *, dry_run: bool) -> list[Change]:
     """Write keys that only the owner of the state directory can read, and return the changes."""
     owner, old = directory.parent.stat(), read(directory, keys)
@@ -185,6 +229,14 @@ def fetch(server: str) -> dict[str, File]:
 
 def _fetch(server: str, directory: str, command: str) -> dict[str, File]:
     """The files of the archive that ``command`` writes on another front-end."""
+    return {
+        path: File(content, mode & 0o777)
+        for path, mode, content in _members(server, _download(server, directory, command))
+        if stat.S_ISREG(mode) and not path.startswith("/") and ".." not in path.split("/")
+    }
+
+
+def _download(server: str, directory: str, command: str) -> bytes:
     users = [""] if "@" in server else [f"{user}@" for user in USERS]
     logins = [["--", f"{user}{server}"] for user in users]
     # Try these keys in a separate login: with -i, ssh no longer offers the caller's own keys.
@@ -197,7 +249,7 @@ def _fetch(server: str, directory: str, command: str) -> dict[str, File]:
             continue
         if code:
             raise CommandError(f"{server} does not give its files in {directory}: {said}")
-        return _unpack(server, content) if content else {}
+        return content
     raise CommandError(
         f"{server} cannot be reached by ssh without a password ({said}). See what it says to: ssh"
         f" {users[-1]}{server}"
@@ -220,19 +272,24 @@ def _run(command: Sequence[str]) -> tuple[int, bytes, str]:
     return process.returncode, content, lines[-1] if lines else "no reason given"
 
 
-def _unpack(server: str, content: bytes) -> dict[str, File]:
-    files = {}
+def _members(server: str, content: bytes) -> Iterator[tuple[str, int, bytes]]:
+    """Yield the path, ``st_mode`` and content or link target of what an archive holds."""
+    if not content:
+        return
     try:
         with tarfile.open(fileobj=io.BytesIO(content)) as archive:
             for entry in archive:
-                path = PurePosixPath(entry.name)
-                if entry.isreg() and not path.is_absolute() and ".." not in path.parts:
+                path, mode = str(PurePosixPath(entry.name)), entry.mode & 0o777
+                if entry.isreg():
                     file = archive.extractfile(entry)
                     assert file is not None
-                    files[str(path)] = File(file.read(), entry.mode & 0o777)
+                    yield path, stat.S_IFREG | mode, file.read()
+                elif entry.issym():
+                    yield path, stat.S_IFLNK | mode, os.fsencode(entry.linkname)
+                elif path != ".":
+                    yield path, (stat.S_IFDIR if entry.isdir() else 0) | mode, b""
     except tarfile.TarError as error:
         raise CommandError(f"{server} sent no archive: {error}") from None
-    return files
 
 
 def read(directory: Path, paths: Iterable[str]) -> dict[str, File]:
