@@ -36,6 +36,14 @@ asyncio.run(main(*sys.argv[1:]))
 """The hook of a server that leads while a file is there."""
 
 
+OBSTACLE = """
+import asyncio, sys
+from oned.leader_hooks.floating import FloatingAddresses
+from oned.leader_hooks.vip import Vip
+
+print(asyncio.run(Vip(FloatingAddresses()).rehearse(["leader", *sys.argv[1:]], afresh=True)))
+"""
+
 DOUBTS = """
 import urllib.request, xmlrpc.client
 print(urllib.request.urlopen("http://127.0.0.1:2636/metrics").read().decode())
@@ -209,6 +217,11 @@ def test_daemon_that_is_not_root_uses_sudo(hosts):
     hosts.lab.hosts["a"].run("sh", "-c", sudo)
     path = f"PATH=/var/lib/one/bin:{os.environ['PATH']}"
     nobody = ("env", path, "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups")
+    obstacle = (*nobody, sys.executable, "-c", OBSTACLE, CARD, "192.168.150.104/24")
+    before = hosts.addresses("a")
+    assert (hosts.lab.hosts["a"].run(*obstacle).strip(), hosts.addresses("a")) == ("", before)
+    refused = hosts.lab.hosts["a"].run(obstacle[0], "PATH=/usr/bin", *obstacle[2:])
+    assert "it lacks CAP_NET_ADMIN, and sudo fails" in refused
     hosts.believe("192.168.150.104", "b")
     with hosts.leader("a", "192.168.150.104/24", "fd77::104/64", before=nobody):
         wait_until(lambda: hosts.learnt("192.168.150.104") == hosts.hardware("a"), "announced")

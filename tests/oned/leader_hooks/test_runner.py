@@ -448,3 +448,29 @@ async def test_files_of_a_hook_have_the_rights_that_it_expects(monkeypatch):
         assert (await execute("sh", "-c", "umask")).output == "0022"
     finally:
         os.umask(before)
+
+
+async def test_a_failing_hook_counts_until_it_is_repaired_and_is_then_retried_at_once(made, var):
+    runner, outcomes = made(script(var, "hook", "exit 3"), retry=Backoff(0.01, 0.01))
+    assert await runner.obstacle() == ""
+    runner.became_leader(2)
+    assert [await outcomes.next(), await outcomes.next()] == [("leader", "failed")] * 2
+    assert "keeps failing" in await runner.obstacle()
+    runner.became_follower(3)
+    assert (await runner.obstacle()).endswith("ended with code 3, when it last led")
+    runner.hold(is_held=True)
+    assert await runner.obstacle() == ""
+
+    runner, outcomes = made("later", retry=Backoff(600, 600))
+    runner.became_leader(4)
+    assert await outcomes.next() == ("leader", "failed")
+    assert (await runner.obstacle()).endswith("later is missing")
+    script(var, "later", "true")
+    assert await runner.obstacle() == ""
+    assert await outcomes.next() == ("leader", "success")
+
+
+@pytest.mark.parametrize("command", ["vip", "/bin/true"])
+async def test_the_interface_of_each_address_is_checked(made, command):
+    runner, _ = made((command, "leader nowhere0 192.0.2.9/24"))
+    assert await runner.obstacle() == "has no interface nowhere0, for the floating IP 192.0.2.9"

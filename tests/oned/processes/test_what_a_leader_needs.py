@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from oned.cli.server import local_zone
 from tests.oned.processes.local_zone import LocalZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
@@ -34,6 +35,10 @@ def until(check):
 
 
 class Zone(LocalZone):
+    def prepare(self):
+        files = local_zone.LocalZone(self.directory)
+        files.prepare(self.servers, base_port=None, election_timeout_ms=3000)
+
     def path(self, number, name):
         return self.directory / f"server-{number}" / name
 
@@ -80,8 +85,7 @@ def started(tmp_path_factory):
     ip("link add switch type bridge")
     ip("link set switch up")
     try:
-        zone.oned("up", "--servers", "3", "--election-timeout-ms", "3000")
-        zone.down()
+        zone.prepare()
         for n in range(3):
             ip(f"link add front{n} type veth peer name port{n}")
             ip(f"link set front{n} up")
@@ -194,8 +198,7 @@ def test_the_server_that_has_a_hooks_script_takes_over(zone):
 def test_a_failing_leader_hook_is_remembered_and_other_settings_are_named(tmp_path):
     zone = Zone(tmp_path)
     try:
-        zone.oned("up", "--servers", "3", "--election-timeout-ms", "3000")
-        zone.down()
+        zone.prepare()
         for n, code in enumerate((3, 0)):
             zone.path(n, "hook").write_text(f"#!/bin/sh\nexit {code}\n")
             zone.path(n, "hook").chmod(0o755)
