@@ -186,6 +186,7 @@ SLOW = (
             "tests/operator/fixtures/test_other_zones.py",
             *_files("tests/oned/processes", "hooks_and_events while_leading what_a_leader_needs"),
             "tests/oned/processes/test_onedb_on_a_running_zone.py",
+            "tests/oned/processes/test_wrong_clock.py",
         ),
         needs=("network tools", "MariaDB"),
     ),

@@ -114,6 +114,9 @@ reasons:
   CertificatesSpreading:
     means: 'The CA is being rotated: servers load new certificates within two minutes.'
     do: If it lasts, look at the server that the message names.
+  ClockSkew:
+    means: The clock of the operator's node differs from the zone's by more than ten minutes, so no certificate is renewed.
+    do: Correct the clock that is wrong. See [Clocks](../explanation/clocks.md).
   ClientsLearnAuthority:
     means: 'The CA is being rotated: clients have time to load the new `ca.crt`.'
     do: 'Update the clients: [TLS](../how-to/tls.md).'

@@ -30,6 +30,7 @@ class Sources:
         token: the given number of cryptographically random bytes, in hex.
         asleep: the seconds for which the machine was suspended, which ``now`` does not count.
         is_sure: whether ``wall`` may decide what cannot be undone.
+        is_proven: whether ``wall`` may also decide that a stored time is wrong.
     """
 
     now: Callable[[], float] = time.monotonic
@@ -38,6 +39,7 @@ class Sources:
     token: Callable[[int], str] = _token
     asleep: Callable[[], float] = field(default=_asleep, kw_only=True)
     is_sure: Callable[[], bool] = field(default=lambda: True, kw_only=True)
+    is_proven: Callable[[], bool] = field(default=lambda: True, kw_only=True)
 
     def uuid(self) -> str:
         """A random UUID."""

@@ -108,6 +108,14 @@ async def test_a_submit_without_a_receipt_is_never_repeated(admin, vm, database,
     assert database.applied == applied
 
 
+async def test_receipts_from_the_future_refuse_no_submit(admin, vm, database):
+    future = f"{int(time.time()) + 400 * 86400}-{0:016x}"
+    with database.connection:
+        database.connection.execute("INSERT INTO user_receipts VALUES (0, ?, '{}')", (future,))
+    assert (await submit(admin, "vm-hold", vm))["id"] == vm
+    assert receipts.RECEIPTS.get(database, 0).horizon < new_key()
+
+
 async def test_receipts_are_each_users_own_and_go_with_the_user(admin, alice, vm, one, database):
     sent = {"key": new_key()}
     await submit(admin, "vm-hold", vm, sent=sent)

@@ -129,6 +129,11 @@ async def test_a_ticket_expires_and_cannot_be_altered_or_renewed(alice, clock):
     assert not await alice.is_in()
 
 
+async def test_a_login_from_the_future_is_refused(alice, clock):
+    clock["ahead"] = -86400
+    assert not await alice.is_in()
+
+
 async def test_a_login_by_token_has_the_tokens_group_and_ends_with_it(alice, one):
     group = await one("group.allocate", "other")
     await one("user.addgroup", 2, group)

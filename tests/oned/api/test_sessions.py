@@ -66,6 +66,16 @@ def test_a_remembered_session_costs_one_row_when_another_user_changed(
     assert log_in(authenticator, database) is first
 
 
+def test_a_session_is_forgotten_when_the_time_goes_back(
+    authenticator, database, clock, monkeypatch
+):
+    clock.now += 86400
+    log_in(authenticator, database)
+    clock.now -= 86400
+    monkeypatch.setattr(auth, "_core_matches", lambda *_: False)
+    assert log_in(authenticator, database) is None
+
+
 def test_a_session_is_remembered_for_its_time_only(authenticator, database, clock, monkeypatch):
     log_in(authenticator, database)
     clock.now += 901

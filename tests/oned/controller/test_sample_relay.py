@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+from oned.clock_and_rng import Sources
 from oned.config import Config
 from oned.controller import sample_relay
 from oned.model.observed import Observed
@@ -22,7 +23,7 @@ async def test_missed_samples_are_copied(tmp_path, monkeypatch):
             observed=Observed(),
             config=Config(),
             database=SimpleNamespace(reader=tables, table_version=len),
-            sources=SimpleNamespace(now=now, wall=now),
+            sources=Sources(now=now, wall=now),
             now=now,
         )
         channel = SimpleNamespace(

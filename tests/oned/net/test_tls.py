@@ -3,6 +3,7 @@
 import ssl
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 
 import pytest
 
@@ -141,6 +142,23 @@ def test_expired_certificate_is_refused(directory, authority, monkeypatch):
     assert certificates.report() == before | {"refused": True}
     with pytest.raises(PeerError, match="expired"):
         watched(directory)
+
+
+def test_a_certificate_is_taken_only_once_it_is_valid(directory, authority, monkeypatch):
+    certificates = watched(directory)
+    before = certificates.report()
+    begin = datetime.now(UTC) + timedelta(days=400)
+    monkeypatch.setattr(issuing, "validity", lambda _days: (begin, begin + timedelta(days=9)))
+    pki.issue_api(authority, hosts=["front.example"], directory=directory)
+    certificates.look()
+    assert certificates.report() == before | {"refused": True}
+    with pytest.raises(ssl.SSLCertVerificationError) as refused:
+        shake(watched(directory).server, certificates.client)
+    assert "not yet valid. This machine's date is" in pki.date_trouble(refused.value)
+
+    monkeypatch.setattr(tls, "datetime", SimpleNamespace(now=lambda _zone: begin))
+    certificates.look()
+    assert certificates.report()["fingerprint"] != before["fingerprint"]
 
 
 def test_certificate_of_the_api_is_no_peers(tmp_path, directory, authority):

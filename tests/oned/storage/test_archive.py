@@ -404,3 +404,46 @@ def test_times_are_never_guessed(text):
 def test_settings_that_cannot_work_are_refused(items):
     with pytest.raises(ConfigError, match="ARCHIVE"):
         parse_config(f"ARCHIVE = [ {items} ]")
+
+
+def test_files_from_the_future_spoil_neither_the_lag_nor_later_restores(world, zone):
+    zone.write("a")
+    zone.lead()
+    world.time_us += 3 * DAY
+    zone.write("b")
+    zone.lead()
+    zone.lead()
+    world.time_us -= 3 * DAY - 60 * SECOND
+    zone.write("c")
+    found = zone.lead()
+    assert max(found.until_us, found.base_us) <= world.time_us
+    times = [zone.write(name) for name in "de"]
+    zone.lead()
+    assert [world.names(time_us=at) for at in times] == ["abcd", "abcde"]
+
+
+def test_a_base_from_the_past_does_not_replace_those_before_it(world, zone):
+    first = zone.write("a")
+    zone.lead()
+    world.time_us -= 400 * DAY
+    zone.write("b")
+    zone.lead()
+    world.time_us += 400 * DAY
+    zone.write("c")
+    zone.lead()
+    assert len(world.files("base")) == 3
+    assert world.names(index=2) == "a"
+    assert zone.lead().until_us > first
+
+
+def test_nothing_expires_while_the_time_is_in_doubt(world, zone):
+    for name in "ab":
+        zone.write(name)
+        history = Name.parse(zone.lead().history)
+        world.time_us += 2 * DAY
+    before = world.files("base")
+    world.time_us += 400 * DAY
+    upkeep.keep_up(zone.store.path, world.settings, history, zone.directory, may_delete=False)
+    assert world.files("base") == before
+    zone.lead()
+    assert len(world.files("base")) < len(before)

@@ -131,8 +131,8 @@ async def _send_once(form: Form, submit: Submit) -> int:
     if submit.attempt != "first":
         if not await catch_up(viewer.api):
             raise failures.internal_error(failures.NO_LEADER)
-        reader = viewer.services.database.reader
-        if (answer := receipts.answer_to(reader, viewer.uid, submit.key)) is not None:
+        reader, now = viewer.services.database.reader, viewer.services.now()
+        if (answer := receipts.answer_to(reader, viewer.uid, submit.key, now)) is not None:
             return answer
     try:
         call = await viewer.charged(_checked_call(form))

@@ -10,6 +10,7 @@ from typing import cast
 from oned.agent.protocol import Query, Result, Token
 from oned.constants import LEVEL
 from oned.controller import (
+    accounting_repair,
     activator,
     checker,
     firewalls,
@@ -117,6 +118,7 @@ class _Leadership:
         self._data_migrator = DataMigrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._retain = partial(retention.run, changes)
+        self._repair = partial(accounting_repair.run, changes)
         self._job_timetable = Timetable(changes, JOB_SCHEDULES, job_schedules.run_due)
         self._backups = BackupQueue(changes)
         self._commands = GuestCommands(changes, links, tasks)
@@ -160,6 +162,7 @@ class _Leadership:
         self._tasks.start("VMs of backup jobs", self._backups.move_vms)
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
+        self._tasks.start("repair of accounting", self._repair)
         self.checker.load()
         self._commands.load()
         self._locks.load()

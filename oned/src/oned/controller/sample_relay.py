@@ -169,11 +169,12 @@ class SampleRelay:
         self._samples.expire(now - 2 * self._interval - CURRENT_SECONDS)
         samples = [each for each in self._unsaved if kept[each.KIND]]
         self._unsaved.clear()
+        is_sure = self._services.sources.is_sure()
         if samples:
             await asyncio.to_thread(
                 self._file.save,
                 samples,
-                keep=range(now - max(kept), now + _CLOCK_SKEW_SECONDS),
+                keep=range(now - max(kept) if is_sure else 0, now + _CLOCK_SKEW_SECONDS),
                 complete_until=self._gap[0] if self._gap else self._last_batch,
             )
             self._error = ""

@@ -5,20 +5,24 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cache
 
 import structlog
 
 from oned.errors import NotLeader
+from oned.fitness.clocks import is_future
 from oned.model.calls.call import Call
 from oned.model.tables.table import Table
 from oned.resources.catalogue import all_methods
 from oned.resources.vms.methods import due_actions
+from oned.resources.vms.schedules import repair
 from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 from oned.transactions.changes import Changes
 
 TICK_SECONDS = 0.5
 """The wall clock may jump, so it is polled while any action is pending."""
+IDLE_SECONDS = 60
 RETRY_SECONDS = (2, 300)
 """The first and the longest pause after a refusal. Any change of the VM ends the pause."""
 
@@ -55,11 +59,13 @@ class Timetable:
             self._plan(oid, 0)
 
     async def run(self) -> None:
-        for oid, time in self._services.database.reader.rows(_FIRST_TIMES.format(self._table.name)):
-            self._plan(int(oid or 0), int(time or 0))
+        latest = math.inf
         while True:
-            await self._has_visits.wait()
+            if is_future(latest, self._services.now()) and self._may_run():
+                latest = self._services.now()
+                await self._begin(latest)  # at first, and when the time has gone back
             now = self._services.now()
+            latest = max(latest, now)
             if self._earliest <= now and self._may_run():
                 for due in [oid for oid, time in self._visits.items() if time <= now]:
                     if not self._may_run():
@@ -67,9 +73,20 @@ class Timetable:
                     await self._visit(due)
                     await asyncio.sleep(0)
                 self._earliest = min(self._visits.values(), default=math.inf)
-            if not self._visits:
-                self._has_visits.clear()
             await asyncio.sleep(TICK_SECONDS)
+            if not self._visits and latest < math.inf:
+                self._has_visits.clear()
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(IDLE_SECONDS):
+                        await self._has_visits.wait()
+
+    async def _begin(self, now: int) -> None:
+        """Repair what a wrong clock has done, and plan the visits from the table."""
+        database, name = self._services.database, self._table.name
+        for (oid,) in list(database.reader.rows(repair.SUSPECTS.format(name), (now,))):
+            await self._decide(self._repair, int(oid or 0))
+        for oid, time in database.reader.rows(_FIRST_TIMES.format(name)):
+            self._plan(int(oid or 0), int(time or 0))
 
     def _may_run(self) -> bool:
         return self._services.sources.is_sure() and not self._services.zone_disabled
@@ -79,15 +96,21 @@ class Timetable:
         self._earliest = min(time, self._earliest)
         self._has_visits.set()
 
-    async def _visit(self, oid: int) -> None:
-        del self._visits[oid]
-        now, (first, longest) = self._services.now(), RETRY_SECONDS
+    def _repair(self, call: Call, oid: int) -> None:
+        repair.repair(call, self._table, oid)
+
+    async def _decide(self, decision: Callable[[Call, int], None], oid: int) -> None:
         try:
-            await self._changes.decide(self._decision, oid)
+            await self._changes.decide(decision, oid)
         except NotLeader:
             raise
         except Exception as error:  # noqa: BLE001 (one VM must not stop the others)
             _log.warning("a scheduled action is retried", vm=oid, error=repr(error))
+
+    async def _visit(self, oid: int) -> None:
+        del self._visits[oid]
+        now, (first, longest) = self._services.now(), RETRY_SECONDS
+        await self._decide(self._decision, oid)
         pause = min(2 * self._pauses.pop(oid, 0) or first, longest)
         for action in self._changes.read(due_actions.pending, oid, self._table):
             if action.time <= now:

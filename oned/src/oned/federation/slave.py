@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from oned.errors import OnedError
 from oned.federation.master import WAIT_SECONDS
 from oned.federation.peers import Peers
+from oned.fitness.clocks import is_future
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.federation.messages import Batch, Failed, OtherEpoch, Pull, UnknownCursor
 from oned.resources.federation import copying, promotion
@@ -85,7 +86,8 @@ class Slave:
 
     async def _pull(self, asked: Pull) -> None:
         until = self._services.membership.promote_until
-        if 0 < until <= self._services.now():
+        now = self._services.now()
+        if 0 < until <= now or is_future(until - promotion.HANDOVER_SECONDS, now):
             reason = self.error or "this zone did not catch up"
             text = f"no handover in {promotion.HANDOVER_SECONDS} s: {reason}"
             await self._changes.decide(promotion.give_up, until, text)

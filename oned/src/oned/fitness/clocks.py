@@ -19,7 +19,7 @@ _DAY = 86400
 TOLERANCE_SECONDS = 5.0
 """Clocks that are this close agree."""
 
-JUMP_SECONDS = 600.0
+JUMP_SECONDS = 600
 """Without a majority, a server follows smaller steps of its clock."""
 
 STOP_SECONDS = 14 * _DAY
@@ -34,6 +34,11 @@ RELEASED = 1_793_491_200
 SAVE_SECONDS = 60.0
 _NOISE_SECONDS = 1.0
 _ACCEPT = "Correct this server's clock. If it is right, run 'onezone clock-accept'."
+
+
+def is_future(time: float, now: float) -> bool:
+    """Whether a recorded time is so far ahead that a clock must have been wrong."""
+    return time > now + JUMP_SECONDS
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +68,7 @@ class _Belief:
     """The base of the zone's time, and the range of those that need no confirmation."""
 
     def __init__(self, own: float, now: float, memory: Memory | None) -> None:
-        self._since, self._stop = now, 0.0
+        self._since, self._stop, self.is_proven = now, 0.0, False
         if memory is None:
             self.base, self.earliest, self.latest = own, min(own, RELEASED - now), own
             return
@@ -86,7 +91,7 @@ class _Belief:
         if not self._is_plausible(base):
             return
         if abs(base - self.base) > JUMP_SECONDS:
-            self._since = now
+            self._since, self.is_proven = now, False
         if now - self._since >= PROVEN_SECONDS:
             self.confirm(base, now)
         self.base, self._stop = base, 0.0
@@ -94,7 +99,7 @@ class _Belief:
 
     def confirm(self, base: float, now: float) -> None:
         self.base = self.earliest = self.latest = base
-        self._since, self._stop = now, 0.0
+        self._since, self._stop, self.is_proven = now, 0.0, True
 
     def accept(self, base: float, now: float) -> None:
         """Like ``confirm``, but a mistake can be corrected by setting the clock back."""
@@ -156,6 +161,12 @@ class ZoneClock:
         if self._agreed is not None:
             return True
         return self._own >= self._belief.base and not (self._dissenters() or self._awaits_peers())
+
+    def is_proven(self) -> bool:
+        """Whether a majority, an administrator or a day without a jump has confirmed ``wall``."""
+        self._judge()
+        is_undisputed = self._agreed is not None or not any(self.findings())
+        return self._belief.is_proven and is_undisputed
 
     def tick(self, voters: Collection[str], mute: Collection[str] = ()) -> None:
         """Called once a second.

@@ -1,8 +1,8 @@
 """TLS contexts for a server's ports, with hot reload of certificates.
 
 The files are polled every ``RELOAD_SECONDS``. New handshakes use the current certificate and open
-connections are kept, so rotation needs no restart. A pair that is half written, expired or
-mismatched is rejected, and the previous one stays in use.
+connections are kept, so rotation needs no restart. A pair that is half written, mismatched
+or not valid now is rejected, and the previous one stays in use.
 
 Removing a CA is the only form of revocation, so it closes the peer connections that trusted it.
 """
@@ -145,10 +145,10 @@ class Certificates:
     def look(self) -> None:
         """Reload the files if they have changed."""
         signature = self._signature()
-        if signature == self._seen:
+        if signature == self._seen and not self._refused:  # a refusal may be the clock's fault
             return
         try:
-            material = self._load()
+            material = self._load_valid()
         except (PeerError, ValueError) as error:  # certificates are parsed lazily
             if self._signature() == signature:
                 self._refuse(signature, str(error))
@@ -165,9 +165,16 @@ class Certificates:
             authorities=len(material.authorities),
         )
 
+    def _load_valid(self) -> Material:
+        material = self._load()
+        if self._material.not_before <= datetime.now(UTC) < material.not_before:
+            raise PeerError(f"it is valid only from {material.not_before}. {pki.clock_advice()}")
+        return material
+
     def _refuse(self, signature: tuple[object, ...], reason: str) -> None:
+        if signature != self._seen:
+            _log.error("certificate refused, the one before stays", which=self.which, error=reason)
         self._seen, self._refused = signature, reason
-        _log.error("certificate refused, the one before stays", which=self.which, error=reason)
 
     def _use(self, material: Material) -> None:
         self.server.current, self.client.current = material.server, material.client
@@ -241,7 +248,8 @@ def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None
     """
     certificate = pki.read_authorities(certificate_path)[0]
     if certificate.not_valid_after_utc <= datetime.now(UTC):
-        raise PeerError(f"{certificate_path} expired at {certificate.not_valid_after_utc}")
+        end = certificate.not_valid_after_utc
+        raise PeerError(f"{certificate_path} expired at {end}. {pki.clock_advice()}")
     server = _build_context(ssl.PROTOCOL_TLS_SERVER, None)
     _load_chain(server, certificate_path, key_path)
     client = _build_context(ssl.PROTOCOL_TLS_CLIENT, authority_path)

@@ -93,7 +93,9 @@ class Node:
             transfer=self.transfer_leadership,
         )
         clock = self.fitness.clock
-        self.sources = replace(runtime, wall=clock.wall, is_sure=clock.is_sure)
+        self.sources = replace(
+            runtime, wall=clock.wall, is_sure=clock.is_sure, is_proven=clock.is_proven
+        )
         """What decisions use instead of ``runtime``: it has the zone's time."""
         self._make_roles()
         self._make_membership(runtime)
@@ -399,6 +401,10 @@ class Node:
         """See ``oned.transactions.database.ReplicatedDatabase.overview``."""
         return self.fitness.overview()
 
+    def accept_clock(self) -> bool:
+        """See ``oned.transactions.database.ReplicatedDatabase.accept_clock``."""
+        return self.fitness.clock.accept()
+
     def lagging(self, level: int) -> tuple[str, ...]:
         """See ``oned.transactions.database.ReplicatedDatabase.lagging``."""
         return self._levels.lagging(level)
@@ -422,7 +428,8 @@ class Node:
 
     def report(self) -> dict[str, Any]:
         """Return ``/status``: see docs/reference/admin-api.md."""
-        return self._report.of_all() | {"fitness": msgspec.to_builtins(self.overview())}
+        fitness = msgspec.to_builtins(self.overview())
+        return self._report.of_all() | {"fitness": fitness, "time": int(self.sources.wall())}
 
     # --- callbacks of the parts ---------------------------------------------------
 

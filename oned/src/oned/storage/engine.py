@@ -378,7 +378,8 @@ class SQLiteEngine:
             with contextlib.suppress(FileNotFoundError):
                 path.with_name(path.name + suffix).rename(f"{aside}{suffix}")
         copies = path.parent.glob(f"{path.name}.damaged-*[0-9]")
-        for old in sorted(copies)[:-COPIES_KEPT]:
+        # The new one is kept, even if a wrong clock has given the others later names.
+        for old in sorted(copies, key=lambda each: (each == aside, each))[:-COPIES_KEPT]:
             for suffix in FILES:
                 Path(f"{old}{suffix}").unlink(missing_ok=True)
         return aside

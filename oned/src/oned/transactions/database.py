@@ -105,6 +105,10 @@ class ReplicatedDatabase(Protocol):
         """Return this server's view of each member's fitness to lead."""
         ...
 
+    def accept_clock(self) -> bool:
+        """Make this server's clock the zone's time. Return False if a majority contradicts it."""
+        ...
+
     def troubles(self) -> list[str]:
         """Describe problems of this server or its peers, as phrases to follow the server's name."""
         ...

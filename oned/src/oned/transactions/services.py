@@ -142,7 +142,7 @@ class TransactionServices:
             raise level_too_low(method.name, self.database.lagging(method.level))
 
     def now(self) -> int:
-        """Seconds since the epoch."""
+        """The zone's time, in seconds since the epoch."""
         return int(self.sources.wall())
 
     def call(self, method: str, caller: Caller, facts: Facts) -> Call:
@@ -156,5 +156,6 @@ class TransactionServices:
             now=self.now(),
             level=self.level,
             member=self.membership,
+            is_time_sure=self.sources.is_sure,
             fresh=self.sources.token(32),
         )

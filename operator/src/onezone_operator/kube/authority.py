@@ -19,6 +19,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from onezone_operator import naming
 from onezone_operator.errors import OperatorError
+from onezone_operator.models.observed import SERVER_DAYS
 from onezone_operator.resources.tls import is_address
 
 AUTHORITY_CERTIFICATE = "tls.crt"
@@ -29,7 +30,6 @@ NEXT_PRIVATE_KEY = "next.key"
 OLD_CERTIFICATE = "old.crt"
 
 AUTHORITY_DAYS = 3650
-SERVER_DAYS = 1095
 API_DAYS = 180
 """A short lifetime limits the value of a stolen key, which clients would trust."""
 

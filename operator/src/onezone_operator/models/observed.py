@@ -24,6 +24,9 @@ ObjectKey = tuple[str, str]
 
 EVERYTHING = Allowed.everything()
 
+SERVER_DAYS = 1095
+"""The lifetime of a server's certificate. One that ends later was issued by a wrong clock."""
+
 
 @dataclass(frozen=True, slots=True)
 class Member:
@@ -183,6 +186,8 @@ class ServerReport:
     """Only the leader of a standby reports this."""
     fitness: ReportedFitness | None = None
     """None from 0.4 and earlier."""
+    time: datetime | None = field(default=None, compare=False, kw_only=True)
+    """The zone's time; None if the server does not report it."""
 
 
 @dataclass(frozen=True, slots=True)

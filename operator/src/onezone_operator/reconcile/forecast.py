@@ -13,6 +13,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.models.observed import (
+    SERVER_DAYS,
     Manifest,
     Member,
     ObservedApiCertificate,
@@ -59,7 +60,7 @@ from onezone_operator.resources.drift import find_drift
 STEPS_MAX = 100
 """Longest forecast. Scaling from one server to nine takes half as many steps."""
 
-_CERTIFICATE = timedelta(days=3650)
+_CERTIFICATE = timedelta(days=SERVER_DAYS)
 _NEW = "forecast"
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import xmlrpc.client
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any, TypeVar
 from xml.etree import ElementTree as ET
 from xml.parsers.expat import ExpatError
@@ -118,9 +118,17 @@ def parse_report(data: Any) -> ServerReport:
             federation=_parse_federation(data["federation"]) if data.get("federation") else None,
             standby=_parse_standby(data["standby"]) if data.get("standby") else None,
             fitness=_parse_overview(data["fitness"]) if data.get("fitness") else None,
+            time=_parse_time(data["time"]) if data.get("time") else None,
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error
+
+
+def _parse_time(data: Any) -> datetime:
+    try:
+        return datetime.fromtimestamp(_typed(data, int), UTC)
+    except (OverflowError, OSError) as error:
+        raise ValueError(f"time: {error}") from error
 
 
 def _parse_archive(data: Any) -> ReportedArchive:

@@ -11,7 +11,7 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
 from oned.resources.reactions import results
-from oned.resources.usage.accounting import records
+from oned.resources.usage.accounting import records, repair
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, decided
 from tests.oned.resources.vms.lifecycle.test_life_cycle import SMALL, Cloud
@@ -276,3 +276,24 @@ def test_pages_of_a_search_count_matches(cloud):
         cloud.create(f"{SMALL}NAME={name}")
     pages = [listed(cloud, "ID", "vmpool.info", -2, at, -2, -1, "VM.NAME=web") for at in (0, 2)]
     assert pages == [["4", "2"], ["0"]]
+
+
+def test_a_purge_by_a_wrong_clock_does_not_stop_the_bills(cloud):
+    cloud.start()
+    after(cloud, 400 * 24)
+    cloud.admin("zone.purge", "accounting", "0", str(cloud.known.now - 365 * 24 * HOUR), "", -1)
+    cloud.known.now = START + 3 * HOUR
+    assert billed(cloud, "MONTH HOURS") == ["12 3"]
+    cloud.known.now = NEW_YEAR + HOUR
+    assert billed(cloud, "MONTH HOURS") == ["12 100", "1 1"]
+
+
+def test_records_and_months_from_the_future_are_moved_to_the_present(cloud):
+    cloud.start()
+    after(cloud, 400 * 24, "chown", 0, 0, 0)
+    assert len(billed(cloud, "MONTH")) > 12
+    cloud.known.now = START + 3 * HOUR
+    cloud.known.decide(repair.repair, -1)
+    assert listed(cloud, "UNAME HOURS", "vmpool.showback", -2, *ALWAYS) == ["alice 3"]
+    after(cloud, 2)
+    assert billed(cloud, "UNAME HOURS RHOURS") == ["alice 3 3", "oneadmin 2 2"]

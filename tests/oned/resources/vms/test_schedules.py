@@ -13,7 +13,7 @@ from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, SCHEMA, SNAPSHOT_ACTIONS
 from oned.resources.vms.methods import actions, due_actions
-from oned.resources.vms.schedules import reading, recurrence
+from oned.resources.vms.schedules import reading, recurrence, repair
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, Repeat, ScheduledAction
 from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, Known, new_call
 from tests.oned.resources.vms.lifecycle.test_life_cycle import SMALL, Cloud
@@ -392,3 +392,33 @@ def test_the_calendar(period, days, dates):
     action = ScheduledAction(0, 0, time=times[0], period=period, days=days)
     assert [recurrence.following(action, time + HOUR) for time in times[:-1]] == times[1:]
     assert [recurrence.latest(action, time - 1) for time in times[1:]] == times[:-1]
+
+
+def repair_actions(zone, seconds=0):
+    call = new_call(zone.known, ONEADMIN)
+    call.now += seconds
+    suspects = zone.known.rows(repair.SUSPECTS.format(SCHEDULES.name), (call.now,))
+    for (oid,) in suspects:
+        repair.repair(call, SCHEDULES, oid)
+    zone.known.write(call.changes)
+    return bool(call.changes)
+
+
+@pytest.mark.parametrize("end", ["", f", END_TYPE=2, END_VALUE={NOW + 48 * HOUR}"])
+def test_a_series_that_a_wrong_clock_has_moved_or_ended_comes_back(zone, end):
+    zone.add(f"ACTION=resume, TIME=+60, REPEAT=3, DAYS=24{end}")
+    assert zone.tick(400 * 24 * HOUR)
+    assert repair_actions(zone, 100)
+    assert zone.shown("TIME") == [str(NOW + 60 + 24 * HOUR)]
+    assert not repair_actions(zone, 200)
+    assert zone.tick(60 + 24 * HOUR)
+
+
+def test_a_distant_start_and_a_single_action_that_has_run_are_not_repaired(zone):
+    zone.add("ACTION=resume, TIME=+60")
+    zone.add(f"ACTION=resume, TIME=+{500 * 24 * HOUR}, REPEAT=3, DAYS=24")
+    assert zone.tick(400 * 24 * HOUR)
+    assert not repair_actions(zone)
+    assert not zone.tick(100)
+    zone.change("TIME=+120")
+    assert zone.tick(120)

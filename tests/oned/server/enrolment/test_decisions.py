@@ -42,6 +42,12 @@ def test_invitation_is_for_the_first_machine_that_uses_it(tmp_path):
     assert invitations.redeem("s", "key", NOW) == used, "the answer may have been lost"
 
 
+def test_invitation_from_the_future_is_refused(tmp_path):
+    invitations = Invitations(tmp_path)
+    invitations.add(Invitation("a", (), secret="s", expires=NOW + 400 * 86400))
+    assert invitations.redeem("s", "key", NOW) is None
+
+
 def test_invitation_ends_with_its_time_or_the_next_one(tmp_path):
     invitations = Invitations(tmp_path)
     invitations.add(Invitation("a", (), secret="old", expires=2000))

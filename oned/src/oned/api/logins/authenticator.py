@@ -32,6 +32,7 @@ from oned.api.logins.throttle import FREE, Guesses
 from oned.api.logins.tickets import PREFIX, Tickets
 from oned.clock_and_rng import Sources
 from oned.errors import StorageError
+from oned.fitness.clocks import JUMP_SECONDS
 from oned.model.access.callers import ONEADMIN, Caller
 from oned.model.accounts import preferences, users
 from oned.model.accounts.groups import Group
@@ -118,7 +119,7 @@ class Authenticator:
         self._verdicts = Verdicts()
         self._default_umask = default_umask
         self._expiration = expiration
-        self._clock = sources.wall
+        self._wall, self._latest = sources.wall, 0.0
         self._keyed_hash = hashlib.blake2b(digest_size=32, key=bytes.fromhex(sources.token(32)))
         self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._refused = refused
@@ -176,8 +177,9 @@ class Authenticator:
 
         This counts no guess, so it must not reveal a session to other addresses.
         """
+        now = self._clock()
         known = self._sessions.get(self._hash(session[: _SESSION_LENGTH_MAX + 1]))
-        if known is None or known.address != address or self._clock() >= known.expires:
+        if known is None or known.address != address or now >= known.expires:
             return None
         return known.caller if self._unchanged(known, reader, version) else None
 
@@ -195,7 +197,7 @@ class Authenticator:
             is_candidate = _uses_directory(user) and all(it.token != secret for it in user.tokens)
         if not is_candidate:
             return None
-        verdict, now = self._verdicts.get(self._hash(session)), self._clock()
+        now, verdict = self._clock(), self._verdicts.get(self._hash(session))
         if verdict and user and verdict.uid == user.oid and now < verdict.expires and not again:
             return None
         return None if self._guesses.pause(*self._throttle_keys(session, address), now) else name
@@ -207,6 +209,15 @@ class Authenticator:
         self._verdicts.pop(key, None)
         if user:
             self._verdicts.add(key, Verdict(user.name, user.oid, self._clock() + self._expiration))
+
+    def _clock(self) -> float:
+        """Return the time. If it has gone back, cached logins would outlast their lifetime."""
+        now = self._wall()
+        if now < self._latest - JUMP_SECONDS:
+            self._sessions.clear()
+            self._verdicts.clear()
+        self._latest = now
+        return now
 
     def _ticket_caller(self, ticket: str, reader: Reader) -> Caller | None:
         """Check a ticket. Tickets cannot be guessed, so the login throttle does not apply."""

@@ -14,6 +14,7 @@ from collections import OrderedDict
 from typing import NamedTuple
 
 from oned.clock_and_rng import Sources
+from oned.fitness.clocks import is_future
 from oned.model.accounts import users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.failures import internal_error
@@ -101,7 +102,10 @@ class Tickets:
 
     def is_current(self, ticket: Ticket) -> bool:
         """Whether a ticket has neither expired nor been ended on this server."""
-        return self._sources.wall() < ticket.expires and ticket.login_id not in self._ended
+        now = self._sources.wall()
+        if is_future(int(ticket.login_id[:10]), now):  # it would outlast its lifetime
+            return False
+        return now < ticket.expires and ticket.login_id not in self._ended
 
     def end(self, ticket: Ticket) -> None:
         """Refuse a ticket on this server at once. ``one.user.logout`` tells the others."""

@@ -120,6 +120,7 @@ class Call:
         fresh: 64 random hexadecimal digits, for one secret.
         level: the zone's level, if the caller has it cached.
         member: the zone's membership, likewise.
+        is_time_sure: whether ``now`` may decide what cannot be undone.
 
     Attributes:
         author: the authenticated user, also while ``caller`` is an owner whom they act for.
@@ -137,7 +138,7 @@ class Call:
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
         *("_level", "_views", "author", "effect", "long_work", "reader", "servers", "warnings"),
-        *("_membership", "charges", "replicates"),
+        *("_membership", "charges", "is_time_sure", "replicates"),
     )
 
     def __init__(
@@ -152,7 +153,9 @@ class Call:
         fresh: str = "",
         level: int | None = None,
         member: Membership | None = None,
+        is_time_sure: Callable[[], bool] = lambda: True,
     ) -> None:
+        self.is_time_sure = is_time_sure
         self._level = level
         self._membership = member
         self.replicates = False
@@ -184,6 +187,7 @@ class Call:
             fresh=self.fresh,
             level=self._level,
             member=self._membership,
+            is_time_sure=self.is_time_sure,
         )
         copy.long_work, copy.charges = self.long_work, self.charges
         return copy

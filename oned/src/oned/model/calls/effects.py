@@ -59,4 +59,11 @@ class JoinFederation:
     credentials: Credentials
 
 
-Effect: TypeAlias = TransferLeadership | StepDown | SendSnapshot | AllowRestart | JoinFederation
+@dataclass(frozen=True, slots=True)
+class AcceptClock:
+    """Make this server's clock the zone's time."""
+
+
+Effect: TypeAlias = (
+    TransferLeadership | StepDown | SendSnapshot | AllowRestart | JoinFederation | AcceptClock
+)

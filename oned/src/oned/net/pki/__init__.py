@@ -33,7 +33,14 @@ from oned.net.pki.issuing import (
 from oned.net.pki.peer import PeerIdentity, identity, is_issuer, verify
 from oned.net.pki.requests import create_key, create_request, key_fingerprint, requested_key
 from oned.net.pki.rotation import Stage, rotate
-from oned.net.pki.validation import fingerprint, has_issued, read_authorities, read_server
+from oned.net.pki.validation import (
+    clock_advice,
+    date_trouble,
+    fingerprint,
+    has_issued,
+    read_authorities,
+    read_server,
+)
 
 __all__ = [
     "API_CERTIFICATE",
@@ -43,9 +50,11 @@ __all__ = [
     "Authority",
     "PeerIdentity",
     "Stage",
+    "clock_advice",
     "create_authority",
     "create_key",
     "create_request",
+    "date_trouble",
     "fingerprint",
     "has_issued",
     "identity",

@@ -145,7 +145,7 @@ def sign_issuer(authority: Authority, key: ec.EllipticCurvePublicKey) -> bytes:
     """
     names = [x509.UniformResourceIdentifier(f"{ISSUER_SCHEME}://{authority.zone_uuid}")]
     usages = [ExtendedKeyUsageOID.SERVER_AUTH]
-    return _sign(authority, "CA", names, usages, days=AUTHORITY_DAYS, key=key)
+    return _sign(authority, "CA", names, usages, days=AUTHORITY_DAYS, key=key, is_lasting=True)
 
 
 def named_hosts(authority: Authority, text: str) -> tuple[str, ...]:
@@ -169,10 +169,13 @@ def _sign(
     *,
     days: int,
     key: ec.EllipticCurvePublicKey,
+    is_lasting: bool = False,
 ) -> bytes:
     if days < 1:
         raise PeerError(f"a certificate is valid for at least 1 day, not {days}")
     start, end = validity(days)
+    if is_lasting:  # for a process that may have started under a wrong clock
+        start = authority.certificate.not_valid_before_utc
     certificate = (
         x509.CertificateBuilder()
         .subject_name(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ssl
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -12,6 +13,9 @@ from cryptography.hazmat.primitives import hashes
 from oned.errors import PeerError
 from oned.net.pki.files import load_certificate, load_certificates, load_key
 from oned.net.pki.peer import PeerIdentity, identity
+
+_DATE_CODES = (9, 10)
+"""OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""
 
 
 def read_authorities(path: Path) -> tuple[x509.Certificate, ...]:
@@ -54,10 +58,25 @@ def read_server(
         )
     for path, each in ((authority_path, issuer), (certificate_path, certificate)):
         if each.not_valid_after_utc <= datetime.now(UTC):
-            raise PeerError(f"{path} expired at {each.not_valid_after_utc}: issue a new one")
+            raise PeerError(
+                f"{path} expired at {each.not_valid_after_utc}: issue a new one. {clock_advice()}"
+            )
     if load_key(key_path).public_key() != certificate.public_key():
         raise PeerError(f"{key_path} is not the key of {certificate_path}")
     return certificate, peer
+
+
+def clock_advice() -> str:
+    """Return a sentence for an error about a certificate's dates."""
+    return f"This machine's date is {datetime.now(UTC):%Y-%m-%d}; if it is wrong, correct the clock"
+
+
+def date_trouble(error: BaseException) -> str:
+    """Explain a handshake that failed on a certificate's dates. Empty for any other error."""
+    cause = getattr(error, "certificate_error", error)  # aiohttp wraps it
+    if isinstance(cause, ssl.SSLCertVerificationError) and cause.verify_code in _DATE_CODES:
+        return f"its {cause.verify_message}. {clock_advice()}"
+    return ""
 
 
 def fingerprint(certificate: x509.Certificate) -> str:

@@ -255,7 +255,9 @@ class Peers:
                 if str(error) != said:
                     said = str(error)
                     log = _log.warning if isinstance(error, PeerError) else _log.info
-                    log("peer unreachable", peer=name, address=address, error=said)
+                    if dates := pki.date_trouble(error):
+                        log = _log.warning
+                    log("peer unreachable", peer=name, address=address, error=dates or said)
                 refused = isinstance(error, OSError) and error.errno == errno.ECONNREFUSED
                 if refused and not self._links.get(name):
                     self._events.peer_gone(name)

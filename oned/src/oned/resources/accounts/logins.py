@@ -69,6 +69,7 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
         raise wrong_parameter(f"A token has {_LENGTH_MAX} characters at most")
     token = token or call.fresh
     expires = users.NEVER if period == users.NEVER else call.now + period
-    if not user.add_token(LoginToken(token, expires, egid), call.now):
+    expired_by = call.now if call.is_time_sure() else 0
+    if not user.add_token(LoginToken(token, expires, egid), expired_by):
         raise wrong_parameter("Max number of tokens limit reached.")
     return token

@@ -6,9 +6,11 @@ A receipt is written in the log entry of the call's own change, so a zone has bo
 from __future__ import annotations
 
 import json
+import math
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from oned.fitness.clocks import JUMP_SECONDS, is_future
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
@@ -49,13 +51,22 @@ class AlreadyDone(Exception):
         self.answer = answer
 
 
-def answer_to(reader: Reader, uid: int, key: str) -> int | None:
+def _at(row: Receipts, now: float) -> Receipts:
+    """Drop what a wrong clock has left in the future, which would refuse all calls until then."""
+    if not is_future(int(row.horizon[:10] or 0), now):
+        return row
+    answers = json.loads(row.body).items()
+    kept = {key: answer for key, answer in answers if not is_future(int(key[:10]), now)}
+    return Receipts(row.uid, f"{int(now) - JUMP_SECONDS:010}", json.dumps(kept))
+
+
+def answer_to(reader: Reader, uid: int, key: str, now: float = math.inf) -> int | None:
     """Return the ID that the call with this key answered, or None if it has changed nothing.
 
     Raises:
         Failure: its receipt may have been dropped.
     """
-    row = RECEIPTS.get(reader, uid) or Receipts(uid)
+    row = _at(RECEIPTS.get(reader, uid) or Receipts(uid), now)
     answer: int | None = json.loads(row.body).get(key)
     if answer is None and key <= row.horizon:
         raise action_error(TOO_OLD)
@@ -72,7 +83,7 @@ def once(method: Method, key: str) -> Method:
 
     def handle(call: Call, *arguments: Any) -> Any:
         call.require(RECEIPTS.level, "A receipt")
-        if (earlier := answer_to(call.reader, call.author.uid, key)) is not None:
+        if (earlier := answer_to(call.reader, call.author.uid, key, call.now)) is not None:
             raise AlreadyDone(earlier)
         answer = method.handler(call, *arguments)
         if call.changes:
@@ -84,7 +95,7 @@ def once(method: Method, key: str) -> Method:
 
 def _record(call: Call, key: str, answer: int) -> None:
     draft, uid = Draft(call), call.author.uid
-    row = draft.get(RECEIPTS, uid) or Receipts(uid)
+    row = _at(draft.get(RECEIPTS, uid) or Receipts(uid), call.now)
     answers, horizon = json.loads(row.body) | {key: answer}, row.horizon
     if len(answers) > KEPT:
         del answers[oldest := min(answers)]

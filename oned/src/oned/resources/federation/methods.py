@@ -15,7 +15,7 @@ from oned.model.pools import xml
 from oned.model.zones import Zone
 from oned.resources.federation import admission, overview, promotion, roles, settings, status
 
-TOKEN_SECONDS_MAX = 7 * 86400
+TOKEN_SECONDS_MAX = roles.TOKEN_SECONDS_MAX
 
 _RIGHTS = ("group oneadmin",)
 

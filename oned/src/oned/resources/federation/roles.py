@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from oned.config.kinds import Endpoint, HostPort
+from oned.fitness.clocks import is_future
 from oned.model import activation
 from oned.model.access.callers import USERS_GROUP
 from oned.model.accounts.groups import Group
@@ -44,6 +45,7 @@ from oned.resources.federation.promotion import require_slave
 from oned.resources.markets.federation import adopt_orders
 from oned.resources.markets.model import App, Marketplace
 
+TOKEN_SECONDS_MAX = 7 * 86400
 INVITATIONS_MAX = 64
 ADDRESSES_MAX = 16
 _CERTIFICATE_MAX = 8192
@@ -193,7 +195,7 @@ def _invitation(call: Call, secret: str) -> Invitation:
     given = _hash(secret)
     for each in INVITATIONS.find(call.reader):
         if hmac.compare_digest(each.secret_hash, given):
-            if each.expires <= call.now:
+            if each.expires <= call.now or is_future(each.expires - TOKEN_SECONDS_MAX, call.now):
                 raise action_error("The token has expired. Create another one in the master zone")
             return each
     raise action_error("The master does not know this token: it is wrong, used or replaced")

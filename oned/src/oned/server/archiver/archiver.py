@@ -51,7 +51,7 @@ class Archiver:
         self._may_archive = Followed(node, attributes.TABLE, activation.may_archive)
         self._is_on = settings is not None
         self._settings = settings or ArchiveSettings()
-        self._appender = Worker(node.store.path, self._settings)
+        self._appender = Worker(node.store.path, self._settings, node.sources.wall)
         self._task: asyncio.Task[None] | None = None
         self._upkeep: asyncio.Task[None] | None = None
         self._is_ending = asyncio.Event()
@@ -66,7 +66,7 @@ class Archiver:
         self._is_urgent = False
         self._upkeep_at = self._upkeep_not_before = 0.0
         if self._is_on:
-            node.observers.stamp = lambda: Stamp(timestamps.now(), self._archived)
+            node.observers.stamp = lambda: Stamp(self._now_us(), self._archived)
             node.observers.unarchived = self._unarchived
 
     def start(self) -> None:
@@ -76,7 +76,7 @@ class Archiver:
 
     def note_leadership(self) -> None:
         """Call this before the leadership transfer at shutdown, to archive up to this moment."""
-        now = timestamps.now()
+        now = self._now_us()
         self._last_confirmed_us = now if self._leads(is_confirmed=True) else None
 
     def flush(self) -> None:
@@ -97,7 +97,7 @@ class Archiver:
         if not (self._is_on and self._leading_since_us and self._node.leads()):
             return None
         found = self._progress
-        late = timestamps.now() - (found.until_us or self._leading_since_us)
+        late = self._now_us() - (found.until_us or self._leading_since_us)
         times = {
             "since": found.since_us,
             "until": found.until_us,
@@ -113,6 +113,9 @@ class Archiver:
             "backlog": self._backlog(),
             "errors": {job: error for job, error in self._errors.items() if error},
         }
+
+    def _now_us(self) -> int:
+        return int(self._node.sources.wall() * timestamps.SECOND)
 
     def _is_allowed(self) -> bool:
         with suppress(StorageError):  # the store has reported it
@@ -144,7 +147,7 @@ class Archiver:
             leads, now = self._leads(), time.monotonic()
             if role != (role := (self._role(), leads)):
                 await self._stop_workers()
-                self._leading_since_us = timestamps.now() if leads else 0
+                self._leading_since_us = self._now_us() if leads else 0
                 due = now if leads else now + self._settings.interval_seconds
             if (now >= due or self._is_urgent) and (leads or self._must_assist()):
                 self._is_urgent = False
@@ -181,7 +184,7 @@ class Archiver:
         return reply.progress.has_more
 
     async def _lead(self) -> bool:
-        confirmed_us = timestamps.now()
+        confirmed_us = self._now_us()
         try:
             await self._node.read_barrier()
         except ProposalError:
@@ -204,9 +207,10 @@ class Archiver:
         return reply
 
     async def _keep_up(self, history: str) -> None:
-        worker = Worker(self._node.store.path, self._settings)
+        worker = Worker(self._node.store.path, self._settings, self._node.sources.wall)
+        job = KeepUp(history, may_delete=self._node.sources.is_sure())
         try:
-            error = (await worker.do(KeepUp(history), UPKEEP_SECONDS)).error
+            error = (await worker.do(job, UPKEEP_SECONDS)).error
         finally:
             await worker.close()
         self._note("base", error)

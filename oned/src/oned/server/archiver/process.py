@@ -6,13 +6,16 @@ import asyncio
 import shutil
 import sys
 import tempfile
+import time
 from asyncio.subprocess import PIPE, Process
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
 from oned.config.archive import ArchiveSettings
+from oned.storage.archive import timestamps
 from oned.storage.archive.worker import Job, Reply, Setup
 
 _SCRATCH = ".archive-"
@@ -32,7 +35,10 @@ def clear(directory: Path) -> None:
 class Worker:
     """Runs one job at a time in a worker process. Close it after cancelling a job."""
 
-    def __init__(self, database: Path, settings: ArchiveSettings) -> None:
+    def __init__(
+        self, database: Path, settings: ArchiveSettings, wall: Callable[[], float] = time.time
+    ) -> None:
+        self._wall = wall
         self._database = database
         self._settings = settings
         self._process: Process | None = None
@@ -43,6 +49,7 @@ class Worker:
         try:
             async with asyncio.timeout(seconds):
                 process = self._process or await self._start()
+                job.clock = timestamps.base(self._wall)
                 _send(process, job)
                 assert process.stdout is not None
                 if line := await process.stdout.readline():

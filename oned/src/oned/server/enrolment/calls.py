@@ -109,7 +109,9 @@ def _exchange(
         connection.request(method, path, body=body)
         answer = connection.getresponse()
         text = answer.read(ANSWER_BYTES)
-    except ssl.SSLCertVerificationError:
+    except ssl.SSLCertVerificationError as error:
+        if dates := pki.date_trouble(error):
+            raise JoinError(f"the zone's CA at {address} is refused: {dates}") from None
         raise JoinError(f"{address} is not the zone's CA: its certificate is another's") from None
     except (OSError, http.client.HTTPException) as error:
         reason = getattr(error, "strerror", None) or str(error) or type(error).__name__

@@ -14,6 +14,7 @@ from pathlib import Path
 import msgspec
 
 from oned.errors import JoinError, PeerError
+from oned.fitness.clocks import is_future
 from oned.net.pki.files import PRIVATE, write
 
 VALID_SECONDS = 3600
@@ -80,7 +81,7 @@ class Invitations:
                 invitation = msgspec.json.decode(path.read_bytes(), type=Invitation)
             except (OSError, msgspec.MsgspecError):
                 continue
-            if invitation.expires > now:
+            if invitation.expires > now and not is_future(invitation.expires - VALID_SECONDS, now):
                 yield invitation
             else:
                 with suppress(OSError):

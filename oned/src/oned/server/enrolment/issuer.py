@@ -25,7 +25,7 @@ from oned.net.pki import ssh
 from oned.server.enrolment import hook_scripts, messages
 from oned.server.enrolment.invitations import Invitations
 from oned.server.enrolment.tokens import digest
-from oned.server.enrolment.zone import Zone
+from oned.server.enrolment.zone import Zone, check_clock
 
 REQUEST_BYTES = 16 * 1024
 REQUEST_SECONDS = 10.0
@@ -64,6 +64,7 @@ class Issuer:
         who, now = (request.remote or "").encode(), self._clock()
         if self._guesses.pause(who, b"", now):
             raise web.HTTPTooManyRequests(text="too many wrong tokens: try again in 10 seconds")
+        check_clock(self._zone.database)
         key = _requested_key(asked.request)
         invitation = self._invitations.redeem(digest(asked.secret), pki.key_fingerprint(key), now)
         if invitation is None:

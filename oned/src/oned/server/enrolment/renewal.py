@@ -22,7 +22,7 @@ from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificates, writ
 from oned.server import identity
 from oned.server.enrolment import calls, messages
 from oned.server.enrolment.calls import Address
-from oned.server.enrolment.zone import Zone
+from oned.server.enrolment.zone import Zone, check_clock
 
 LIFE_LEFT = 1 / 3
 
@@ -81,10 +81,10 @@ class There:
 
 
 def is_due(certificate: x509.Certificate, issuing: x509.Certificate, now: datetime) -> bool:
-    """Whether to renew a certificate: it expires soon, or another CA issues now."""
+    """Whether to renew a certificate: it is not valid for long, or another CA issues now."""
     begun, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
     is_old = end - now < (end - begun) * LIFE_LEFT
-    return is_old or not pki.has_issued(issuing, certificate)
+    return is_old or now < begun or not pki.has_issued(issuing, certificate)
 
 
 def find_source(
@@ -137,6 +137,7 @@ def renew(
     Raises:
         OnedError: the CA refuses, or files cannot be written. The current files stay in use.
     """
+    check_clock(environment.var / "one.db")
     now = now or datetime.now(UTC)
     own = config.peer.directory / f"{environment.server_name}.crt"
     authority = own.with_name(pki.AUTHORITY_CERTIFICATE)
@@ -177,5 +178,12 @@ def _replace(source: Source, certificate: Path, key_path: Path, *, api: bool) ->
     replaces = certificate.read_text(encoding="ascii") if api and certificate.exists() else ""
     question = messages.CertificateRequest(pki.create_request(key), api, replaces)
     certified = source.certify(question)
+    new = x509.load_pem_x509_certificate(certified.certificate.encode())
+    begin, end = new.not_valid_before_utc, new.not_valid_after_utc
+    if not begin <= datetime.now(UTC) < end:
+        raise JoinError(
+            f"{certificate} stays, because the new one is valid from {begin} to {end}: check the"
+            f" clock of the CA's server. {pki.clock_advice()}"
+        )
     write(key_path, key_pem(key), PRIVATE)
     write(certificate, certified.certificate.encode(), PUBLIC)

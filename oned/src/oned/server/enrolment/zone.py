@@ -3,21 +3,42 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned import textfiles
+from oned.clock_and_rng import SYSTEM
 from oned.config import Config, Environment, for_member
 from oned.errors import JoinError
+from oned.fitness.clocks import JUMP_SECONDS, ZoneClock
 from oned.net import pki
 from oned.net.pki.files import read_file
+from oned.node.fitness import clock_file
 from oned.server import identity
 from oned.server.enrolment.messages import CertificateRequest, Certified
 
 CREDENTIAL_BYTES = 64 * 1024
 _CREDENTIALS = ("*_auth", "*_key")
+
+
+def check_clock(database: Path) -> None:
+    """Refuse to date a certificate by a clock that this machine's server does not go by.
+
+    Raises:
+        JoinError: with the zone's time.
+    """
+    memory = clock_file.read(database)
+    if memory is None or abs(memory.own - memory.time) <= JUMP_SECONDS:
+        return
+    time = ZoneClock("", SYSTEM, memory).wall()
+    if abs(time - SYSTEM.wall()) > JUMP_SECONDS:
+        raise JoinError(
+            f"no certificate is issued while this machine's clock differs from the zone's time,"
+            f" {datetime.fromtimestamp(time, UTC):%Y-%m-%d %H:%M} UTC: see 'onezone check'"
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +64,9 @@ class Zone:
 
         Raises:
             PeerError: the signing request is invalid, or the CA cannot be loaded.
+            JoinError: this machine's clock is in doubt.
         """
+        check_clock(self.database)
         authority = pki.load_authority(self.authority)
         hosts = self._hosts_of(name)
         if hosts is None:

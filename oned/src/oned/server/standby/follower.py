@@ -44,7 +44,9 @@ class Follower:
         self._settings = settings = changes.services.config.standby
         self._stored = Followed(node, attributes.TABLE, standby.read)
         location = settings.location if settings else ""
-        self._worker = Worker(node.store.path, ArchiveSettings(location))
+        self._worker = Worker(
+            node.store.path, ArchiveSettings(location), changes.services.sources.wall
+        )
         self._task: asyncio.Task[None] | None = None
         self._is_wanted = asyncio.Event()
         self._caught_up = asyncio.Event()
@@ -72,12 +74,13 @@ class Follower:
         """Return the standby's section of ``/status``: see docs/reference/admin-api.md."""
         if (position := self._position()) is None:
             return None
-        until_us = max(self._until_us, position.time_us)
+        now = int(self._changes.services.sources.wall() * timestamps.SECOND)
+        until_us = timestamps.latest((self._until_us, position.time_us), now)
         return {
             "history": position.history,
             "index": position.index,
             "until": timestamps.show(until_us),
-            "lag_seconds": round(max(timestamps.now() - until_us, 0) / timestamps.SECOND, 3),
+            "lag_seconds": round(max(now - until_us, 0) / timestamps.SECOND, 3),
             "handed_over": standby.has_handover(self._node.reader),
             "error": self._error,
         }
@@ -144,7 +147,7 @@ class Follower:
                 self._is_behind = batch.is_behind or bool(batch.entries)
                 await self.apply(position, batch.entries)
                 self._is_behind = batch.is_behind
-                self._until_us = max(self._until_us, batch.until_us)
+                self._until_us = batch.until_us or self._until_us
             self._note(reply.error or batch.error)
         except (OnedError, Failure) as error:
             self._note(error.text if isinstance(error, Failure) else str(error))

@@ -24,6 +24,8 @@ SEGMENTS_AT_ONCE = 8
 LIST_SECONDS = 900
 """The interval between listings, which show other servers' files and manual deletions."""
 
+_LIST_US = LIST_SECONDS * timestamps.SECOND
+
 GAP_SECONDS = 300
 """For this long after a gap, each round lists the archive, as another server may fill the gap."""
 
@@ -104,12 +106,12 @@ class Appender:
 
     def _listed(self, *, is_forced: bool) -> History:
         now = timestamps.now()
-        if self._history is None or is_forced or now >= self._list_at_us:
+        if self._history is None or is_forced or not 0 < self._list_at_us - now <= _LIST_US:
             with local_log.opened(self._database) as log:
                 name = log.name
             branches = [each for each in self._archive.names() if each[:3] == name[:3]]
             self._history = self._archive.history(max(branches, default=name))
-            self._list_at_us = now + LIST_SECONDS * timestamps.SECOND
+            self._list_at_us = now + _LIST_US
         return self._history
 
     def _filled(self, history: History) -> History:
@@ -153,25 +155,27 @@ class Appender:
         return segment
 
     def _drop_outdated(self, history: History) -> None:
-        """Delete the empty segments that a later segment supersedes."""
+        """Delete the empty segments that a later one supersedes, or that lie in the future."""
         for run in history.runs[-1:]:
-            latest = max((each.time_us for each in run.segments), default=0)
-            for segment in [it for it in run.segments if it.is_empty and it.time_us < latest]:
+            latest = timestamps.latest((each.time_us for each in run.segments), timestamps.now())
+            for segment in [it for it in run.segments if it.is_empty and it.time_us != latest]:
                 self._archive.delete(history.name, segment)
                 run.segments.remove(segment)
 
     def _progress(self, history: History, purged: int) -> Progress:
         now, windows, gaps = timestamps.now(), history.windows, history.gaps
         gap_us = gaps[-1][1].since_us if gaps else 0
-        if now - gap_us < GAP_SECONDS * timestamps.SECOND:
+        if abs(now - gap_us) < GAP_SECONDS * timestamps.SECOND:
             self._list_at_us = now
         return Progress(
             history=str(history.name),
             archived=next((run.end.at for run in history.runs if run.end.at >= purged), 0),
             first=windows[0].bases[0].end.at if windows else 0,
             since_us=windows[0].since_us if windows else 0,
-            until_us=windows[-1].until_us if windows else 0,
-            base_us=windows[-1].bases[-1].time_us if windows else 0,
+            until_us=windows[-1].until_by(now) if windows else 0,
+            base_us=timestamps.latest(
+                (it.time_us for run in windows[-1:] for it in run.bases), now
+            ),
             gaps=len(gaps),
             gap_us=gap_us,
             has_more=not self._left,

@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import NamedTuple, Self
 
+from oned.storage.archive import timestamps
+
 _NUMBER, _TIME, _SHA = r"([0-9]{1,20})", r"([0-9]{1,17})", r"([0-9a-f]{64})"
 _BASE = re.compile(rf"base/{_NUMBER}-{_NUMBER}-{_TIME}-{_SHA}\.bck")
 _SEGMENT = re.compile(
@@ -131,6 +133,13 @@ class Run:
             self.bases.append(file)
         else:
             self.segments.append(file)
+
+    def until_by(self, now_us: int) -> int:
+        """Like ``until_us``, without the files that a wrong clock has dated in the future."""
+        if not timestamps.is_future(self.until_us, now_us):
+            return self.until_us
+        files: list[File] = [*self.bases, *self.segments]
+        return timestamps.latest((each.time_us for each in files), now_us)
 
     @property
     def since_us(self) -> int:

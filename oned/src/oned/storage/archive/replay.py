@@ -67,7 +67,8 @@ def batches(archive: Archive, route: Route, target: Target, scratch: Path) -> It
             if len(batch) < len(new):
                 return
             end = segment.end
-        if target.time_us is not None and segment.time_us >= target.time_us:
+        is_in_base = segment.after < route.base.end.at >= segment.end.at  # whatever its date is
+        if target.time_us is not None and segment.time_us >= target.time_us and not is_in_base:
             return
     if damage and end.at not in (route.run.end.at, target.index):
         raise StorageError(f"{damage}. Entries up to {end.at} can be restored")

@@ -2,22 +2,35 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from oned.config.archive import ArchiveSettings
-from oned.storage.archive.catalog import File, History, Name
-from oned.storage.archive.timestamps import SECOND
+from oned.storage.archive.catalog import Base, File, History, Name, Run
+from oned.storage.archive.timestamps import SECOND, is_future
 
 REPLAYED_MAX = 1_000_000
 """After this many entries a base is due early, which bounds the duration of a restore."""
 
 
 def is_base_due(history: History, settings: ArchiveSettings, now_us: int) -> bool:
-    """Whether the last run has no base, or an old one. An idle zone needs no new base."""
-    if not history.runs or not (run := history.runs[-1]).bases:
+    """Whether the last run has no base, or an old one. An idle zone needs no new base.
+
+    A restore to a time stops at the first later entry, so one from the future needs a base, too.
+    """
+    if not history.runs or not (bases := _dated(run := history.runs[-1], now_us)):
         return True
-    base = run.bases[-1]
+    base = bases[-1]
+    if is_future(run.until_us, now_us) and any(
+        is_future(it.time_us, now_us) and it.end.at > base.end.at for it in run.segments
+    ):
+        return True
     entries = run.end.at - base.end.at
     is_old = now_us - base.time_us >= settings.base_interval_seconds * SECOND
     return entries >= REPLAYED_MAX or (entries > 0 and is_old)
+
+
+def _dated(run: Run, now_us: int) -> list[Base]:
+    return [base for base in run.bases if not is_future(base.time_us, now_us)]
 
 
 def expired(history: History, settings: ArchiveSettings, now_us: int) -> list[File]:
@@ -29,15 +42,18 @@ def expired(history: History, settings: ArchiveSettings, now_us: int) -> list[Fi
     windows = history.windows
     if not windows:
         return []
-    window = next((run for run in windows if run.until_us >= horizon), windows[-1])
-    kept = ([base for base in window.bases if base.time_us <= horizon] or window.bases[:1])[-1]
+    window = next((run for run in windows if run.until_by(now_us) >= horizon), windows[-1])
+    # A base that a wrong clock has dated in the past must not replace those before it.
+    old = takewhile(lambda base: base.time_us <= horizon, _dated(window, now_us))
+    kept = (list(old) or window.bases[:1])[-1]
     bases = [base for run in windows for base in run.bases if base < kept]
+    until_us = window.until_by(now_us)  # the last segment stays, since it says when that is
     segments = [
         segment
         for run in history.runs
         for segment in run.segments
         if segment.end.at < kept.end.at or segment.after < segment.end.at == kept.end.at
-        if segment.time_us < window.until_us  # the last one says when the window ends
+        if segment.time_us < until_us or is_future(segment.time_us, now_us)
     ]
     return [*bases, *segments]
 

@@ -14,7 +14,7 @@ from oned.model.tables import entry
 from oned.model.tables.row_changes import subject
 from oned.resources.zone.standby.following import Archived
 from oned.storage import tables
-from oned.storage.archive import replay, segments
+from oned.storage.archive import replay, segments, timestamps
 from oned.storage.archive.catalog import Base, History, Name, Point, Run
 from oned.storage.archive.files import Archive
 from oned.storage.archive.segments import Timed
@@ -73,7 +73,8 @@ class Tail:
             return Batch(is_behind=True, error=str(error))
         if run and self._end.at < run.end.at:
             return Batch(entries, max((it.time_us for it in entries), default=0), is_behind=True)
-        until_us = max(time_us, run.until_us if run else 0)
+        now = timestamps.now()
+        until_us = timestamps.latest((time_us, run.until_by(now) if run else 0), now)
         if self._history.runs and (last := self._history.runs[-1]).after > self._end.at:
             reason = f"the archive has a gap between entries {self._end.at} and {last.after + 1}"
         elif later := self._successor(name, until_us):

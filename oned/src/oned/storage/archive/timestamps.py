@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta
+
+from oned.fitness import clocks
 
 SECOND = 1_000_000
 
@@ -18,8 +21,35 @@ _UNIX = re.compile(r"@(\d{1,11})(?:\.(\d{1,9}))?", re.ASCII)
 _EXAMPLES = "2026-03-01T14:30:00Z, 2026-03-01T15:30:00.25+01:00 or @1772375400"
 
 
+_base_us: int | None = None
+
+
 def now() -> int:
-    return time.time_ns() // 1000
+    """Return the time that this process follows, or else that of its machine."""
+    return time.time_ns() // 1000 if _base_us is None else _base_us + time.monotonic_ns() // 1000
+
+
+def base(wall: Callable[[], float]) -> int:
+    """Return a clock in the form that ``follow`` takes in another process of this machine."""
+    monotonic_us = time.monotonic_ns() // 1000  # first: a base must not be dated too early
+    return int(wall() * SECOND) - monotonic_us
+
+
+def follow(base_us: int | None) -> None:
+    """Make a worker process go by its server's time."""
+    global _base_us  # noqa: PLW0603 (the process has one clock)
+    _base_us = base_us
+
+
+def is_future(time_us: int, now_us: int) -> bool:
+    """Whether a file or an entry was dated by a wrong clock."""
+    return clocks.is_future(time_us / SECOND, now_us / SECOND)
+
+
+def latest(times_us: Iterable[int], now_us: int) -> int:
+    """Return the latest time that is not in the future, unless all are."""
+    known = [each for each in times_us if each]
+    return max([each for each in known if not is_future(each, now_us)] or known, default=0)
 
 
 def parse(text: str) -> int:

@@ -12,7 +12,9 @@ from oned.storage.archive.catalog import Base, History, Name
 from oned.storage.archive.files import Archive
 
 
-def keep_up(database: Path, settings: ArchiveSettings, name: Name, scratch: Path) -> None:
+def keep_up(
+    database: Path, settings: ArchiveSettings, name: Name, scratch: Path, *, may_delete: bool = True
+) -> None:
     """Take a base if one is due, and apply the retention. ``name`` is ``database``'s history.
 
     Raises:
@@ -25,6 +27,8 @@ def keep_up(database: Path, settings: ArchiveSettings, name: Name, scratch: Path
         base = _export(database, name, path)
         archive.put(name, base, path)
         history = History.of(name, [*history.files(), base])
+    if not may_delete:
+        return
     for file in retention.expired(history, settings, timestamps.now()):
         archive.delete(name, file)
     archive.tidy(name, has_ended=False)

@@ -17,7 +17,7 @@ import msgspec
 
 from oned.config.archive import ArchiveSettings
 from oned.errors import StorageError
-from oned.storage.archive import upkeep
+from oned.storage.archive import timestamps, upkeep
 from oned.storage.archive.appending import Appender, Progress
 from oned.storage.archive.catalog import Name, Point
 from oned.storage.archive.tailing import Batch, Tail
@@ -34,20 +34,27 @@ class Setup(msgspec.Struct):
     settings: ArchiveSettings
 
 
-class Append(msgspec.Struct, tag=True):
+class _Job(msgspec.Struct, kw_only=True):
+    """``clock`` is the zone's time: see ``timestamps.base``."""
+
+    clock: int | None = None
+
+
+class Append(_Job, tag=True):
     """See ``Appender.append``."""
 
     confirmed_us: int | None
     list_again: bool = False
 
 
-class KeepUp(msgspec.Struct, tag=True):
+class KeepUp(_Job, tag=True):
     """See ``upkeep.keep_up``."""
 
     history: str
+    may_delete: bool = True
 
 
-class Read(msgspec.Struct, tag=True):
+class Read(_Job, tag=True):
     """See ``Tail.read``."""
 
     history: str
@@ -76,6 +83,7 @@ def main() -> None:
     jobs: msgspec.json.Decoder[Job] = msgspec.json.Decoder(Job)
     for job in map(jobs.decode, sys.stdin.buffer):
         reply = Reply()
+        timestamps.follow(job.clock)
         try:
             if isinstance(job, Append):
                 appender = appender or Appender(database, setup.settings, scratch)
@@ -87,7 +95,7 @@ def main() -> None:
                 reply.batch = tail.read(name, job.after, job.time_us)
             else:
                 os.nice(NICE)
-                upkeep.keep_up(database, setup.settings, name, scratch)
+                upkeep.keep_up(database, setup.settings, name, scratch, may_delete=job.may_delete)
         except (StorageError, OSError) as error:
             appender, tail, reply.error = None, None, str(error)[:_ERROR_CHARACTERS]
         with suppress(BrokenPipeError):  # the server was killed

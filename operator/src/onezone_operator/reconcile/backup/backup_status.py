@@ -10,7 +10,8 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.status import BackupStatus
 from onezone_operator.reconcile.backup.backups import zone_backups
-from onezone_operator.reconcile.backup.schedule import read_calendar
+from onezone_operator.reconcile.backup.schedule import read_calendar, redated
+from onezone_operator.reconcile.clock import is_future
 from onezone_operator.reconcile.verdict import Verdict
 
 
@@ -18,7 +19,7 @@ def build_backup_status(
     zone: OneZone, observed: ObservedZone, now: datetime
 ) -> BackupStatus | None:
     """Build the backup status, or None if no backups exist and none are configured."""
-    own = zone_backups(zone, observed)
+    own = redated(zone_backups(zone, observed), now)
     before = zone.status.backup
     if zone.spec.backup is None and not own:
         return None
@@ -34,7 +35,7 @@ def build_backup_status(
         last_successful=good[0].name if good else None,
         last_successful_time=good[0].status.started_at if good else None,
         last_verified_time=verified[0].status.started_at if verified else None,
-        last_scheduled_time=max(scheduled, default=None),
+        last_scheduled_time=max((it for it in scheduled if not is_future(it, now)), default=None),
         next_time=None if following is None else timestamp(following),
         failures=len(_failures(own, good[0].status.started_at if good else None)),
     )
@@ -50,7 +51,7 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdi
     calendar = read_calendar(schedule, now)
     if calendar.trouble:
         return Verdict("False", "BadSchedule", calendar.trouble)
-    own = zone_backups(zone, observed)
+    own = redated(zone_backups(zone, observed), now)
     good = _newest_first([each for each in own if each.has_succeeded])
     newest = good[0] if good else None
     began = newest.status.started_at if newest is not None else None

@@ -18,7 +18,8 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.naming import BACKUP_KIND, backup_job_name, delete_job_name
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
-from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar
+from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar, redated
+from onezone_operator.reconcile.clock import is_future
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import (
     CreateObject,
@@ -74,7 +75,7 @@ def plan_backups(
     return (
         _plan_taking(zone, observed, diagnosis, now)
         or _plan_schedule(zone, observed, now)
-        or _plan_retention(zone, observed)
+        or _plan_retention(zone, observed, now)
     )
 
 
@@ -240,7 +241,7 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
     done = [str(each.scheduled_for) for each in own]
     if zone.status.backup is not None and zone.status.backup.last_scheduled_time is not None:
         done.append(zone.status.backup.last_scheduled_time)
-    if any(datetime.fromisoformat(each) >= latest for each in done):
+    if any(datetime.fromisoformat(each) >= latest and not is_future(each, now) for each in done):
         return None
     if any(not each.is_finished for each in own):
         return None
@@ -248,7 +249,7 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
     return CreateObject(manifest, "as scheduled")
 
 
-def _plan_retention(zone: OneZone, observed: ObservedZone) -> Step | None:
+def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
     """Delete the oldest expired backup, after its file if the deletion policy says so."""
     schedule = zone.spec.backup
     if schedule is None or schedule.schedule is None or schedule.suspend:
@@ -258,7 +259,7 @@ def _plan_retention(zone: OneZone, observed: ObservedZone) -> Step | None:
         for task in observed.tasks
         if task.spec.backup_ref is not None and not task.is_finished
     }
-    own = zone_backups(zone, observed)
+    own = redated(zone_backups(zone, observed), now)
     for backup in find_expired(own, schedule.retention, schedule.time_zone):
         if backup.name in needed or backup.metadata.deletion_timestamp is not None:
             continue

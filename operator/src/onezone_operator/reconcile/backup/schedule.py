@@ -11,6 +11,8 @@ from cronsim import CronSim, CronSimError
 
 from onezone_operator.models.backups import BackupSchedule, Retention
 from onezone_operator.models.onezonebackup import OneZoneBackup
+from onezone_operator.naming import SCHEDULED_ANNOTATION
+from onezone_operator.reconcile.clock import is_future
 
 FAILED_KEPT = 3
 """Number of failed scheduled backups that are kept for inspection."""
@@ -46,6 +48,28 @@ def read_calendar(schedule: BackupSchedule, now: datetime) -> Calendar:
     except (CronSimError, ZoneInfoNotFoundError, ValueError, OSError) as error:
         return Calendar(trouble=f"{schedule.schedule!r} in {schedule.time_zone}: {error}")
     return Calendar(_utc(latest), _utc(before), _utc(following))
+
+
+def redated(backups: Iterable[OneZoneBackup], now: datetime) -> tuple[OneZoneBackup, ...]:
+    """Date the backups from the future by their creation, which the API server has recorded.
+
+    They would pass for the newest, stop the schedule and displace the good ones. If that date is in
+    the future too, a backup is left out, and so it is neither counted nor deleted.
+    """
+    found = []
+    for backup in backups:
+        created = backup.metadata.creation_timestamp
+        if not (is_future(backup.scheduled_for, now) or is_future(backup.status.started_at, now)):
+            found.append(backup)
+        elif created and not is_future(created, now):
+            dates = {SCHEDULED_ANNOTATION: created} if backup.scheduled_for else {}
+            annotations = {**backup.metadata.annotations, **dates}
+            update = {
+                "metadata": backup.metadata.model_copy(update={"annotations": annotations}),
+                "status": backup.status.model_copy(update={"started_at": created}),
+            }
+            found.append(backup.model_copy(update=update))
+    return tuple(found)
 
 
 def kept(

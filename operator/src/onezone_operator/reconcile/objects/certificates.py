@@ -13,6 +13,7 @@ from datetime import datetime, timedelta
 from onezone_operator import naming
 from onezone_operator.models.base import timestamp
 from onezone_operator.models.observed import (
+    SERVER_DAYS,
     ObservedApiCertificate,
     ObservedAuthority,
     ObservedZone,
@@ -20,6 +21,7 @@ from onezone_operator.models.observed import (
 )
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import CertificateStatus
+from onezone_operator.reconcile.clock import find_skew, is_confirmed, is_future
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import (
     AnnounceAuthority,
@@ -35,6 +37,7 @@ from onezone_operator.reconcile.steps import (
 from onezone_operator.resources.drift import find_drift
 from onezone_operator.resources.tls import api_hosts, build_certificate
 
+PEER_LIFE = timedelta(days=SERVER_DAYS)
 PEER_RENEW_BEFORE = timedelta(days=365)
 API_RENEW_BEFORE = timedelta(days=60)
 AUTHORITY_RENEW_BEFORE = timedelta(days=1200)
@@ -63,8 +66,13 @@ def plan_peers_certificates(
     """Issue missing or expiring certificates for ``servers`` servers, and update the CA bundle."""
     assert observed.authority is not None
     wanted = [naming.server_name(zone.name, ordinal) for ordinal in range(servers)]
+    ends, may_renew = observed.certificates, not find_skew(observed, now)
     missing = tuple(
-        name for name in wanted if observed.certificates.get(name, now) - PEER_RENEW_BEFORE <= now
+        name
+        for name in wanted
+        if name not in ends
+        or (may_renew and ends[name] - PEER_RENEW_BEFORE <= now)
+        or (is_confirmed(observed, now) and is_future(ends[name] - PEER_LIFE, now))
     )
     peers = observed.peers
     if missing or peers.trusted != observed.authority.trusted or not peers.has_one_key:
@@ -83,6 +91,10 @@ def plan_api_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -
     if zone.spec.tls.is_own:
         hosts = _hosts(zone, observed)
         reason = _why_issue(found, observed.authority, hosts, now)
+        if is_future(found.not_before, now) and is_confirmed(observed, now):
+            reason = "it is not valid yet"
+        if not found.problem and find_skew(observed, now):
+            return None  # clients might find the new one not valid yet
         return None if reason is None else IssueApiCertificate(hosts, reason)
     if not found.problem or observed.statefulset is not None:
         return None
@@ -115,12 +127,14 @@ def plan_rotation(
     if authority is None or authority.fingerprint is None:
         return None
     if authority.next is not None:
-        return _plan_promotion(zone, observed, diagnosis, now)
+        return None if find_skew(observed, now) else _plan_promotion(zone, observed, diagnosis, now)
     if authority.old is not None:
         waiting = _lagging(observed, diagnosis, _uses_new(zone, observed))
         if waiting:
             return _wait(waiting, "uses a certificate of the new CA")
         return RetireAuthority(authority.old)
+    if find_skew(observed, now):
+        return None
     if authority.is_rotation_wanted:
         return AnnounceAuthority(authority.fingerprint, now, "it was requested")
     end = authority.not_after
@@ -159,6 +173,8 @@ def certificate_trouble(observed: ObservedZone, now: datetime) -> tuple[str, str
         return "CertManagerMissing", _CERT_MANAGER_MISSING
     if found is not None and found.problem:
         return "ApiCertificateMissing", f"The API's certificate: {_problem(found, observed)}"
+    if skew := find_skew(observed, now):
+        return "ClockSkew", f"{skew}: no certificate is renewed"
     refused = sorted(
         f"{name} ({which})"
         for name, report in observed.reports.items()

@@ -17,6 +17,7 @@ from oned.cli.command import argument
 from oned.cli.programs.onezone import PROGRAM, survey, zone_advice
 from oned.cli.programs.onezone.activation import activate
 from oned.cli.programs.onezone.check import check
+from oned.cli.programs.onezone.clock import clock_accept
 from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.programs.onezone.standby import handover, promote
@@ -322,6 +323,7 @@ def migrations(session: Session, zoneid: str) -> None:
 onezone.add_command(activate)
 onezone.add_command(check)
 onezone.add_command(federation)
+onezone.add_command(clock_accept)
 onezone.add_command(handover)
 onezone.add_command(promote)
 onezone.add_command(serversync)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from oned.agent.protocol import Result, Work
+from oned.fitness.clocks import is_future
 from oned.model.calls import ordering
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -66,7 +67,8 @@ def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> N
     """Give the job to the next executor, if it is due."""
     call = draft.call
     job.must_drain &= bool(job.withdrawing)
-    is_due = job.action and not job.is_done and call.now >= job.retry_at
+    is_waiting = call.now < job.retry_at and not is_future(job.retry_at, call.now)
+    is_due = job.action and not job.is_done and not is_waiting
     if not is_due or job.executor is not None or job.must_drain:
         return
     if not (free := [oid for oid in executors if oid not in job.withdrawing]):

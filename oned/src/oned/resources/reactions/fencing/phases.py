@@ -115,7 +115,7 @@ def _isolate(draft: Draft, host: Host, fence: Fence) -> None:
     if fence.phase is Phase.FENCED:
         return
     jobs.aim(draft, fence, fence.power, POWER_OFF if has_agent else "")
-    has_head_start = has_agent and call.now < fence.since + BLOCKLIST_AFTER_SECONDS
+    has_head_start = has_agent and abs(call.now - fence.since) < BLOCKLIST_AFTER_SECONDS
     if has_head_start or fence.blocklist.action == BLOCK:
         return
     if vms := _saved_by_blocklist(call, host):

@@ -12,6 +12,7 @@ from collections import defaultdict
 from decimal import ROUND_HALF_UP, Context, Decimal
 from typing import NamedTuple
 
+from oned.fitness.clocks import is_future
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized, wrong_parameter
@@ -65,6 +66,7 @@ class ImportedBill(NamedTuple):
 
 IMPORTED = Table("showback_imported", ImportedBill, key=2, level=LEDGER.level)
 
+_FIRST_END = rows.loose(LEDGER.name, "SELECT min(etime) FROM vm_accounting WHERE etime > 0")
 _IMPORTED_MONTHS = rows.loose(IMPORTED.name, "SELECT DISTINCT month FROM showback_imported")
 _IMPORTED_BEFORE = rows.loose(
     IMPORTED.name, "SELECT month, vm FROM showback_imported WHERE month < ? ORDER BY 1, 2 LIMIT ?"
@@ -97,15 +99,40 @@ def _calculate(call: Call, *period: int) -> str:
     cost = settings.default_cost
     terms = f"{cost.cpu:f}", f"{cost.memory:f}", f"{cost.disk:f}", int(settings.only_running)
     with Draft(call) as draft:
-        first = max(records.first_time(call), _purged_until(call))
+        first = max(records.first_time(call), _purged_until(draft))
         for month in range(_month_at(first), _month_at(call.now) + 1):
             if month in wanted:
                 draft.put(CALCULATED, Month(month, min(_start(month + 1), call.now), *terms))
     return " "
 
 
-def _purged_until(call: Call) -> int:
-    return int(attributes.read(call.reader, _PURGED) or 0)
+def _purged_until(draft: Draft) -> int:
+    """Return the purge mark, and take one that a wrong clock has set back from the future.
+
+    That purge deleted all ended records, so the oldest one that is left is younger than it.
+    """
+    call = draft.call
+    mark = int(attributes.read(call.reader, _PURGED) or 0)
+    if is_future(mark, call.now):
+        oldest = int(call.reader.rows(*_FIRST_END())[0][0] or call.now)
+        mark = _start(_month_at(min(oldest, call.now)))
+        draft.put(attributes.ROWS, attributes.Attribute(_PURGED, str(mark)))
+    return mark
+
+
+def repair_purge_mark(call: Call) -> None:
+    with Draft(call) as draft:
+        _purged_until(draft)
+
+
+def forget_future(draft: Draft) -> None:
+    """Take back what a wrong clock has calculated beyond the present."""
+    now = draft.call.now
+    for month in draft.find(CALCULATED):
+        if is_future(_start(month.oid), now):
+            draft.delete(CALCULATED, month.oid)
+        elif is_future(month.cutoff, now):
+            draft.put(CALCULATED, month._replace(cutoff=now))
 
 
 def forget(draft: Draft, time: int) -> int:
@@ -114,7 +141,7 @@ def forget(draft: Draft, time: int) -> int:
     They cannot be calculated again: with only some of their records, the bills would be wrong.
     """
     first = _month_at(max(time, 0))
-    if _start(first) > _purged_until(draft.call):
+    if _start(first) > _purged_until(draft):
         draft.put(attributes.ROWS, attributes.Attribute(_PURGED, str(_start(first))))
         for month in draft.find(CALCULATED):
             if month.oid < first:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from oned.fitness.clocks import is_future
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.accounts.users import NO_EGID, User
@@ -51,7 +52,9 @@ def allocate(draft: Draft, vm: Vm) -> ScheduledAction:
 
 def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str]) -> ScheduledAction:
     """Store an action with the vector's items, if the caller may perform it."""
-    call, new = draft.call, reading.read(old, vector, vm.stime, draft.call.now)
+    call = draft.call
+    created = call.now if is_future(vm.stime, call.now) else vm.stime
+    new = reading.read(old, vector, created, call.now)
     call.authorize(needs(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))
     if new.action == BACKUP and new.args != old.args:
         _warn_of_datastore(call, new)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from oned.fitness.clocks import is_future
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources.vms.attributes.schedules import BACKUP, SCHEMA, SNAPSHOT_ACTIONS
@@ -56,8 +57,10 @@ def read(
         return new
     if "DAYS" in given and "REPEAT" not in given:
         raise internal_error("DAYS set, but REPEAT is empty")
+    if new.time != old.time and now and is_future(old.done, now):
+        new = new._replace(done=now)
     if new.time != old.time and not new.is_pending:
-        raise internal_error(f"TIME must be after the action's last run, at {old.done}")
+        raise internal_error(f"TIME must be after the action's last run, at {new.done}")
     return new
 
 

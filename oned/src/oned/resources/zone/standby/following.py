@@ -13,6 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from oned.constants import LEVEL
+from oned.fitness.clocks import is_future
 from oned.model import activation, standby
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User
@@ -48,7 +49,10 @@ class Archived(NamedTuple):
 
 def advanced(after: Standby, entries: Sequence[Archived]) -> Standby:
     """Return the position after these entries."""
-    last, time_us = entries[-1], max(after.time_us, *(each.time_us for each in entries))
+    last, time_us = entries[-1], after.time_us
+    for stamp in (each.time_us for each in entries if each.time_us):
+        # A time that is far beyond a later entry's came from a wrong clock.
+        time_us = stamp if is_future(time_us / 1e6, stamp / 1e6) else max(time_us, stamp)
     return replace(after, index=last.at, term=last.term, crc=last.crc, time_us=time_us)
 
 

@@ -1,0 +1,25 @@
+"""``onezone clock-accept``."""
+
+from __future__ import annotations
+
+import click
+
+from oned.cli.command import argument
+from oned.cli.terminal import echo
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import ZONE
+from oned.cli.toolkit.session import Session
+
+
+@click.command("clock-accept")
+@argument("zoneid", required=False)
+@connected
+def clock_accept(session: Session, *, zoneid: str | None) -> None:
+    """Confirm that the leader's clock is right, after it has jumped.
+
+    A server that cannot compare its clock with a majority does not follow a large jump. Check the
+    date on the leader first: scheduled actions and purges that are due by it start at once.
+    """
+    zone = session.zone_id() if zoneid is None else session.identify(ZONE, zoneid)
+    session.call("one.zone.acceptclock", zone)
+    echo(f"Zone {zone} now goes by its leader's clock.")
