@@ -80,14 +80,14 @@ def _comes_and_goes(trial: Trial, chance: random.Random) -> Stop:
     is_over = False
 
     def go() -> None:
-        if stops and (stop := stops.pop()):
+        if (stop := stops.pop()) and trial.is_hostile:
             stop()
 
     def come() -> None:
         if trial.is_hostile and not is_over:
             stops.append(begin(trial, chance))
             seconds = chance.uniform(1.0, 6.0)
-            trial.world.later(seconds, lambda: trial.is_hostile and go())
+            trial.world.later(seconds, go)
             trial.world.later(seconds + chance.uniform(0.5, 2.0), come)
 
     def end() -> None:
