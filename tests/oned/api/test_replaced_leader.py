@@ -8,7 +8,7 @@ import pytest
 from aiohttp import web
 
 from lab.zonelab.machines import Network
-from oned.api import forwarding
+from oned.api import attempts, forwarding
 from oned.api.forwarding import Forwarder
 from oned.api.leader import Leader
 from oned.api.services import Services
@@ -118,3 +118,16 @@ async def test_a_living_former_leader_keeps_its_calls_and_leaves_room_for_the_su
     await asyncio.sleep(3.5)  # longer than the kernel waits for a dead machine
     servers[0].may_answer.set()
     assert await asyncio.gather(*waiting) == [b"a", b"a"]
+
+
+@pytest.mark.parametrize("turns", range(12))
+async def test_no_call_fails_whenever_a_living_leader_is_replaced(
+    servers, database, call, monkeypatch, turns
+):
+    monkeypatch.setattr(attempts, "LOOK_SECONDS", 0)
+    waiting = call(b"write")
+    for _ in range(turns):
+        await asyncio.sleep(0)
+    database.follow(ServerId(2))
+    answer = await waiting
+    assert [each.name.encode() for each in servers for _ in range(each.calls.qsize())] == [answer]

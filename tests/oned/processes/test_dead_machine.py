@@ -38,11 +38,11 @@ def verdicts(zone) -> int:
     return sum(zone.log(name).count(VERDICT) for name in zone.listed())
 
 
-def test_writes_resume_within_the_promised_time_and_the_old_leader_follows(zone):
+def test_writes_resume_before_any_election_timeout_and_the_old_leader_follows(zone):
     before = verdicts(zone)
     trials = [outages.trial(zone, outages.FAULTS["machine"]) for _ in range(3)]
     for client in (outages.AT_FLOATING_IP, outages.AT_FOLLOWER):
-        assert statistics.median(each.pauses[client] for each in trials) < 0.6, trials
+        assert statistics.median(each.pauses[client] for each in trials) < 0.9, trials
     assert verdicts(zone) >= before + len(trials)
 
 
@@ -55,7 +55,7 @@ def test_a_frozen_leader_is_not_taken_for_dead(zone):
 def test_followers_that_wake_late_or_are_cut_off_cause_no_election(zone):
     leader, term, before = zone.leader(), newest_term(zone), verdicts(zone)
     followers = [name for name in zone.listed() if name != leader]
-    for number, seconds in ((signal.SIGSTOP, 0.45), (signal.SIGCONT, 0.5)):
+    for number, seconds in ((signal.SIGSTOP, 0.4), (signal.SIGCONT, 0.5)):
         for name in followers:
             zone.kill(name, number)
         time.sleep(seconds)

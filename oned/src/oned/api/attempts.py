@@ -112,5 +112,8 @@ class Connector(aiohttp.TCPConnector):
             return await super().connect(*request, **options)
         attempt.is_unsent = True
         connection = await super().connect(*request, **options)
+        if attempt.is_abandoned:  # in this very turn of the loop, so it is not cancelled yet
+            connection.close()
+            raise TimeoutError
         attempt.is_unsent, attempt.transport = False, connection.transport
         return connection

@@ -187,7 +187,8 @@ class Forwarder:
                 raise lost(f"the leader answered HTTP {response.status}", writes=writes)
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.InvalidURL):
             # No connection: the call cannot have reached the leader.
-            raise internal_error(_UNREACHABLE) from None
+            kind = Unsent if attempt.is_abandoned else Failure
+            raise kind(Code.INTERNAL, _UNREACHABLE) from None
         except TimeoutError:
             if attempt.is_abandoned and attempt.is_unsent:
                 raise Unsent(Code.INTERNAL, _UNREACHABLE) from None
