@@ -11,8 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from lab import history
 from lab.zonelab.trouble import Trouble
 from lab.zonelab.zone import Zone
+from tests.oned.processes.mixed_zone import MixedZone
 
 pytestmark = [
     pytest.mark.integration,
@@ -84,3 +86,25 @@ async def test_an_administrator_finds_keeps_and_releases_an_impaired_leader(zone
     await zone.kill("server-0")
     await zone.kill("server-2")
     await until_found(("server-0", "unreachable"), ("server-2", "unreachable"), ("", "no_quorum"))
+
+
+def test_a_zone_is_checked_during_its_upgrade_from_0_4(tmp_path, source_of):
+    zone = MixedZone(tmp_path)
+
+    def run(name, *words):
+        return command(zone.named(name)["endpoint"], tmp_path / "one_auth", *words)
+
+    try:
+        zone.start_missing(source_of(history.RELEASES["0.4"]))
+        old, upgraded, other = zone.order(0)
+        done = run(old, "check")
+        assert (done.returncode, "could not be checked" in done.stderr) == (255, True)
+
+        zone.replace(upgraded, str(history.ROOT / "oned" / "src"))
+        unknown = {(old, "unknown"), (other, "unknown")}
+        for name in (other, upgraded):
+            zone.until(lambda it=name: findings(run(it, "check", "-j")) == unknown, "it is known")
+        assert "level 6" in run(upgraded, "server-promote", "0", other, "--despite", "all").stderr
+        assert run(old, "server-promote", "0", other).returncode == 0
+    finally:
+        zone.down()
