@@ -152,7 +152,7 @@ def test_show_names_impairments_in_full_and_leaves_the_rest_as_it_was(zone, run)
         "",
         "LEADERSHIP",
         "server-0 is impaired, but still leads: x",
-        "An administrator lets server-0 lead despite: all",
+        "An administrator lets server-0 lead despite any impairment",
         "",
     ]
     for front in fronts:

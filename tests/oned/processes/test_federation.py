@@ -119,6 +119,8 @@ def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
     (index,) = master.texts("FEDLOG_INDEX", "zone.raftstatus")
     assert len(re.findall(rf"/RPC2 +{index} +on", master.run("onezone", "list"))) == 2
     assert re.search(r"100 east +slave", master.run("onezone", "federation", "status"))
+    for zone, *named in ((slave,), (master, "east")):
+        assert "east: no problems found" in zone.run("onezone", "check", *named)
     shown = slave.texts("FEDERATION/*[self::MODE or self::ZONE_ID]", "system.config")
     assert shown == ["SLAVE", "100"]
     with urllib.request.urlopen(slave.leader()["admin_endpoint"] + "/metrics") as answer:

@@ -161,6 +161,7 @@ def test_a_drill_changes_nothing_and_a_disaster_takes_precautions(sites):
         shutil.copy(key, standby.directory / key.relative_to(primary.directory))
     standby.down()
     standby.up()
+    assert "no problems found" in standby.run("onezone", "check")
 
     primary.kill(primary.leader())
     files, before = sorted(sites.archive.rglob("*")), standby.rows()

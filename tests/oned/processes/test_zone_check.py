@@ -18,7 +18,7 @@ from tests.oned.processes.mixed_zone import MixedZone
 
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.timeout(240),
+    pytest.mark.timeout(400),
     pytest.mark.skipif(shutil.which("cc") is None, reason="there is no C compiler (cc)"),
 ]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from oned.fitness.choice import EVERYTHING
 from oned.fitness.impairments import DATABASE, listed
 from oned.fitness.overview import Overview, Server, State
 
@@ -83,7 +84,8 @@ def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern
         remedy = f"Repair {listed(it.name for it in others)}."
         yield Concern("", "no_successor", CRITICAL, text, remedy)
     for kept in (it for it in zone.servers if it.despite):
-        text = f"An administrator lets {kept.name} lead despite: {', '.join(kept.despite)}"
+        accepted = "any impairment" if EVERYTHING in kept.despite else ", ".join(kept.despite)
+        text = f"An administrator lets {kept.name} lead despite {accepted}"
         remedy = "When that is no longer needed, run 'onezone server-release'."
         yield Concern(kept.name, "kept", NOTICE, text, remedy)
     if len(zone.servers) > 1 and (off := {it.server for it in views if not it.auto_transfer}):

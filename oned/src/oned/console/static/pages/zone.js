@@ -86,7 +86,7 @@ function server(page, it, leader) {
 }
 
 const fitness = ({ state, impairments, is_kept } = {}) =>
-  FITNESS[state] && h("p.fitness", badge(...FITNESS[state]), is_kept && badge("plain", "Kept"), impairments.length > 0 && h("small", impairments.join(", ")));
+  FITNESS[state] && h("p.fitness", badge(...FITNESS[state]), impairments.length > 0 && h("small", impairments.join(", ")), is_kept && badge("plain", "Kept"));
 
 /** Only the master knows the lag of other zones. */
 function zones(page, members, own) {
