@@ -1,6 +1,6 @@
 """Input that a release accepted is still accepted, except for what the manual lists.
 
-Real servers of 0.2, 0.3 and this tree get templates from ``generated_input``. Their hosts and
+Real servers of this tree and the releases get templates from ``generated_input``. Their hosts and
 datastores are dummies, and the attributes that would make a server connect to anything are skipped.
 """
 
@@ -41,7 +41,7 @@ from tests.releases.generated_input import Case, cases, settings
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
-RELEASES = {"0.2": "e20b589", "0.3": "87c7525e"}
+RELEASES = {release: commit for release, commit in history.RELEASES.items() if release != "0.1"}
 MANUAL = history.ROOT / "docs" / "reference" / "input-and-output.md"
 
 _GUARDS = r"(\w+/)?(SECURITY_GROUPS|FILTER_(IP|MAC)_SPOOFING|READONLY|PERSISTENT|FENCE_PASSWORD)"

@@ -31,7 +31,16 @@ class MixedZone(LocalZone):
     def start_missing(self, source: str) -> None:
         """Start what is down, from a release's source."""
         done = subprocess.run(
-            [sys.executable, "-m", "oned", "zone", "up", "--servers", "3", "--dir", self.directory],
+            [
+                sys.executable,
+                "-m",
+                "oned",
+                "zone",
+                "up",
+                f"--servers={self.servers}",
+                "--dir",
+                self.directory,
+            ],
             env=os.environ | {"PYTHONPATH": source},
             capture_output=True,
             text=True,

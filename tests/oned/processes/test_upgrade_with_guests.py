@@ -10,6 +10,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
+from lab import history
 from lab.cloudlab import gates
 from lab.cloudlab.cloud import IMAGE_READY, Cloud, id_of, settle, vm_template
 from lab.cloudlab.servers import exchange_keys
@@ -21,7 +22,7 @@ from tests.oned.processes.mixed_zone import PRESENT, MixedZone, written_to
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
 
-RELEASE_0_1, RELEASE_0_2, RELEASE_0_3 = "451b6f1", "e20b589", "87c7525e"
+RELEASE_0_1, RELEASE_0_2 = history.RELEASES["0.1"], history.RELEASES["0.2"]
 SECRET = "stored-as-clear-text"
 DOCUMENTS = 80
 PADDING = "x" * 70_000
@@ -212,9 +213,10 @@ def test_a_guest_that_0_2_booted_migrates(source_of, tmp_path):
         assert not records.overlaps(runs)
 
 
-def test_leaders_of_0_3_and_this_release_finish_each_others_orders(lab, source_of, tmp_path):
+@pytest.mark.parametrize("release", ["0.3", "0.4"])
+def test_leaders_of_two_releases_finish_each_others_orders(lab, source_of, tmp_path, release):
     zone = MixedZone(tmp_path / "zone")
-    zone.start_missing(source_of(RELEASE_0_3))
+    zone.start_missing(source_of(history.RELEASES[release]))
     with written_to(zone):
         exchange_keys(zone.directory, lab)
         cloud = connect(zone, lab)
