@@ -122,6 +122,7 @@ SYSTEM = (
         "long-unit",
         (
             "tests/oned/api/test_rights_do_not_grow.py",
+            "tests/oned/controller/test_host_probe.py",
             "tests/oned/storage/test_damage.py",
             "tests/oned/federation/test_faults.py",
             "tests/oned/federation/test_scopes.py::test_no_local_method_writes_a_shared_row",

@@ -57,6 +57,19 @@ def test_connections_share_the_times_of_their_pings_and_end_within_ten_seconds(l
     assert min(ends) > 8.5
 
 
+@pytest.mark.parametrize("answers", [False, True])
+def test_an_unanswered_ping_is_reported_long_before_the_connection_ends(loop, answers):
+    quiet = []
+
+    async def wait():
+        made, output = connect(lambda _: answers and output.feed_data(b'{"id":0}\n'))
+        start = loop.time()
+        made.on_quiet = lambda: quiet.append(loop.time() - start)
+
+    loop.run(wait(), 5)
+    assert quiet == ([] if answers else [pytest.approx(3.6, abs=0.06)])
+
+
 def test_a_flood_of_replies_is_throttled_and_a_lone_one_is_not(loop, monkeypatch):
     times, parse = [], replies.parse
     monkeypatch.setattr(replies, "parse", lambda line: times.append(loop.time()) or parse(line))
