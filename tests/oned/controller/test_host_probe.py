@@ -1,10 +1,14 @@
 """The probe of hosts and fencing, with three whole servers in the simulator."""
 
+import asyncio
+
 import pytest
 
+from oned.controller import host_probe
 from oned.controller.host_probe import HostProbe
 from proof.sim.cloud import faults, fencing
 from proof.sim.cloud.declarations import SHARED
+from proof.sim.cloud.driver import SimDriver
 from proof.sim.cloud.trial import run_cloud
 from proof.sim.cloud.world import HYPERVISORS, STORAGE_HOST
 
@@ -55,6 +59,38 @@ def test_a_leader_that_alone_loses_a_host_hands_over_to_a_server_that_has_not(ho
     play(script)
 
 
+def test_a_leader_whose_logins_hang_hands_over_before_they_time_out(monkeypatch):
+    """As behind a jump host, which accepts the connection."""
+    monkeypatch.setattr(host_probe, "CONNECT_SECONDS", 9)
+
+    def script(scene):
+        scene.cut(scene.leader)
+        assert scene.world.run(10, until=lambda: scene.world.leader() in scene.followers)
+
+    play(script)
+
+
+def test_slow_logins_on_all_servers_move_no_leader_and_do_not_multiply(monkeypatch):
+    logins, log_in = [], SimDriver.log_in
+
+    async def slowly(driver, host, seconds):
+        logins.append(host)
+        await asyncio.sleep(6)
+        return await log_in(driver, host, seconds)
+
+    def script(scene):
+        monkeypatch.setattr(SimDriver, "log_in", slowly)
+        for connection in scene.world.driver.to(scene.home):
+            connection.fall_silent(4)
+        scene.world.run(25)
+        count = len(logins)
+        scene.world.run(15)
+        assert 0 < count == len(logins) <= 12
+        assert scene.leader.node.fitness.overview().recent_transfers == 0
+
+    play(script)
+
+
 def test_a_kept_leader_fences_nothing_on_its_own_word():
     def script(scene):
         scene.keep(scene.leader)
@@ -81,7 +117,8 @@ def test_asking_does_not_delay_the_fencing_of_a_dead_host(monkeypatch):
     assert seconds[0] < seconds[1] + 0.5  # the leader looks about that often
 
 
-def test_a_new_leader_asks_before_it_sends_the_order_of_the_former_one():
+@pytest.mark.parametrize("is_reached", [False, True])
+def test_a_new_leader_asks_before_it_sends_the_order_of_the_former_one(is_reached):
     def script(scene):
         successor, witness = scene.followers
         scene.keep(scene.leader)
@@ -89,12 +126,14 @@ def test_a_new_leader_asks_before_it_sends_the_order_of_the_former_one():
         scene.world.run(15)
         scene.cut(scene.leader, scene.executor)  # so that its order stays open
         assert scene.world.run(10, until=lambda: scene.shown("FENCE_STATE") == "FENCING")
-        heal()
+        if is_reached:
+            heal()
         scene.keep(successor)
-        scene.world.run(20)
-        assert not scene.switched_at
-        assert scene.shown("FENCE_ERROR") == f"Held back, because it still answers {witness.name}"
-        scene.cut(witness)
-        assert scene.world.run(15, until=lambda: scene.switched_at)
+        if is_reached:
+            scene.world.run(20)
+            assert not scene.switched_at
+            assert scene.shown("FENCE_ERROR").endswith(f"it still answers {witness.name}")
+            scene.cut(witness)
+        assert scene.world.run(15 if is_reached else 3, until=lambda: scene.switched_at)
 
     play(script)

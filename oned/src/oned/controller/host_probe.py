@@ -21,7 +21,7 @@ from oned.controller.drivers.interface import (
     Unreachable,
 )
 from oned.controller.tasks import Tasks
-from oned.fitness.hosts.logins import Outcome
+from oned.fitness.hosts.logins import SWEEP_SECONDS, Outcome
 from oned.fitness.hosts.questions import HostFacts
 from oned.fitness.hosts.reach import Objection, Reach
 from oned.fitness.impairments import Finding
@@ -104,7 +104,7 @@ class HostProbe(Probe[HostFacts]):
         before, self._lost = self._lost, self._reach.lost(self._now())
         for host in self._lost:
             if host not in before:
-                error = self._errors.get(host)
+                error = self._errors.get(host) or f"The login to {host} hangs."
                 _log.warning("another server reaches a host that this one does not", error=error)
         return self._reach.findings(self._now())
 
@@ -229,7 +229,11 @@ class HostProbe(Probe[HostFacts]):
                 await asyncio.sleep(SHARE_SECONDS)
 
     async def _try(self, host: str) -> None:
-        began = self._now()
+        began, trail = self._now(), self._logins.trails.get(host)
+        if trail is None:
+            return
+        seconds = min(trail.hangs_after * self._factor, SWEEP_SECONDS)
+        timer = asyncio.get_running_loop().call_later(seconds, self._note_hanging, host, began)
         try:
             session = await self._driver.log_in(host, CONNECT_SECONDS * self._factor)
         except Unreachable as error:
@@ -239,6 +243,7 @@ class HostProbe(Probe[HostFacts]):
             self._record(host, began, NotAttempted(f"Cannot log in to {host}: {error!r}"))
             return
         finally:
+            timer.cancel()
             self._logins.release(host)
         self._record(host, began, None)
         if self._logins.wants_session(host):
@@ -262,8 +267,15 @@ class HostProbe(Probe[HostFacts]):
     def _record(self, host: str, began: float, error: Unreachable | None) -> None:
         outcome = _OUTCOMES.get(type(error), Outcome.BROKEN_OFF) if error else Outcome.REACHED
         self._reach.record(host, outcome, began, self._now())
-        if error and host in self._logins.failing:
-            self._errors[host] = str(error)
+        self._errors[host] = str(error or "")
+        self._follow_outcome(host)
+
+    def _note_hanging(self, host: str, began: float) -> None:
+        self._logins.note_hanging(host, began, self._now())
+        self._follow_outcome(host)
+
+    def _follow_outcome(self, host: str) -> None:
+        if host in self._logins.failing:
             self._end_session(host)
         self._has_work.set()
         self._has_news.set()

@@ -23,6 +23,10 @@ FALSE_ALARMS_MAX = 3
 FALSE_ALARM_SECONDS = 30.0
 """A host that keeps looking lost although it is not gets one login in this time."""
 
+HANGING_SECONDS = 1.5
+HANGING_FACTOR = 3
+"""A login hangs after so many seconds, and so many times as long as the last one took."""
+
 NEVER = -math.inf
 
 
@@ -55,7 +59,9 @@ class Trail:
     Attributes:
         began: the time of the last one that has ended; likewise ``ended`` and ``outcome``.
         same_since: when the first one with this outcome began.
-        failing_since: when the first failure ended, unless the last one succeeded.
+        failing_since: since when they fail or hang; None after a success.
+        failed_at: when the last one began that has failed, or hangs.
+        took: the seconds of the last success.
         repeats: the attempts since the pauses between them started to grow.
         running: those that have not ended.
         has_session: a login is still open.
@@ -66,6 +72,8 @@ class Trail:
     ended: float = NEVER
     same_since: float = NEVER
     failing_since: float | None = None
+    failed_at: float = NEVER
+    took: float = math.inf
     repeats: int = 0
     running: int = 0
     has_session: bool = False
@@ -84,8 +92,12 @@ class Trail:
         return self.ended + min(FIRST_PAUSE_SECONDS * 2.0 ** min(self.repeats - 1, 10), most)
 
     @property
+    def hangs_after(self) -> float:
+        return max(HANGING_SECONDS, HANGING_FACTOR * self.took)
+
+    @property
     def swept_at(self) -> float:
-        """When any other host is."""
+        """When a host that nobody asks about is tried again."""
         if self.is_outdated:
             return NEVER
         return self.ended + SWEEP_SECONDS if self.outcome is Outcome.REACHED else self.again_at
@@ -95,7 +107,7 @@ class Logins:
     """The schedule. Times are those of a monotonic clock.
 
     Attributes:
-        failing: the hosts whose last attempt failed.
+        failing: the hosts whose last attempt has failed, or hangs.
         reached_at: when the last successful attempt began.
     """
 
@@ -171,15 +183,20 @@ class Logins:
             return False
         if outcome is Outcome.REACHED:
             trail.failing_since, self.reached_at = None, max(self.reached_at, began)
+            trail.took = now - began
             self.failing.pop(host, None)
-        elif trail.failing_since is None:
-            trail.failing_since, trail.alarms, self.failing[host] = now, 0, trail
-            self.note_session(host, is_open=False)
-            self._try_another(now)
+        else:
+            trail.alarms = 0
+            self._note_failure(host, began, now)
         if outcome is not trail.outcome:
             trail.outcome, trail.same_since, trail.repeats = outcome, began, 0
         trail.began, trail.ended, trail.repeats = max(began, trail.began), now, trail.repeats + 1
         return True
+
+    def note_hanging(self, host: str, began: float, now: float) -> None:
+        """Doubt a host before the attempt ends, as behind a jump host it may do so late."""
+        if (trail := self.trails.get(host)) and began >= trail.began:
+            self._note_failure(host, began, now)
 
     def wants_session(self, host: str) -> bool:
         trail = self.trails.get(host)
@@ -189,6 +206,14 @@ class Logins:
         if trail := self.trails.get(host):
             self.sessions += is_open - trail.has_session
             trail.has_session = is_open
+
+    def _note_failure(self, host: str, began: float, now: float) -> None:
+        trail = self.trails[host]
+        trail.failed_at = max(trail.failed_at, began)
+        if trail.failing_since is None:
+            trail.failing_since, self.failing[host] = now, trail
+            self.note_session(host, is_open=False)
+            self._try_another(now)
 
     def _try_another(self, now: float) -> None:
         """Replace a lost session, which also tells whether only this host is lost."""

@@ -18,6 +18,7 @@ class Question(NamedTuple):
 
     host: str
     stamp: float
+    is_for_fencing: bool = False
 
 
 class Answer(NamedTuple):
@@ -87,10 +88,10 @@ class Board:
         self._last_turn = {host: at for host, at in self._last_turn.items() if host in wanted}
         self._last_turn |= {host: it.opened for host, it in self.open.items()}
 
-    def questions(self) -> list[Question]:
-        return sorted(Question(host, it.stamp) for host, it in self.open.items())
+    def questions(self, *, is_for_fencing: bool) -> list[Question]:
+        return sorted(Question(host, it.stamp, is_for_fencing) for host, it in self.open.items())
 
     def hear(self, server: str, answer: Answer, now: float) -> None:
-        host, stamp = answer.question
+        host, stamp, _ = answer.question
         if (asked := self.open.get(host)) and asked.stamp == stamp:
             asked.heard[server] = Heard(answer.outcome, answer.is_repeated, now)

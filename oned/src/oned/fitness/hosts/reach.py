@@ -22,7 +22,7 @@ STALE_SECONDS = 15.0
 ANSWER_SECONDS = 30.0
 """How long fencing waits for a peer that is connected, but does not answer."""
 
-_CAUSES = {
+_CAUSES: dict[Outcome | None, str] = {
     Outcome.DENIED: "its SSH key is refused",
     Outcome.BROKEN_OFF: "the host key is unknown, or the handshake fails",
     Outcome.SILENT: "nothing accepts its connection",
@@ -71,7 +71,10 @@ class Reach:
         """Return this server's current questions and answers."""
         self._doubts.arrange(self.logins.failing, now, lambda it: bool(_reached_by(it, now)))
         self._fencings.arrange(self._to_fence, now)
-        questions = (*self._doubts.questions(), *self._fencings.questions())
+        questions = (
+            *self._doubts.questions(is_for_fencing=False),
+            *self._fencings.questions(is_for_fencing=True),
+        )
         facts = HostFacts(questions, tuple(self._answers(now)))
         self.hear(self._name, facts, now)
         return facts
@@ -86,10 +89,10 @@ class Reach:
         self._tasks[server] = tasks
         self.keep(self._tasks)
         for answer in facts.answers:
-            if answer.asker == self._name:
+            if answer.asker == self._name and answer.question.is_for_fencing:
                 self._fencings.hear(server, answer, now)
-                if server != self._name:
-                    self._hear_doubt(server, answer, now)
+            elif answer.asker == self._name != server:
+                self._hear_doubt(server, answer, now)
 
     def keep(self, peers: Collection[str]) -> None:
         """Forget the questions of all other peers."""
@@ -108,7 +111,9 @@ class Reach:
                     task.outcome, task.is_repeated = outcome, task.outcome is outcome
 
     def _begin(self, server: str, question: Question, now: float) -> None:
-        if server != self._name or question.host in self._to_fence:
+        trail = self.logins.failing.get(question.host)
+        is_under_way = server == self._name or (trail is not None and trail.running)
+        if question.is_for_fencing or not is_under_way:
             self.logins.hurry(question.host, now)
 
     def _answers(self, now: float) -> Iterator[Answer]:
@@ -146,7 +151,7 @@ class Reach:
             for host, asked in self._doubts.open.items()
             if (trail := self.logins.failing.get(host))
             and asked.reached_at is not None
-            and trail.began >= asked.reached_at
+            and trail.failed_at >= asked.reached_at
             and (peers := _reached_by(asked, now))
         }
 
@@ -155,7 +160,7 @@ class Reach:
             return
         trails = [self.logins.failing[it] for it in sorted(lost)]
         peers = listed({it for its in lost.values() for it in its})
-        cause = _CAUSES[trails[0].outcome or Outcome.SILENT]
+        cause = _CAUSES.get(trails[0].outcome, "its login hangs")
         hosts = f"{listed(lost)}, unlike {peers}: {cause}"
         last_loss = max(it.failing_since or 0.0 for it in trails)
         if self.logins.sessions or self.logins.reached_at > last_loss:
