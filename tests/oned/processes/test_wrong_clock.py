@@ -178,3 +178,12 @@ async def test_a_kept_leader_with_a_wrong_clock_goes_by_the_majority_s(tmp_path)
         assert abs(history.until_us / 1e6 - time.time()) < 300
         outcome, text = await cloud.client.call("one.zone.acceptclock", 0)
         assert (outcome, "Most servers have another time" in text) == ("refused", True)
+
+        await cloud.zone.stop("server-1")  # the two that are left disagree
+
+        async def has_no_majority():
+            return "no majority" in str((await cloud.zone.status("server-2"))["fitness"])
+
+        await within(GENEROUS_SECONDS, has_no_majority)
+        assert await cloud.days_ahead("server-2") == 0
+        assert await cloud.is_unharmed()

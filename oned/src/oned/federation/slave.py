@@ -86,8 +86,8 @@ class Slave:
 
     async def _pull(self, asked: Pull) -> None:
         until = self._services.membership.promote_until
-        now = self._services.now()
-        if 0 < until <= now or is_future(until - promotion.HANDOVER_SECONDS, now):
+        time = self._services.now()
+        if 0 < until <= time or is_future(until - promotion.HANDOVER_SECONDS, time):
             reason = self.error or "this zone did not catch up"
             text = f"no handover in {promotion.HANDOVER_SECONDS} s: {reason}"
             await self._changes.decide(promotion.give_up, until, text)

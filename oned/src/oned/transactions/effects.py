@@ -60,11 +60,12 @@ class Effects:
                 raise PassToNewLeader
             case SendSnapshot(to):
                 await self._database.reset_server(to)
-            case AcceptClock() if not self._database.accept_clock():
-                raise action_error(
-                    "Most servers have another time than the leader, and the zone goes by theirs."
-                    " Correct the leader's clock: see 'onezone check'"
-                )
+            case AcceptClock():
+                if not self._database.accept_clock():
+                    raise action_error(
+                        "Most servers have another time than the leader, and the zone goes by"
+                        " theirs. Correct the leader's clock: see 'onezone check'"
+                    )
             case JoinFederation():
                 return await self.join(effect)
             case AllowRestart(server, unwell):
