@@ -209,8 +209,8 @@ def test_a_failing_leader_hook_is_remembered_and_other_settings_are_named(tmp_pa
         zone.until_found(2, "critical: has no RAFT_LEADER_HOOK, unlike server-0, server-1")
         zone.until_found(1, "differ from server-0, server-2 in VM_RESTRICTED_ATTR")
         zone.call("one.zone.transferleader", 0, 0)
+        until(lambda: zone.leads() == 1)
         zone.until_found(0, "ended with code 3, when it last led")
-        assert zone.leads() == 1
         zone.path(0, "hook").write_text("#!/bin/sh\n")
         until(lambda: not any(it.startswith("critical") for it in zone.found(0)))
         zone.path(0, "hook").unlink()
