@@ -92,7 +92,10 @@ class FormerLink(SimLink):
     @override
     async def receive(self) -> Frame | None:
         frame = await super().receive()
-        assert not isinstance(frame, FitnessReport), "a former release is sent an unknown frame"
+        if isinstance(frame, FitnessReport):
+            # Not raised: nobody awaits the task of a link.
+            error = AssertionError("a former release is sent an unknown frame")
+            asyncio.get_running_loop().call_exception_handler({"exception": error})
         return frame
 
 
