@@ -9,8 +9,8 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
+from typing import Protocol
 
-from oned.clock_and_rng import Sources
 from oned.fitness.impairments import CLOCK, Finding
 from oned.fitness.reports import FRESH_SECONDS
 
@@ -39,6 +39,16 @@ _ACCEPT = "Correct this server's clock. If it is right, run 'onezone clock-accep
 def is_future(time: float, now: float) -> bool:
     """Whether a recorded time is so far ahead that a clock must have been wrong."""
     return time > now + JUMP_SECONDS
+
+
+class Machine(Protocol):
+    """A server's own clocks: see ``oned.clock_and_rng.Sources``."""
+
+    def now(self) -> float: ...
+
+    def wall(self) -> float: ...
+
+    def asleep(self) -> float: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,7 +139,7 @@ class ZoneClock:
     def __init__(
         self,
         name: str,
-        machine: Sources,
+        machine: Machine,
         memory: Memory | None = None,
         save: Callable[[Memory], None] = lambda _memory: None,
     ) -> None:

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack
+from datetime import UTC, datetime, timedelta
+
+from structlog.testing import capture_logs
 
 from lab.processes import free_ports
 from oned.net import pki
+from oned.net.pki import issuing
 from oned.node.transport.codec import PROTOCOL, Hello, Remembered
 from oned.node.transport.links import Link
 from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
 from oned.raft.types import ServerId
+from tests.oned.node.zone_of_nodes import until
 
 
 class RacingEvents:
@@ -69,3 +74,23 @@ async def test_a_greeting_is_compared_only_with_promises_from_before_its_connect
 
         assert promises == dict.fromkeys(ports, promise(2))
         assert {link.name: link.remembered for link in links} == dict.fromkeys(ports, promise(1))
+
+
+async def test_a_certificate_that_is_refused_for_its_dates_is_explained(tmp_path, monkeypatch):
+    authority, (port,) = pki.create_authority(tmp_path / "ca"), free_ports(1)
+    pki.issue_server(authority, "dialer", hosts=[], directory=tmp_path)
+    begin = datetime.now(UTC) + timedelta(days=400)
+    monkeypatch.setattr(issuing, "validity", lambda days: (begin, begin + timedelta(days=days)))
+    pki.issue_server(authority, "acceptor", hosts=[], directory=tmp_path)
+    async with AsyncExitStack() as stack:
+        logs = stack.enter_context(capture_logs())
+        for name, own in (("acceptor", port), ("dialer", 0)):
+            events = RacingEvents(name, {"acceptor": promise(1)}, asyncio.Queue())
+            peers = Peers(directory=tmp_path, name=name, host="127.0.0.1", port=own, events=events)
+            await peers.start()
+            stack.push_async_callback(peers.stop)
+        peers.reach({"acceptor": f"127.0.0.1:{port}"})
+        await until(lambda: any(it["event"] == "peer unreachable" for it in logs))
+    said = next(it for it in logs if it["event"] == "peer unreachable")
+    assert said["log_level"] == "warning"
+    assert "not yet valid. This machine's date is" in said["error"]

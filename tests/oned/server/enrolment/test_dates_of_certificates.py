@@ -11,8 +11,8 @@ from oned.errors import JoinError
 from oned.fitness.clocks import Memory
 from oned.net import pki
 from oned.net.pki import issuing
-from oned.node.fitness import clock_file
 from oned.server.enrolment import messages, renewal
+from oned.storage import clock_file
 
 AHEAD = timedelta(days=400)
 

@@ -20,7 +20,6 @@ from oned.fitness.probe import Probe
 from oned.fitness.reports import INTERVAL_SECONDS, FitnessReport, Timing
 from oned.model.tables import kept_leader
 from oned.node.connections import Connections
-from oned.node.fitness import clock_file
 from oned.node.fitness.assessment import Assessment
 from oned.node.fitness.exchange import Exchange
 from oned.node.replica import Replica
@@ -31,6 +30,7 @@ from oned.raft import quorum
 from oned.raft.timing import NOT_YET
 from oned.raft.types import ServerId
 from oned.resources.zone.maintenance import LAG_ENTRIES_MAX
+from oned.storage import clock_file
 
 _log = structlog.get_logger()
 

@@ -16,9 +16,9 @@ from oned.errors import JoinError
 from oned.fitness.clocks import JUMP_SECONDS, ZoneClock
 from oned.net import pki
 from oned.net.pki.files import read_file
-from oned.node.fitness import clock_file
 from oned.server import identity
 from oned.server.enrolment.messages import CertificateRequest, Certified
+from oned.storage import clock_file
 
 CREDENTIAL_BYTES = 64 * 1024
 _CREDENTIALS = ("*_auth", "*_key")
