@@ -65,7 +65,7 @@ def key_warnings(reader: Reader, config: Config, environment: Environment) -> It
     else:
         remedy = (
             f"Copy .one/one_key from another server of the zone, or from a backup of its files, to"
-            f" {(present or places)[0]}"
+            f" {(present or places)[0]}, which needs no restart"
         )
     yield (
         f"{problem}. Without the right key, encrypted attributes such as CONTEXT/PASSWORD cannot"

@@ -27,13 +27,16 @@ def build(
     def leads() -> bool:
         return node.core.is_leading
 
+    def is_readable() -> bool:
+        return node.database == "ok"
+
     scripts = environment.var / "remotes" / "hooks"
     return [
         machine.Cpu(),
         machine.Disk(environment.var),
         Address(hooks, leads),
         Network(hooks, leads),
-        Keys(api.changes.services, api.certificates, environment, leads),
-        Scripts(lambda: api.changes.outbox.hooks.value, scripts, leads),
+        Keys(api.changes.services, api.certificates, environment, leads, is_readable),
+        Scripts(lambda: api.changes.outbox.hooks.value if is_readable() else {}, scripts, leads),
         Settings(config),
     ]

@@ -55,8 +55,10 @@ class Keys(Repeated[Facts]):
         certificates: tls.Certificates | None,
         environment: Environment,
         leads: Callable[[], bool],
+        is_readable: Callable[[], bool] = lambda: True,
     ) -> None:
         super().__init__(leads)
+        self._is_readable = is_readable
         self._services, self._certificates, config = services, certificates, services.config
         self._ssh_key = environment.ssh_directory / ssh.KEY
         self._ldap = Watched(config.ldap_file, _is_ldap_file) if config.uses_ldap() else None
@@ -69,6 +71,8 @@ class Keys(Repeated[Facts]):
     async def check(self) -> Mapping[str, str]:
         if (found := await self._files.result(self._look)) is None:
             return {"": _HANGS.format("its keys")}
+        if not self._is_readable():  # the database is an impairment of its own
+            return {}
         (cipher, faults), self._notice = found, ""
         if "ssh" in faults and not self._needs_ssh():
             del faults["ssh"]
