@@ -251,7 +251,11 @@ class Judge(Observer):
     def locked_out(self, host: Hypervisor, domain: Domain) -> None:
         """The zone keeps an image from a second writer only while a host reports the first."""
         is_unseen = self.hosts_failed or self._unreported & {host.name, domain.name}
-        if is_unseen and JOB.get(None) and self.requests[self.vm_in(domain).name].is_forgotten:
+        if (
+            is_unseen
+            and JOB.get(None) is not None
+            and self.requests[self.vm_in(domain).name].is_forgotten
+        ):
             self.failed()
 
     @override
