@@ -42,6 +42,9 @@ NAMES = {
     "oned.cli.programs.onemarketapp.exporting:DISK_OPTIONS": "oned.compat.retired:DISK_OPTIONS",
     "oned.cli.programs.onetemplate.user_inputs:is_valid": "oned.compat.retired:is_valid_user_input",
     "oned.cli.programs.oneuser.commands:main": "oned.cli.programs:main",
+    "oned.cli.programs.onezone.commands:STATUS_CALLS_AT_ONCE": (
+        "oned.cli.programs.onezone.survey:STATUS_CALLS_AT_ONCE"
+    ),
     "oned.cli.programs.onezone.commands:main": "oned.cli.programs:main",
     "oned.cli.programs:PREFIX": "oned.cli.toolkit.builder:PREFIX",
     "oned.cli.programs:Prepare": "oned.cli.toolkit.builder:Prepare",
