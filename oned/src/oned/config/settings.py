@@ -154,7 +154,7 @@ class RaftSettings:
     broadcast_timeout_ms: int = per_server(single("BROADCAST_TIMEOUT_MS", kinds.MILLISECONDS, 150))
     corruption_check_seconds: int = per_server(single("CORRUPTION_CHECK", types.Integer(0), 60))
     xmlrpc_timeout_ms: int = single("XMLRPC_TIMEOUT_MS", types.Integer(0), 1000)
-    auto_transfer: bool = single("AUTO_TRANSFER", types.BOOLEAN, True)
+    auto_transfer: bool = lenient("AUTO_TRANSFER", types.BOOLEAN, True)
 
 
 @dataclass(frozen=True, slots=True)
