@@ -3925,7 +3925,7 @@ spec:
               conditions:
                 description: Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing,
                   Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated,
-                  Reconciled, Reconciling and Stalled; with servers of 0.5 or later also AllServersFit,
+                  Reconciled, Reconciling and Stalled; once servers report fitness also AllServersFit,
                   and in an imported zone Activated.
                 type: array
                 x-kubernetes-list-map-keys:

@@ -53,7 +53,7 @@ conditions:
     means: The spec is refused, or cannot come into force until you correct something.
   AllServersFit:
     healthy: 'True'
-    means: Every server is [fit to lead](../explanation/fitness.md). No other condition depends on it. A zone has it once a server runs 0.5 or later.
+    means: Every server is [fit to lead](../explanation/fitness.md). No other condition depends on it. A zone has it once a server reports its fitness.
   Activated:
     healthy: 'True'
     means: An imported or restored zone manages its hosts. Other zones do not have this condition.
@@ -154,7 +154,7 @@ reasons:
     means: Without this server the quorum would be lost.
     do: 'Restore other servers first: [Fence a server](../how-to/replace-a-server.md#fence-a-server).'
   FitnessUnknown:
-    means: A server is unreachable, or runs 0.4 or earlier. No other is impaired.
+    means: A server is unreachable, or its release reports no fitness. No other is impaired.
     do: Restore or upgrade the server that the message names.
   Founding:
     means: The zone is being rebuilt from one server or a backup.

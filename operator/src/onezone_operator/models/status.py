@@ -183,7 +183,7 @@ class OneZoneStatus(Model):
     )
     """Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing, Degraded,
     ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated, Reconciled,
-    Reconciling and Stalled; with servers of 0.5 or later also AllServersFit, and in an imported
+    Reconciling and Stalled; once servers report fitness also AllServersFit, and in an imported
     zone Activated."""
 
     def condition(self, kind: str) -> Condition | None:
