@@ -42,7 +42,12 @@ class Weather:
 
 
 class Network:
-    """All connections of a world. Machines that are ``dead`` neither send nor answer a packet."""
+    """All connections of a world.
+
+    Attributes:
+        dead: the machines that neither send nor answer a packet.
+        is_proxied: a proxy acknowledges every knock, so only the election timeout reveals a cut.
+    """
 
     def __init__(self, agenda: Agenda, chance: random.Random) -> None:
         self.agenda = agenda
@@ -51,6 +56,7 @@ class Network:
         self.cut: set[tuple[str, str]] = set()
         self.refused: set[tuple[str, str]] = set()
         self.dead: set[str] = set()
+        self.is_proxied = False
         self.connections: list[Connection] = []
         self.messages = 0
         self.digest = 0
@@ -202,6 +208,10 @@ class Connection:
         """Ask the other end's kernel for an acknowledgement."""
         network, to = self.network, self.other(end)
         end.is_owed = True
+        if network.is_proxied:
+            end.hear()
+            end.is_owed = False
+            return
         if network.drops(end.host, to.host) or network.chance.random() < network.weather.loss:
             return
         seconds = network.delay() + network.delay()

@@ -160,6 +160,7 @@ def in_parallel(work: Callable[[A], R], items: Iterable[A], jobs: int) -> Iterat
 
 def _live(trial: Trial, plan: Sequence[Fault], drawn: Sequence[str], seconds: float) -> None:
     faults.set_clocks(trial)
+    trial.world.network.is_proxied = trial.world.chance("proxies").random() < 0.5
     trial.crowd.start(WORK)
     trial.suffer(plan, faults.KINDS, seconds)
     trial.heal()

@@ -266,6 +266,7 @@ MUTANTS = (
         "Election timeouts are random, so that a split vote is not followed by another.",
         (Edit(STATE, "campaigns_last + self.random())", "campaigns_last + 0.5)"),),
         defect="N7",
+        scenario="alike-machines",
     ),
     Mutant(
         "votes-asked-one-by-one",

@@ -163,7 +163,7 @@ def alike_machines(trial: Trial) -> None:
     trial.world.network.weather = Weather(delay=(0.005, 0.005))
     trial.world.run(2 * TIMEOUT)
     leader = trial.leader()
-    trial.isolate(leader)  # a killed one is succeeded before any election timeout
+    leader.pause()  # one that is killed or cut off is succeeded before any election timeout
     another_leads(trial, leader)
     trial.write()
     trial.heal()
