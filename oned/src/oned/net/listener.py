@@ -203,6 +203,10 @@ class Listener:
         except OSError:
             listening.close()
             raise
+        # Lets a leader that has handed over answer its last calls from the floating IP, which it no
+        # longer has. Only IPv4 checks that. It needs CAP_NET_ADMIN or CAP_NET_RAW.
+        with suppress(OSError):
+            listening.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
         self._sockets.append(listening)
         return int(listening.getsockname()[1])
 
