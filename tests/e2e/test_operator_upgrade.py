@@ -265,6 +265,12 @@ def test_from_an_earlier_release(namespace: str, release: str) -> None:
         plain = stack.enter_context(Writer(following))
         kube.step("upgrading the operator")
         upgrade_operator(clusters.CHART)
+        # Until the new operator has the Lease, Reconciled is the former one's word.
+        kube.wait_until(
+            "the rollout has begun",
+            lambda: following.get()["status"]["plan"]["step"] != "Nothing",
+            timeouts.OPERATOR_READY,
+        )
         following.wait_until_reconciled(timeouts.ZONE_READY * 2)
         assert image_of(following) == f"{images.REPOSITORY}/oned:{TAG}"
         pinned.wait_until_reconciled()
