@@ -238,7 +238,7 @@ class Machine(Host):
             self, node.peer_events, self.world.zone_uuid, is_former=self.is_former
         )
         if not self.is_former:
-            node.fitness.add(*probes.of(self))
+            node.fitness.add(*probes.of(self, self.world.network, self.world.chance("probes")))
         services = Services(node, self.config, sources=node.sources, keys=self.keys)
         self._dispatcher = Dispatcher(services, REGISTRY, SimForwarder(self))
         self._wire(node, self._dispatcher)

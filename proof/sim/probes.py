@@ -3,31 +3,40 @@
 from __future__ import annotations
 
 import asyncio
+import random
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from typing_extensions import override
 
 from oned.fitness import pace
 from oned.fitness.impairments import ADDRESS, Finding
 from oned.fitness.probe import Probe
-from proof.sim.network import CLIENTS
-
-if TYPE_CHECKING:
-    from proof.sim.machine import Machine
+from proof.sim.disk import Disk
+from proof.sim.loop import Loop
+from proof.sim.network import CLIENTS, Network
 
 JITTER_SECONDS = 0.0005
 """The most by which a healthy machine wakes a timer late."""
 
 
-def of(machine: Machine) -> list[Probe[Any]]:
-    return [_Cpu(machine), _Disk(machine), _ClientLink(machine)]
+class Examined(Protocol):
+    """A machine, as its probes see it."""
+
+    name: str
+    loop: Loop
+    disk: Disk
+    is_busy: bool
+
+
+def of(machine: Examined, network: Network, chance: random.Random) -> list[Probe[Any]]:
+    return [_Cpu(machine, chance), _Disk(machine, chance), _ClientLink(machine.name, network)]
 
 
 class _Cpu(pace.CpuProbe):
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: Examined, chance: random.Random) -> None:
         super().__init__(machine.loop.time)
-        self._machine = machine
+        self._machine, self._chance = machine, chance
 
     @override
     async def run(self) -> None:
@@ -35,7 +44,7 @@ class _Cpu(pace.CpuProbe):
 
     def _set_timer(self) -> None:
         """Callbacks need half as many events as a coroutine that sleeps."""
-        loop, chance = self._machine.loop, self._machine.world.chance("probes")
+        loop, chance = self._machine.loop, self._chance
         seconds = pace.WAKE_SECONDS * (0.5 + chance.random())
         due = loop.time() + seconds
 
@@ -48,9 +57,9 @@ class _Cpu(pace.CpuProbe):
 
 
 class _Disk(pace.DiskProbe):
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: Examined, chance: random.Random) -> None:
         super().__init__(machine.loop.time)
-        self._disk, self._chance = machine.disk, machine.world.chance("probes")
+        self._disk, self._chance = machine.disk, chance
 
     @override
     async def run(self) -> None:
@@ -65,10 +74,10 @@ class _ClientLink(Probe[None]):
 
     name = "address"
 
-    def __init__(self, machine: Machine) -> None:
-        self._machine = machine
+    def __init__(self, server: str, network: Network) -> None:
+        self._server, self._network = server, network
 
     @override
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:
-        if not self._machine.world.network.passes(self._machine.name, CLIENTS):
+        if not self._network.passes(self._server, CLIENTS):
             yield ADDRESS.found("has no link to its clients")
