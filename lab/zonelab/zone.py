@@ -62,7 +62,6 @@ class Zone:
         self, directory: Path, databases: Sequence[MariaDB] = (), cables: Cables | None = None
     ) -> None:
         self.databases, self.cables = databases, cables
-        self.created_at = time.monotonic()
         self.local = LocalZone(directory)
         self.network = Network(self.processes)
         self.machines: dict[str, Machine] = {}

@@ -16,7 +16,7 @@ HAND_OVER_SECONDS = 30.0
 
 QUIET_SECONDS = 6.0
 FIT_SECONDS = 60.0
-TRANSFERS_MAX, WINDOW_SECONDS = 3, 600.0
+TRANSFERS_MAX = 3
 DAYS = (2, 4000)
 SLOW_MS = (150, 400)
 STOPPED_SECONDS, RUNNING_SECONDS = 0.54, 0.06
@@ -34,13 +34,10 @@ class Impairment(Fault):
         raise NotImplementedError
 
     async def start(self) -> str:
-        """Raise Unmet unless the zone hands over, or stays if it has used up its transfers."""
+        """Raise Unmet unless the zone hands over, once."""
         await self._until_all_are_fit()
-        is_limited = any(it["recent_transfers"] >= TRANSFERS_MAX for it in await self._views())
-        did = await self._expect_no_transfer() if is_limited else ""
-        return did + await self._expect_transfer()
-
-    async def _expect_transfer(self) -> str:
+        if any(it["recent_transfers"] >= TRANSFERS_MAX for it in await self._views()):
+            await self._forget_transfers()
         leader, began = await self.leader(), time.monotonic()
         impaired = self.impair(leader)
 
@@ -58,21 +55,12 @@ class Impairment(Fault):
             raise Unmet(f"{successor} has replaced {leader}, but the floating IP is on {holders}")
         return f"{successor} replaced {leader} after {seconds:.1f} s"
 
-    async def _expect_no_transfer(self) -> str:
-        """Check the limit. Then restart all servers at once, which lets the zone forget it."""
-        made, leader = await self._transfers_made(), await self.leader()
-        self.impair(leader)
-        await asyncio.sleep(2 * QUIET_SECONDS)
-        # In an older zone, the first of the three may have expired meanwhile.
-        is_young = time.monotonic() < self.zone.created_at + WINDOW_SECONDS
-        if is_young and await self._transfers_made() > made:
-            raise Unmet(f"{leader} begins a fourth transfer in ten minutes")
-        await self.stop()
+    async def _forget_transfers(self) -> None:
+        """Restart all servers at once, because the limit might hold the next transfer back."""
         for name in self.zone.names:
             await self.zone.kill(name)
         await self.zone.heal()
         await self._until_all_are_fit()
-        return f"{leader} was held back by the limit; after a restart, "
 
     async def _views(self) -> list[dict[str, Any]]:
         return [it["fitness"] for it in (await self.zone.statuses()).values() if it]

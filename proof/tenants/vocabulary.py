@@ -113,6 +113,7 @@ VALUES: dict[str, Sequence[object]] = {
     **dict.fromkeys(("zone.bodies object", "zone.setbody object"), ("vm",)),
     "zone.purge data": ("done",),
     "repairs": ("[]",),
+    "despite": ("",),
     "zone.activate options": ("",),
     "zone.promote mode": ("drill",),
     "login_id": ("170000000{n}-000000000000000{n}",),

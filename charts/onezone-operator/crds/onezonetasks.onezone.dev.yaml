@@ -115,6 +115,7 @@ spec:
                 items:
                   enum:
                   - address
+                  - api_port
                   - database
                   - no_hosts
                   - hosts

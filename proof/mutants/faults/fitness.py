@@ -24,7 +24,7 @@ MUTANTS = (
         "fault-follows-the-leader",
         "transfers-counted-by-each-server",
         "The limit of three transfers in ten minutes is the zone's, not one server's.",
-        Edit(_EXCHANGE, "in report.transfers[:TRANSFERS_MAX]:", "in ():"),
+        Edit(_EXCHANGE, "in report.transfers[:TRANSFERS_KEPT]:", "in ():"),
     ),
     _in(
         "former-followers",

@@ -25,6 +25,14 @@ class Transfer(NamedTuple):
     at: float
     term: int
     to: str
+    faults: frozenset[str]
+
+
+def _faults(node: Node) -> frozenset[str]:
+    """The leader's impairments. Losing some hosts and losing all of them is one fault."""
+    (own,) = (it for it in node.overview().servers if it.leads)
+    found = (it.name for it in own.impairments if it.severity != "notice")
+    return frozenset(name.removeprefix("no_") for name in found)
 
 
 class Transfers:
@@ -51,7 +59,8 @@ class Transfers:
             member = node.core.configuration.get(to)
             assert member is not None
             self._check(machine, node, self._world.machines[member.name])
-            self.begun.append(Transfer(self._world.agenda.now, node.core.term, member.name))
+            now = self._world.agenda.now
+            self.begun.append(Transfer(now, node.core.term, member.name, _faults(node)))
             self.on_begin()
             return await transfer(to)
 
@@ -62,13 +71,14 @@ class Transfers:
         world.note(what)
         if not leader.config.raft.auto_transfer:
             world.rules.broken("transfers can be turned off", what)
-        if kept_leader.read(node.store) == (leader.name, ("all",)):
+        if kept_leader.despite(node.store, node.core.server_id) == ("all",):
             world.rules.broken("a kept leader stays", what)
         # The leader may not know yet that a server has just been started with another release.
         if to.is_former and world.agenda.now > self._started[to.name] + 4.0:
             world.rules.broken("no transfer to a server of unknown fitness", what)
         since = world.agenda.now - WINDOW_SECONDS / (1 + DRIFT)
-        if len(moves := [it for it in self.moves() if it.at > since]) >= MOVES_MAX:
+        moves = [it for it in self.moves() if it.at > since]
+        if all(sum(fault in it.faults for it in moves) >= MOVES_MAX for fault in _faults(node)):
             world.rules.broken("at most three transfers in ten minutes", f"{what} after {moves}")
 
     def moves(self) -> list[Transfer]:
@@ -78,7 +88,7 @@ class Transfers:
 
     @property
     def left(self) -> int:
-        """How many more the zone may attempt now."""
+        """How many more the zone may attempt now, even if all had one cause."""
         since = self._world.agenda.now - WINDOW_SECONDS / (1 - DRIFT)
         return MOVES_MAX - sum(it.at > since for it in self.begun)
 

@@ -141,6 +141,9 @@ class Database:
             self.follow(self.elected if self.elected is not None else to or ServerId(1))
         return self.can_hand_over
 
+    def hands_over(self):
+        return self.can_hand_over
+
     def successor(self):
         ranks = [(-follower.lag, server) for server, follower in self.followers.items()]
         return max(ranks)[1] if ranks else None

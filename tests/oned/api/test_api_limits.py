@@ -181,7 +181,12 @@ async def test_an_object_does_not_grow_beyond_what_a_frame_between_servers_holds
         await one("user.update", 0, f'B="{part}"', 1)
 
 
-async def test_a_call_that_cost_a_leader_its_leadership_is_not_forwarded(database, config):
+@pytest.mark.parametrize("is_transfer", [False, True])
+async def test_a_call_that_cost_a_leader_its_leadership_is_not_forwarded(
+    database, config, is_transfer
+):
+    database.can_hand_over = is_transfer
+
     def work(call: Call) -> int:
         clock = api._turns._clock
         api._turns._clock = lambda: clock() + 10
@@ -194,7 +199,7 @@ async def test_a_call_that_cost_a_leader_its_leadership_is_not_forwarded(databas
     database.error = NotLeader("another term")
     await api.start()
     _, answer = await post(api.port, encode(ONEADMIN, "one.heavy"))
-    assert b"not forwarded to the next leader" in answer
+    assert (b"not forwarded to the next leader" in answer) is not is_transfer
     await api.stop()
 
 

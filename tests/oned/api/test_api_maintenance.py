@@ -11,7 +11,8 @@ import pyone
 import pytest
 
 from oned.clock_and_rng import Sources
-from oned.model.tables import kept_leader
+from oned.model.tables import kept_leader, zone_history
+from oned.model.tables.entry import Change
 from oned.raft.types import NO_SERVER, Configuration, Follower, Role, ServerId
 from tests.oned.api.conftest import member  # type: ignore[import-not-found]
 
@@ -137,22 +138,28 @@ async def test_servers_restart_when_it_is_their_turn(one, zone, skipped):
 
 
 def kept(zone):
-    return kept_leader.read(zone.reader)
+    return {n: found for n in range(4) if (found := kept_leader.despite(zone.reader, n))}
 
 
 async def test_a_kept_leader_is_stored_until_it_is_released(one, zone):
     assert await one("zone.transferleader", 0, 0, " CPU,clock,") == 0
     assert await one("zone.transferleader", 0, 0) == 0
-    assert kept(zone) == ("zone-0", ("clock", "cpu"))
+    assert kept(zone) == {0: ("clock", "cpu")}
     for _ in range(2):
         assert await one("zone.releaseleader", 0) == 0
-    assert kept(zone) == ("", ())
+    assert kept(zone) == {}
+
+
+async def test_a_restored_zone_keeps_no_leader(one, zone):
+    await one("zone.transferleader", 0, 0, "all")
+    zone.apply(Change((zone_history.rebuilt(zone.reader, 0, Sources().token),)))
+    assert kept(zone) == {}
 
 
 async def test_a_transfer_to_another_server_releases_the_kept_one(one, zone):
     await one("zone.transferleader", 0, 0, "all")
     assert await one("zone.transferleader", 0, 1) == 1
-    assert kept(zone) == ("", ())
+    assert kept(zone) == {}
 
 
 @pytest.mark.parametrize(

@@ -225,6 +225,7 @@ def test_serversync_copies_the_keys_and_restarts_their_service(machine, monkeypa
     remote = {"/etc/one": {"oned.conf": File(b"PORT = 2633\n")}, str(machine.keys): theirs}
     restarted = []
     monkeypatch.setattr(serversync, "_fetch", lambda _, folder, __: remote.get(folder, {}))
+    monkeypatch.setattr(serversync, "_sync_scripts", lambda *_, **__: 0)
     monkeypatch.setattr(serversync, "restart", restarted.extend)
     assert "Files that differ: 1." in machine.run("serversync", "other", "--dry-run").out
     assert machine.run("serversync", "other").code == 0

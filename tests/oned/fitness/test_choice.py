@@ -5,7 +5,16 @@ from dataclasses import replace
 import pytest
 
 from oned.fitness import impairments
-from oned.fitness.choice import Choice, Rival, Situation, campaigns_last, choose, is_fitter, rank
+from oned.fitness.choice import (
+    Attempt,
+    Choice,
+    Rival,
+    Situation,
+    campaigns_last,
+    choose,
+    is_fitter,
+    rank,
+)
 
 
 def found(names):
@@ -78,12 +87,21 @@ def test_the_fittest_is_chosen_and_then_the_one_that_was_troubled_longest_ago():
     assert after(2, "cpu", rival(1, troubled_at=990.0), rival(2, troubled_at=500.0)).to == 2
 
 
+def moved(cause, *times):
+    return [Attempt(at, (cause,)) for at in times]
+
+
 def test_three_transfers_in_ten_minutes_are_the_limit():
-    assert after(2, "cpu", rival(1), transfers=[900, 950]).to == 1
-    limited = after(2, "cpu", rival(1), transfers=[500, 900, 950])
+    assert after(2, "cpu", rival(1), transfers=moved("cpu", 900, 950)).to == 1
+    limited = after(2, "cpu", rival(1), transfers=moved("cpu", 500, 900, 950))
     assert limited.to is None
     assert "again in 98 s" in limited.stays
-    assert after(100, "cpu", rival(1), transfers=[500, 900, 950]).to == 1
+    assert after(2, "cpu", rival(1), transfers=moved("cpu", 400, 900, 950)).to == 1
+
+
+@pytest.mark.parametrize(("own", "to"), [("address", 1), ("hosts clock", 1), ("no_hosts", None)])
+def test_one_fault_does_not_use_up_the_transfers_of_another(own, to):
+    assert after(2, own, rival(1), transfers=moved("hosts", 500, 900, 950)).to == to
 
 
 def test_transfers_can_be_turned_off():

@@ -4,6 +4,7 @@ import pytest
 
 from oned.clock_and_rng import Sources
 from oned.fitness.clocks import RELEASED, ZoneClock
+from oned.fitness.impairments import impairing
 
 HOUR, DAY = 3600, 86400
 START = RELEASED + 100 * DAY
@@ -43,7 +44,7 @@ class Server:
     def state(self):
         """The error of the zone's time, whether it is sure, and whether there is a finding."""
         error = round(self.clock.wall() - self.true)
-        return error, self.clock.is_sure(), any(self.clock.findings())
+        return error, self.clock.is_sure(), any(impairing(self.clock.findings()))
 
 
 def settled(**options):
@@ -71,6 +72,9 @@ def test_a_peer_s_wrong_clock_changes_nothing():
     del server.peers["c"]
     server.run()
     assert (server.state, server.clock.offset("b")) == (WELL, None)
+    assert [it.detail for it in server.clock.findings()] == [
+        "has a clock that is 400 days behind b's"
+    ]
 
 
 @pytest.mark.parametrize(

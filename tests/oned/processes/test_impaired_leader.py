@@ -92,6 +92,33 @@ async def test_it_hands_over_and_no_call_fails(tmp_path, fault, impairment):
         assert [each for each in outcomes if each[0] != "ok"] == []
 
 
+async def test_a_leader_whose_database_is_deleted_hands_over(tmp_path):
+    async with running(tmp_path, 3) as zone:
+        first = await zone.leader()
+        zone.database(first).unlink()
+
+        async def has_moved():
+            return await zone.leader() not in (None, first)
+
+        await within(GENEROUS_SECONDS, has_moved)
+        found = (await fitness(zone, first, first))["impairments"]
+        assert "database" in [each["name"] for each in found]
+
+
+async def test_a_full_disk_is_named_to_whoever_checks_through_that_server(tmp_path):
+    async with running(tmp_path, 1) as zone, aiohttp.ClientSession() as http:
+        client = Client(http, zone.endpoints()["server-0"], session=zone.session)
+        assert (await client.call("one.zone.raftstatus"))[0] == "ok"
+        zone.machines["server-0"].suffer(Trouble(full=True))
+        await client.call("one.document.allocate", "NAME=d", 7)
+
+        async def refusal():
+            outcome, text = await client.call("one.zone.raftstatus")
+            return outcome != "ok" and text
+
+        assert "cannot be read" in (await within(GENEROUS_SECONDS, refusal))[1]
+
+
 async def test_a_leader_that_is_chosen_despite_its_impairment_stays_until_released(tmp_path):
     async with running(tmp_path, 3) as zone, aiohttp.ClientSession() as http:
         client = Client(http, zone.endpoints()["server-0"], session=zone.session)

@@ -1,4 +1,4 @@
-"""A leader that hands over answers the calls that it has, although its address is gone."""
+"""Transfers of leadership between machines that have a floating IP."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import http.client
 import itertools
 import os
 import re
+import subprocess
 import threading
 import time
 import xmlrpc.client
@@ -14,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from benchmarks.systems.on_machines import OnedOnMachines, running
+from lab.processes import wait_until
 from lab.zonelab.machines import FLOATING
 
 pytestmark = [
@@ -65,6 +67,19 @@ def test_no_call_that_has_reached_a_server_fails():
         unanswered = set().union(*(each.result() for each in writers))
         documents = call(host, session, "one.documentpool.info", -2, -1, -1, 7)
     created = set(re.findall(r"d-\d+-\d+", documents))
-    print(len(created), len(unanswered))
     assert len(created) > CLIENTS * TRANSFERS
     assert created & unanswered == set()
+
+
+def test_a_leader_whose_api_port_is_blocked_hands_over():
+    zone = OnedOnMachines(clients=1)
+    with running(zone):
+        first = zone.leader()
+        with zone.site.machines[first].entered():
+            rule = "-A INPUT -p tcp --dport 2633 -j DROP"
+            subprocess.run(["iptables", *rule.split()], check=True)
+        wait_until(lambda: zone.leader() != first, "replaced")
+        call(zone.host(zone.leader()), zone.session, "one.document.allocate", "A=b", 7)
+        servers = zone.status(zone.leader())["fitness"]["servers"]
+        found = {it["name"]: [each["name"] for each in it["impairments"]] for it in servers}
+        assert found == {name: ["api_port"] * (name == first) for name in zone.listed()}

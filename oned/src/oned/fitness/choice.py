@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
-from oned.fitness.impairments import Finding, Severity, impairing
+from oned.fitness.impairments import Finding, Severity, cause, impairing
 from oned.raft.timing import NOT_YET
 from oned.raft.types import ServerId
 
@@ -17,10 +18,17 @@ WARM_UP_SECONDS = 4.0
 
 TRANSFERS_MAX = 3
 WINDOW_SECONDS = 600.0
-"""The zone attempts at most ``TRANSFERS_MAX`` automatic transfers in this time."""
+"""The zone attempts at most ``TRANSFERS_MAX`` automatic transfers for one cause in this time."""
 
 EVERYTHING = "all"
 """Stands for all impairments in ``despite``."""
+
+
+class Attempt(NamedTuple):
+    """An automatic transfer, and the causes of all the impairments that the leader had."""
+
+    at: float
+    causes: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +54,7 @@ class Situation:
 
     Attributes:
         despite: its impairments that an administrator has accepted.
-        transfers: when the zone attempted automatic transfers.
+        transfers: those of the whole zone.
         fitter_since: from the previous choice.
     """
 
@@ -55,7 +63,7 @@ class Situation:
     rivals: Sequence[Rival]
     is_automatic: bool = True
     despite: Collection[str] = ()
-    transfers: Collection[float] = ()
+    transfers: Collection[Attempt] = ()
     fitter_since: Mapping[ServerId, float] = field(default_factory=dict)
 
 
@@ -77,6 +85,10 @@ def choose(situation: Situation) -> Choice:
         return Choice(stays="an administrator keeps it, until 'onezone server-release'")
     if not situation.is_automatic:
         return Choice(stays="automatic transfers are turned off by RAFT/AUTO_TRANSFER")
+    waits = {it: _seconds_until_allowed(cause(it), situation) for it in own}
+    if not (own := [it for it in own if not waits[it]]):
+        reason = f"the leader has moved {TRANSFERS_MAX} times in ten minutes for that"
+        return Choice(stays=f"{reason}, and may move again in {min(waits.values()):.0f} s")
     fitter = [
         it
         for it in situation.rivals
@@ -85,15 +97,17 @@ def choose(situation: Situation) -> Choice:
     since = {it.server_id: situation.fitter_since.get(it.server_id, now) for it in fitter}
     if not fitter:
         return Choice(stays="no other server is known to be fitter")
-    recent = sorted(at for at in situation.transfers if now - at < WINDOW_SECONDS)
-    if len(recent) >= TRANSFERS_MAX:
-        wait = recent[-TRANSFERS_MAX] + WINDOW_SECONDS - now
-        reason = f"the leader has moved {TRANSFERS_MAX} times in ten minutes"
-        return Choice(None, f"{reason}, and may move again in {wait:.0f} s", since)
     settled = [it for it in fitter if it.is_ready and now - since[it.server_id] >= SETTLE_SECONDS]
     if not settled:
         return Choice(None, "a fitter server is not ready to take over yet", since)
     return Choice(min(settled, key=lambda it: (rank(it), it.troubled_at, it.server_id)).server_id)
+
+
+def _seconds_until_allowed(why: str, situation: Situation) -> float:
+    times = sorted(it.at for it in situation.transfers if why in it.causes)
+    if len(times) < TRANSFERS_MAX:
+        return 0.0
+    return max(times[-TRANSFERS_MAX] + WINDOW_SECONDS - situation.now, 0.0)
 
 
 def is_fitter(these: Iterable[Finding], those: Iterable[Finding]) -> bool:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from oned.fitness.impairments import CLOCK, Finding
+from oned.fitness.impairments import CLOCK, Finding, Severity, impairing
 from oned.fitness.reports import FRESH_SECONDS
 
 _DAY = 86400
@@ -175,7 +175,7 @@ class ZoneClock:
     def is_proven(self) -> bool:
         """Whether a majority, an administrator or a day without a jump has confirmed ``wall``."""
         self._judge()
-        is_undisputed = self._agreed is not None or not any(self.findings())
+        is_undisputed = self._agreed is not None or not impairing(self.findings())
         return self._belief.is_proven and is_undisputed
 
     def tick(self, voters: Collection[str], mute: Collection[str] = ()) -> None:
@@ -232,6 +232,16 @@ class ZoneClock:
         elif dissenters := self._dissenters():
             name, base = min(dissenters.items())
             yield _doubt(f"has a clock that is {_distance(self._own - base)} {name}'s", "are held")
+        else:
+            yield from self._differences()
+
+    def _differences(self) -> Iterator[Finding]:
+        """Yield a notice if clocks differ, and no majority can say which one is wrong."""
+        for name, it in sorted(self._of_voters().items()):
+            if abs(offset := self._own - it.base) > TOLERANCE_SECONDS + it.error:
+                found = CLOCK.found(f"has a clock that is {_distance(offset)} {name}'s")
+                yield replace(found, severity=int(Severity.NOTICE))
+                return
 
     def _judge(self) -> None:
         self._wake()

@@ -42,6 +42,7 @@ class Impairment:
     Attributes:
         probe: when a server has it, for the manual.
         after_seconds: how long a probe must find it before it counts.
+        counts_as: another that the same fault can cause, with which it shares its transfers.
     """
 
     name: str
@@ -49,6 +50,7 @@ class Impairment:
     probe: str
     remedy: str
     after_seconds: float = 0.0
+    counts_as: str = ""
 
     def found(self, detail: str) -> Finding:
         """Return a finding. ``detail`` is public, so it must contain no secret."""
@@ -63,11 +65,19 @@ ADDRESS = Impairment(
     "Repair the link, the permission or the hook that the message names.",
 )
 
+API_PORT = Impairment(
+    "api_port",
+    Severity.CRITICAL,
+    "No other server can connect to its ENDPOINT, so changes could not be forwarded to it",
+    "Open the API port in this server's firewall, or correct its LISTEN_ADDRESS or ENDPOINT.",
+)
+
 DATABASE = Impairment(
     "database",
     Severity.CRITICAL,
-    "Its database cannot be written",
+    "Its database cannot be written, or its file was deleted",
     "Free or repair the disk. The server then recovers by itself.",
+    counts_as="disk_space",
 )
 
 NO_HOSTS = Impairment(
@@ -75,6 +85,7 @@ NO_HOSTS = Impairment(
     Severity.CRITICAL,
     "It reaches none of the hosts that another server reaches",
     "Repair this server's route to the hosts, or its SSH files.",
+    counts_as="hosts",
 )
 
 HOSTS = Impairment(
@@ -112,6 +123,7 @@ DISK_SPEED = Impairment(
     Severity.DEGRADED,
     "Four syncs in a row each take 50 ms, and ten times as long as a peer's",
     "Stop what else uses this server's disk, or replace the disk.",
+    counts_as="cpu",
 )
 
 DISK_SPACE = Impairment(
@@ -146,7 +158,7 @@ SETTINGS = Impairment(
 ALL = {
     each.name: each
     for each in (
-        *(ADDRESS, DATABASE, NO_HOSTS, HOSTS, CLOCK, PEERS, CPU),
+        *(ADDRESS, API_PORT, DATABASE, NO_HOSTS, HOSTS, CLOCK, PEERS, CPU),
         *(DISK_SPEED, DISK_SPACE, KEY, HOOK_SCRIPT, SETTINGS),
     )
 }
@@ -155,6 +167,11 @@ ALL = {
 def impairing(findings: Iterable[Finding]) -> list[Finding]:
     """Return the findings that count against a server, which notices do not."""
     return [each for each in findings if each.severity > Severity.NOTICE]
+
+
+def cause(finding: Finding) -> str:
+    """Name what an automatic transfer for one of this server's findings is counted against."""
+    return ALL[finding.name].counts_as or finding.name
 
 
 def listed(names: Iterable[str]) -> str:

@@ -54,8 +54,8 @@ def of_membership(server: Server, *, seen_by: str) -> Iterator[Concern]:
     """Yield why a server could not take over, whatever its fitness."""
     name = server.name
     if server.state is State.UNREACHABLE:
-        text = f"{name} is down or cut off: {seen_by} has no contact with it"
-        remedy = "Start it, or repair the network. If it is lost, replace it."
+        text = f"{name} is down, fenced or cut off: {seen_by} has no contact with it"
+        remedy = "Start it, lift its fence, or repair the network. If it is lost, replace it."
         yield Concern(name, "unreachable", DEGRADED, text, remedy)
     elif not server.voter:
         text = f"{name} is a learner: it cannot vote or lead until it has caught up"

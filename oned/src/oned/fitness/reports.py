@@ -21,6 +21,7 @@ class PastTransfer:
 
     key: str
     age_seconds: float
+    causes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -389,6 +389,10 @@ class Node:
         """Transfer leadership to ``to`` or the best follower. Return False on a timeout."""
         return await self.roles.transfer(to)
 
+    def hands_over(self) -> bool:
+        """See ``oned.transactions.database.ReplicatedDatabase.hands_over``."""
+        return self.roles.hands_over()
+
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:
         """See ``oned.transactions.database.ReplicatedDatabase.backup``."""
         return self.snapshots.backup()

@@ -65,6 +65,7 @@ class RoleChanges:
         self._leadership: Leadership | None = None
         self._announced: tuple[bool, Term] | None = None
         self._candidate_since: float | None = None
+        self._ending: Ending | None = None
         self._noted: tuple[object, ...] = ()
 
     def note(self) -> None:
@@ -100,9 +101,15 @@ class RoleChanges:
             self._announced = (False, core.term)
             self._observers.following(core.term)
 
+    def hands_over(self) -> bool:
+        """See ``oned.transactions.database.ReplicatedDatabase.hands_over``."""
+        if (leadership := self._replica.core.leadership) is not None:
+            return leadership.transfer is not None
+        return self._ending is Ending.TRANSFERRED
+
     def _log_end(self, leadership: Leadership) -> None:
         """Log why this server stepped down. Late heartbeats mean that it was too busy to lead."""
-        ending = leadership.ending
+        ending = self._ending = leadership.ending
         log = _log.info if ending in (Ending.TRANSFERRED, Ending.REMOVED) else _log.warning
         log(
             "stepped down",

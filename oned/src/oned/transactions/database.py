@@ -77,6 +77,10 @@ class ReplicatedDatabase(Protocol):
         """Transfer leadership to ``to`` or the best follower. Return False on a timeout."""
         ...
 
+    def hands_over(self) -> bool:
+        """Whether this server is transferring leadership, or last lost it that way."""
+        ...
+
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:
         """Provide a backup file of the applied state, which ``oned.storage.backup`` can restore.
 

@@ -14,8 +14,8 @@ from onezone_operator.models.recovery import HistoryName, RecoveryTarget
 from onezone_operator.models.request import Request, RequestSpec, RequestStatus
 
 ImpairmentName = Literal[
-    "address", "database", "no_hosts", "hosts", "clock", "peers", "cpu", "disk_speed", "disk_space",
-    "key", "hook_script", "settings", "all",
+    "address", "api_port", "database", "no_hosts", "hosts", "clock", "peers", "cpu", "disk_speed",
+    "disk_space", "key", "hook_script", "settings", "all",
 ]  # fmt: skip
 """What ``one.zone.transferleader`` accepts in ``despite``."""
 

@@ -9,8 +9,8 @@ import structlog
 from oned.api.services import Services
 from oned.api.steps.request import Request, Response, SystemRequest
 from oned.api.xmlrpc import write_failure, write_fault
-from oned.errors import ProposalError, TemplateError
-from oned.model.calls.failures import Failure, from_proposal, internal_error, lost
+from oned.errors import ProposalError, StorageError, TemplateError
+from oned.model.calls.failures import NO_DATABASE, Failure, from_proposal, internal_error, lost
 from oned.model.calls.registry import INTROSPECTION, Method
 from oned.model.calls.values import Fault, FaultCode
 
@@ -66,6 +66,8 @@ class Answering:
                 return error
             case ProposalError():
                 return from_proposal(error)
+            case StorageError() if not method.writes:
+                return internal_error(NO_DATABASE)
             case TemplateError():
                 return internal_error(str(error))
             case asyncio.CancelledError() if self.is_stopping:

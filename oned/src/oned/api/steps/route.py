@@ -56,8 +56,10 @@ class Routing:
         """Forward a call that changed nothing because this server stopped leading.
 
         An expensive call is refused instead: it may be what cost this server its leadership.
+        Not so after a transfer: on a starved server, every call seems expensive.
         """
-        if isinstance(reason, NotLeader) and request.envelope.work.seconds > self._heavy_seconds:
+        is_lost = isinstance(reason, NotLeader) and not self._database.hands_over()
+        if is_lost and request.envelope.work.seconds > self._heavy_seconds:
             raise internal_error(failures.TOO_HEAVY) from None
         return await self.forward(request, wait=SUCCESSOR_TIMEOUT_SECONDS)
 

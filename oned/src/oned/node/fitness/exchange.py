@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
 
-from oned.fitness.choice import TRANSFERS_MAX, WINDOW_SECONDS
+from oned.fitness.choice import WINDOW_SECONDS, Attempt
 from oned.fitness.clocks import ZoneClock
 from oned.fitness.reports import FRESH_SECONDS, FitnessReport, PastTransfer, Timing
 from oned.node.connections import Connections
@@ -17,6 +17,9 @@ from oned.node.transport.links import Link
 
 BACKLOG_BYTES = 8 << 20
 """A peer with this much queued data gets no report."""
+
+TRANSFERS_KEPT = 64
+"""More than a zone may attempt in ten minutes, for all causes together."""
 
 
 class _Heard(NamedTuple):
@@ -31,7 +34,7 @@ class Exchange:
         own: returns this server's report, with the timing that it is given.
 
     Attributes:
-        transfers: when the zone's last automatic transfers were attempted, by their keys.
+        transfers: the zone's last automatic transfers, by their keys.
         on_report: called with each report, and its sender's name.
     """
 
@@ -48,7 +51,7 @@ class Exchange:
         self._now, self._wall = runtime.now, runtime.wall
         self._clock, self._own = clock, own
         self._heard: dict[str, _Heard] = {}
-        self.transfers: dict[str, float] = {}
+        self.transfers: dict[str, Attempt] = {}
         self.on_report: Callable[[str, FitnessReport], None] = lambda _name, _report: None
 
     def fresh(self) -> dict[str, FitnessReport]:
@@ -74,8 +77,8 @@ class Exchange:
         """Send all members the report, and forget what is no longer of use."""
         now, members = self._now(), self._replica.core.configuration.members
         self._heard = {it.name: self._heard[it.name] for it in members if it.name in self._heard}
-        last = sorted(self.transfers.items(), key=lambda it: it[1])[-TRANSFERS_MAX:]
-        self.transfers = {key: at for key, at in last if now - at < WINDOW_SECONDS}
+        last = sorted(self.transfers.items(), key=lambda it: it[1])[-TRANSFERS_KEPT:]
+        self.transfers = {key: it for key, it in last if now - it.at < WINDOW_SECONDS}
         for member in members:
             self._send(member.name)
 
@@ -91,8 +94,10 @@ class Exchange:
         is_first = link.name not in self.fresh()
         self._heard[link.name] = _Heard(report, now)
         self.on_report(link.name, report)
-        for each in report.transfers[:TRANSFERS_MAX]:
-            self.transfers.setdefault(each.key, now - max(each.age_seconds, 0.0))
+        for each in report.transfers[:TRANSFERS_KEPT]:
+            self.transfers.setdefault(
+                each.key, Attempt(now - max(each.age_seconds, 0.0), each.causes)
+            )
         if (
             timing.echo is not None
             and -1 < (trip := now - timing.echo - timing.held) < FRESH_SECONDS
@@ -115,5 +120,7 @@ class Exchange:
         timing = Timing(now, self._wall())
         if (heard := self._heard.get(name)) is not None and now - heard.at < FRESH_SECONDS:
             timing = replace(timing, echo=heard.report.timing.sent, held=now - heard.at)
-        transfers = tuple(PastTransfer(key, now - at) for key, at in self.transfers.items())
+        transfers = tuple(
+            PastTransfer(key, now - it.at, it.causes) for key, it in self.transfers.items()
+        )
         link.send(replace(self._own(timing), hears=tuple(self.fresh()), transfers=transfers))

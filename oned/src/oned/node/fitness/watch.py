@@ -12,9 +12,9 @@ import structlog
 
 from oned.errors import StorageError
 from oned.fitness import choice, contact
-from oned.fitness.choice import Choice, Rival, Situation
+from oned.fitness.choice import Attempt, Choice, Rival, Situation
 from oned.fitness.clocks import ZoneClock
-from oned.fitness.impairments import DATABASE, Finding, impairing
+from oned.fitness.impairments import DATABASE, Finding, cause, impairing
 from oned.fitness.overview import Overview, Server, Shown, State
 from oned.fitness.probe import Probe
 from oned.fitness.reports import INTERVAL_SECONDS, FitnessReport, Timing
@@ -109,7 +109,6 @@ class FitnessWatch:
         members = {self._name: (core.server_id, self._settings.solo)}
         if not self._settings.solo:
             members |= {it.name: (it.server_id, it.voter) for it in core.configuration.members}
-        kept, despite = self._kept()
         servers = []
         for name, (server_id, is_voter) in sorted(members.items(), key=lambda it: it[1]):
             findings = self._findings_of(name, reports)
@@ -122,7 +121,7 @@ class FitnessWatch:
                     leads=core.is_leading if name == self._name else server_id == core.leader_id,
                     state=self._state(name, findings),
                     impairments=tuple(map(Shown.of, findings or ())),
-                    despite=despite if name == kept else (),
+                    despite=self._despite(server_id),
                     clock_offset_seconds=None if offset is None else round(offset, 3) or 0.0,
                 )
             )
@@ -184,14 +183,13 @@ class FitnessWatch:
         if core.leadership is None or not core.serving or core.leadership.transfer is not None:
             self._choice = Choice()
             return
-        kept, despite = self._kept() if findings else ("", ())
         self._choice = choice.choose(
             Situation(
                 now,
                 findings,
                 rivals,
                 is_automatic=self._settings.config.raft.auto_transfer,
-                despite=despite if kept == self._name else (),
+                despite=self._despite(core.server_id) if findings else (),
                 transfers=self.exchange.transfers.values(),
                 fitter_since=self._choice.fitter_since,
             )
@@ -244,18 +242,19 @@ class FitnessWatch:
             and core.caught_up(server_id, LAG_ENTRIES_MAX)
         )
 
-    def _kept(self) -> tuple[str, tuple[str, ...]]:
+    def _despite(self, server_id: ServerId) -> tuple[str, ...]:
         if self._status.trouble is None:
             with suppress(StorageError):  # the store has reported it
-                return kept_leader.read(self._replica.store)
-        return "", ()
+                return kept_leader.despite(self._replica.store, server_id)
+        return ()
 
     async def _hand_over(self, to: ServerId) -> None:
         now, term = self._now(), self._replica.core.term
-        names = [it.name for it in impairing(self._assessment.findings)]
+        findings = impairing(self._assessment.findings)
+        names, causes = [it.name for it in findings], tuple(map(cause, findings))
         _log.warning("handing leadership to a fitter server", to=to, impairments=names)
         self._transfers_made += 1
-        self.exchange.transfers[f"{term}.{self._transfers_made}"] = now
+        self.exchange.transfers[f"{term}.{self._transfers_made}"] = Attempt(now, causes)
         self.exchange.broadcast()  # first, so that the successor counts this transfer
         if not await self._transfer(to):
             _log.warning("the fitter server did not take over", to=to)

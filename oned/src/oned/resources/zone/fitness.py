@@ -83,7 +83,7 @@ def _release_leader(call: Call, oid: int) -> int:
 
 
 def _release(call: Call) -> None:
-    if kept_leader.read(call.reader)[0]:
+    if attributes.read(call.reader, kept_leader.NAME) is not None:
         with Draft(call) as draft:
             draft.delete(attributes.ROWS, kept_leader.NAME)
 
@@ -104,15 +104,14 @@ def choose_leader(call: Call, leader: Member | None, despite: str) -> None:
             f"No impairment is called {impairments.listed(unknown)[:100]}: name some of"
             f" {', '.join(impairments.ALL)}, or {choice.EVERYTHING}"
         )
-    kept, before = kept_leader.read(call.reader)
     if accepted:
         if levels.of(call.reader) < Level.FITNESS:
             raise level_too_low("Keeping a leader", call.servers.lagging(Level.FITNESS))
         with Draft(call) as draft:
-            draft.put(attributes.ROWS, kept_leader.attribute(leader.name, accepted))
-    elif kept == leader.name:
-        accepted = before
-    else:
+            draft.put(
+                attributes.ROWS, kept_leader.attribute(call.reader, leader.server_id, accepted)
+            )
+    elif not (accepted := kept_leader.despite(call.reader, leader.server_id)):
         _release(call)
     overview = call.servers.overview()
     for server in overview.servers:

@@ -11,6 +11,7 @@ from oned.leader_hooks.runner import HookRunner
 from oned.node import Node
 from oned.server.probes import machine
 from oned.server.probes.address import Address
+from oned.server.probes.api_port import ApiPort
 from oned.server.probes.keys import Keys
 from oned.server.probes.network import Network
 from oned.server.probes.scripts import Scripts
@@ -33,8 +34,9 @@ def build(
     scripts = environment.var / "remotes" / "hooks"
     return [
         machine.Cpu(),
-        machine.Disk(environment.var),
+        machine.Disk(node.store.path),
         Address(hooks, leads),
+        ApiPort(environment.server_name, node.configuration),
         Network(hooks, leads),
         Keys(api.changes.services, api.certificates, environment, leads, is_readable),
         Scripts(lambda: api.changes.outbox.hooks.value if is_readable() else {}, scripts, leads),

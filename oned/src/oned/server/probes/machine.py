@@ -9,10 +9,11 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from oned.fitness import pace
-from oned.fitness.impairments import DISK_SPACE, Finding
+from oned.fitness.impairments import DATABASE, DISK_SPACE, Finding
 
 FREE_SHARE = 0.1
 FREE_BYTES = 4 << 30
@@ -20,6 +21,11 @@ FREE_INODES = 100
 """A disk is nearly full below both the share and the bytes, or below the inodes."""
 
 SYNC_FILE = ".sync-probe"
+
+_DELETED = (
+    "Restart this server while the others run: it gets a snapshot. A solo server loses its data"
+    " when it stops, and must be restored from a backup."
+)
 
 
 async def _in_thread(name: str, work: Callable[[threading.Event], None]) -> None:
@@ -49,15 +55,22 @@ class Cpu(pace.CpuProbe):
 
 
 class Disk(pace.DiskProbe):
-    """Syncs one block beside the database, and watches the free space."""
+    """Syncs one block beside the database, and watches its file and the free space."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, database: Path) -> None:
         super().__init__(time.monotonic)
-        self._directory = directory
+        self._database, self._directory = database, database.parent
+        self._is_deleted = False
+        self._inode: int | None = None
         self._shortage = ""
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
         yield from super().judge(peers)
+        if self._is_deleted:
+            found = DATABASE.found(
+                f"has lost its database: {self._database} was deleted or replaced"
+            )
+            yield replace(found, remedy=_DELETED)
         if self._shortage:
             yield DISK_SPACE.found(f"has a nearly full disk: {self._shortage} in {self._directory}")
 
@@ -72,6 +85,15 @@ class Disk(pace.DiskProbe):
                 self._shortage = shortage(os.statvfs(self._directory))
                 self._sync()
             pause = self.end()
+            with suppress(OSError):
+                self._look_for_database()
+
+    def _look_for_database(self) -> None:
+        """Another file under its name is no fault if the server has opened that one."""
+        inode = self._database.stat().st_ino if self._database.exists() else None
+        if self._is_deleted or inode != self._inode:
+            deleted = f"{self._database.resolve()} (deleted)"
+            self._inode, self._is_deleted = inode, deleted in _open_files()
 
     def _sync(self) -> None:
         file = os.open(self._directory / SYNC_FILE, os.O_WRONLY | os.O_CREAT, 0o600)
@@ -80,6 +102,12 @@ class Disk(pace.DiskProbe):
             os.fdatasync(file)
         finally:
             os.close(file)
+
+
+def _open_files() -> Iterator[str]:
+    for descriptor in Path("/proc/self/fd").iterdir():
+        with suppress(OSError):
+            yield str(descriptor.readlink())
 
 
 def shortage(disk: os.statvfs_result) -> str:

@@ -16,12 +16,14 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError, document_options
 from oned.cli.toolkit.session import Session
 from oned.fitness import outlook
+from oned.fitness.impairments import DATABASE
 from oned.fitness.outlook import Concern
 from oned.fitness.overview import Overview, Server, State
 
 EXIT_PROBLEMS = 1
 
 _NOT_AUTHORIZED = 0x0200
+_NO_DATABASE = "the database of this server cannot be read"
 _LISTS = ("SERVERS/SERVER", "FINDING", "SKIPPED/TEXT")
 
 
@@ -90,6 +92,11 @@ def _zone_id(session: Session) -> int:
     try:
         return session.zone_id()
     except ApiError as error:
+        if _NO_DATABASE in str(error):
+            raise CommandError(
+                f"{error}\nThis server is impaired [{DATABASE.name}]. {DATABASE.remedy} To check"
+                " the zone, name another server with --endpoint."
+            ) from None
         if error.code != _NOT_AUTHORIZED:
             raise
         raise CommandError(

@@ -1,0 +1,91 @@
+"""Finds a server whose API port is blocked, by connecting to each other's.
+
+Followers forward every change to that port of the leader.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from socket import SOCK_STREAM
+from urllib.parse import urlsplit
+
+from oned.fitness.impairments import API_PORT, Finding, listed
+from oned.fitness.probe import Probe
+from oned.raft.types import Configuration, Member
+
+INTERVAL_SECONDS = 1.0
+"""Between attempts, and the timeout of each."""
+
+FAILURES = 3
+"""This many attempts in a row must fail."""
+
+
+@dataclass(frozen=True, slots=True)
+class Facts:
+    """The servers, including itself, whose API port a server can and cannot connect to."""
+
+    open: tuple[str, ...] = ()
+    blocked: tuple[str, ...] = ()
+
+
+def witnesses(name: str, peers: Mapping[str, Facts]) -> list[str]:
+    """Return the peers that show a server's port to be blocked: all that can reach any port.
+
+    One that reaches none, for example because DNS is down, proves nothing.
+    """
+    able = [peer for peer, facts in peers.items() if facts.open]
+    return able if all(name in peers[each].blocked for each in able) else []
+
+
+class ApiPort(Probe[Facts]):
+    """Connects to the endpoints of this server and of the peers that report. It sends nothing."""
+
+    name = "api_port"
+    shares = Facts
+
+    def __init__(self, server: str, configuration: Callable[[], Configuration]) -> None:
+        self._server, self._configuration = server, configuration
+        self._peers: set[str] = set()
+        self._failures: dict[str, int] = {}
+        self._addresses: dict[str, str] = {}
+
+    def facts(self) -> Facts:
+        return Facts(
+            tuple(name for name, count in self._failures.items() if not count),
+            tuple(name for name, count in self._failures.items() if count >= FAILURES),
+        )
+
+    def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
+        self._peers = set(peers)
+        if others := witnesses(self._server, peers):
+            yield API_PORT.found(f"has an API port that {listed(others)} cannot connect to")
+
+    async def run(self) -> None:
+        while True:
+            wanted = {self._server, *self._peers} if self._peers else set()
+            members = [it for it in self._configuration().members if it.name in wanted]
+            attempts = map(self._is_open, members)
+            *results, _ = await asyncio.gather(*attempts, asyncio.sleep(INTERVAL_SECONDS))
+            self._failures = {
+                member.name: 0 if is_open else self._failures.get(member.name, 0) + 1
+                for member, is_open in zip(members, results, strict=True)
+            }
+
+    async def _is_open(self, member: Member) -> bool:
+        """Look the name up only after a failure. A lookup has no timeout, or they would pile up."""
+        loop, known = asyncio.get_running_loop(), self._addresses.pop(member.endpoint, None)
+        with suppress(OSError, ValueError):
+            url = urlsplit(member.endpoint)
+            port = url.port or (443 if url.scheme == "https" else 80)
+            found = [] if known else await loop.getaddrinfo(url.hostname, port, type=SOCK_STREAM)
+            for address in [known] if known else [str(each[4][0]) for each in found]:
+                with suppress(OSError):
+                    async with asyncio.timeout(INTERVAL_SECONDS):
+                        transport, _ = await loop.create_connection(asyncio.Protocol, address, port)
+                    transport.close()
+                    self._addresses[member.endpoint] = address
+                    return True
+        return False
