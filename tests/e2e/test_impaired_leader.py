@@ -70,7 +70,8 @@ def test_it_hands_over_unless_an_administrator_keeps_it(namespace: str) -> None:
         assert zone.get()["metadata"]["resourceVersion"] == version, "the status churns"
 
         kube.step(f"making {old} the leader all the same")
-        assert "(--despite) to address" in plugin.onezone(zone, "promote", zone.name, old, code=1)
+        told = plugin.onezone(zone, "promote", zone.name, old, "--despite", "cpu", code=1)
+        assert "(--despite) to address" in told
         told = plugin.onezone(zone, "promote", zone.name, old, "--despite", "address")
         assert told == f"{old} leads, and is kept despite address\n"
         zone.wait_until_routed_to(old)  # by the operator

@@ -111,7 +111,7 @@ spec:
                 x-kubernetes-list-type: atomic
                 description: 'HandOver: the impairments despite which server is to lead. The zone keeps
                   it until a task ReleaseLeader, or a switchover to another server. Without this, an impaired
-                  server is refused.'
+                  server hands over again if another is fitter.'
                 items:
                   enum:
                   - address

@@ -119,6 +119,7 @@ def test_a_leader_is_kept_despite_what_was_named_and_nothing_else():
 def test_unknown_fitness_ranks_between_fit_and_impaired():
     rivals = [rival(0, "address"), rival(1, "cpu key"), rival(2, "cpu"), rival(3, None), rival(4)]
     assert [it.server_id for it in sorted(rivals, key=rank)] == [4, 3, 2, 1, 0]
+    assert rank(rival(5, uptime=1.0)) == rank(rival(3, None))
 
 
 @pytest.mark.parametrize(

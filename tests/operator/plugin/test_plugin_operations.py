@@ -112,7 +112,7 @@ async def test_an_impaired_server_is_shown_refused_kept_and_released(run, server
     assert "Fitness:  ServersImpaired: zone-2 has a clock that is 61 s behind" in shown.stdout
     data = json.loads((await run("status", "zone", "-o", "json", works=False)).stdout)
     assert [it["fitness"]["state"] for it in data["servers"]] == ["fit", "fit", "impaired"]
-    answer = await run("promote", "zone", "2", *way)
+    answer = await run("promote", "zone", "2", "--despite", "cpu", *way)
     assert (answer.exit_code, world.leader) == (1, "zone-0")
     assert "set despite (--despite) to clock. zone-2 has a clock" in answer.stderr
     world.objects = {key: it for key, it in world.objects.items() if key[0] != naming.TASK_KIND}
@@ -129,8 +129,8 @@ async def test_an_impaired_server_is_shown_refused_kept_and_released(run, server
 @pytest.mark.parametrize(
     ("words", "error"),
     [
-        (("2", "--despite", "clok"), "name some of address, database"),
-        (("2", "--despite", ""), "name some of address, database"),
+        (("2", "--despite", "clok"), "name some of address, api_port"),
+        (("2", "--despite", ""), "name some of address, api_port"),
         (("--despite", "clock"), "--despite needs a SERVER"),
     ],
 )

@@ -195,11 +195,17 @@ def test_a_switchover_that_was_handed_back_is_not_repeated():
 
 
 @pytest.mark.parametrize("make", [task, started])
-@pytest.mark.parametrize("despite", [None, ["clock"]])
-def test_a_switchover_needs_every_impairment_named(make, despite):
-    asked = make("HandOver", server="zone-1", despite=despite)
+def test_despite_must_name_every_impairment(make):
+    asked = make("HandOver", server="zone-1", despite=["clock"])
     message = failure(step_of(asked, reports=reports([], [CUT_OFF, LATE, DIFFERENT], [])))
     assert "(--despite) to address,clock. zone-1 cannot write the EndpointSlice" in message
+
+
+def test_without_despite_an_impaired_server_gets_one_attempt():
+    asked = started("HandOver", server="zone-1", record={"formerLeader": "zone-0", "formerTerm": 4})
+    assert step_of(asked, reports=reports([], [LATE], [])) == HandOver(asked, "zone-0", "zone-1", 1)
+    back = step_of(asked, reports=reports([], [LATE], [], term=6))
+    assert "set despite (--despite) to clock" in failure(back)
 
 
 def test_a_notice_or_a_kept_server_needs_no_despite():

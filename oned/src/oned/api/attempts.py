@@ -64,6 +64,7 @@ class Attempt:
         """
         loop = asyncio.get_running_loop()
         started = loop.time()
+        timer: asyncio.TimerHandle
 
         def look() -> None:
             nonlocal timer

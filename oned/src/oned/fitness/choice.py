@@ -124,9 +124,9 @@ def is_fitter(these: Iterable[Finding], those: Iterable[Finding]) -> bool:
 
 def rank(rival: Rival) -> tuple[int, int]:
     """Order successors: the fit ones first, then those of unknown fitness, then the impaired."""
-    if rival.findings is None:
+    found = impairing(rival.findings or ())
+    if not found and (rival.findings is None or rival.uptime < WARM_UP_SECONDS):
         return Severity.NOTICE, 1
-    found = impairing(rival.findings)
     return _worst(found), len(found)
 
 

@@ -87,8 +87,8 @@ class OneZoneTaskSpec(RequestSpec):
         | None
     ) = None
     """HandOver: the impairments despite which server is to lead. The zone keeps it until a task
-    ReleaseLeader, or a switchover to another server. Without this, an impaired server is
-    refused."""
+    ReleaseLeader, or a switchover to another server. Without this, an impaired server hands
+    over again if another is fitter."""
 
     backup_ref: BackupReference | None = None
     """Restore: the backup."""

@@ -45,7 +45,7 @@ async def hand_over(
     ids = {member.name: member.id for member in diagnosis.members}
     if server is not None and server not in ids:
         raise NotFound(f"{server} is not a member of the zone, which has: {', '.join(sorted(ids))}")
-    if server is not None and (despite or server != diagnosis.leader.name):
+    if server is not None and despite:
         fitness = read_fitness(facts.observed, diagnosis)[server]
         if objection := find_objection(server, fitness, despite):
             raise Invalid(objection)

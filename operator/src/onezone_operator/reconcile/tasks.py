@@ -99,15 +99,16 @@ def _plan_hand_over(
     is_reached = leader == wanted if wanted else task.status.former_leader not in {None, leader}
     if is_reached and despite in {(), fitness[leader].despite}:
         return succeed(task, _who_leads(task, leader, fitness[leader]), now)
-    # This is checked at each attempt, since a server that has handed back is not tried again.
-    if wanted in fitness and (objection := find_objection(wanted, fitness[wanted], asked)):
-        return fail(task, objection, now)
+    has_moved = term > (task.status.former_term or term)
+    # Without despite, an impaired server gets one attempt: it may hand back.
+    if wanted in fitness and (asked or has_moved):
+        if objection := find_objection(wanted, fitness[wanted], asked):
+            return fail(task, objection, now)
     if task.status.started_at is None:
         text = f"Transferring leadership from {leader} to {wanted or 'the best server'}"
         text = f"Keeping {leader} as the leader" if is_reached else text
         return start(task, text, now, former_leader=leader, former_term=term)
-    is_back = wanted is None and term > (task.status.former_term or term)
-    if is_back and would_hand_back(observed, diagnosis):
+    if wanted is None and has_moved and would_hand_back(observed, diagnosis):
         return fail(task, f"{leader} leads again, because all other servers are impaired", now)
     if now - datetime.fromisoformat(task.status.started_at) > HAND_OVER_WITHIN:
         return fail(task, f"{leader} still leads. {task.status.message}", now)
