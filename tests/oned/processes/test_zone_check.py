@@ -71,7 +71,7 @@ async def test_an_administrator_finds_keeps_and_releases_an_impaired_leader(zone
     assert done.returncode == 0, done.stderr
     await until_found(clock, ("server-2", "kept"), ("server-2", "stays"))
     shown = (await run("show", "0")).stdout
-    assert "clock       degraded has a clock that is 4000 s ahead" in shown
+    assert "clock       degraded has a clock that is 67 minutes ahead" in shown
     assert "server-2 is impaired, but still leads: an administrator keeps it" in shown
 
     assert (await run("server-release", "0")).returncode == 0
