@@ -208,10 +208,10 @@ def test_readme_shows_both_ways_in_and_then_the_tests():
     assert shown[:5] == ["make run", "helm install", "kubectl apply", "kubectl get", "make test"]
 
 
-def test_readme_quotes_the_measured_failover():
-    page = (ROOT / "docs/reference/performance.md").read_text()
-    (row,) = (line for line in page.splitlines() if line.startswith("| loopback |"))
-    median = row.split(" | ")[1]
+@pytest.mark.parametrize("fault", ["is killed", "dies with its machine"])
+def test_readme_quotes_the_measured_failover(fault):
+    results = (ROOT / "benchmarks/results/outages.md").read_text()
+    (median,) = re.findall(rf"\| {fault} +\| oned +\| \d+ +\| ([\d.]+) ", results)
     assert f"{median} s" in " ".join((ROOT / "README.md").read_text().split())
 
 
