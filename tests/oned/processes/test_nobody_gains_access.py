@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from lab.processes import wait_until
 from oned.api.logins.authenticator import seal_cipher_token
 from tests.oned.processes.local_zone import LocalZone
 
@@ -239,9 +240,10 @@ def test_a_malformed_request_leaves_no_password_in_the_log(one):
             b"GET /backup HTTP/1.1\r\nHost: a\r\nAuthorization : Basic aHVzaA==\r\n\r\n"
         )
         assert connection.makefile("rb").readline().startswith(b"HTTP/1.0 400")
-    log = (one.directory / server["name"] / "oned.log").read_text()
+    path = one.directory / server["name"] / "oned.log"
+    wait_until(lambda: "malformed request" in path.read_text(), "logged")
+    log = path.read_text()
     assert "aHVzaA" not in log
-    assert "malformed request" in log
     assert "Traceback" not in log
 
 

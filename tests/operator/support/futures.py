@@ -10,6 +10,7 @@ a run's minute.
 
 from __future__ import annotations
 
+import dataclasses
 import hashlib
 import json
 import re
@@ -154,4 +155,4 @@ def _plain(value: Any) -> Any:
         return value.decode()
     if isinstance(value, Certificates) and value.version:
         return {**vars(value), "version": [f"v{each}" for each in value.version]}
-    return vars(value)
+    return dataclasses.asdict(value) if not hasattr(value, "__dict__") else vars(value)

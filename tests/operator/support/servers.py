@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from oned.fitness import choice
-from oned.fitness.impairments import Finding
+from oned.fitness.impairments import Finding, cause
 from oned.model.tables.levels import Level
 from onezone_operator import naming
 from onezone_operator.errors import ZoneRefused, ZoneUnreachable
@@ -92,7 +92,7 @@ class Servers(Cluster):
     """By server. Images that do not support the level ``FITNESS`` know nothing of them."""
     kept: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """The server that is kept as the leader, and despite what."""
-    automatic_transfers: list[float] = field(default_factory=list)
+    automatic_transfers: list[choice.Attempt] = field(default_factory=list)
     _choice: choice.Choice = field(default_factory=choice.Choice)
     _unsettled: int = 0
     _leading_pod: str = ""
@@ -233,7 +233,8 @@ class Servers(Cluster):
             )
         )
         if self._choice.to is not None:
-            self.automatic_transfers.append(now)
+            causes = tuple(map(cause, self._findings_of(leader) or ()))
+            self.automatic_transfers.append(choice.Attempt(now, causes))
             self._lead(others[self._choice.to])
 
     def _lead(self, name: str) -> None:
