@@ -74,7 +74,7 @@ def on_some_server(impair: Impair) -> Begin:
 
 
 def _comes_and_goes(trial: Trial, chance: random.Random) -> Stop:
-    """An impairment that returns every few seconds, usually to whoever leads then."""
+    """An impairment that recurs every few seconds, usually on the current leader."""
     begin = on_some_server(IMPAIRMENTS[chance.choice(sorted(IMPAIRMENTS))])
     stops: list[Stop | None] = []
     is_over = False

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import asdict
 
-from oned.fitness import choice, impairments
+from oned.fitness import choice, impairments, outlook
 from oned.fitness.overview import Overview, Server, State
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
@@ -120,7 +120,7 @@ def choose_leader(call: Call, leader: Member | None, despite: str) -> None:
 
 
 def _warnings(server: Server, accepted: tuple[str, ...], *, is_automatic: bool) -> list[str]:
-    found = [it for it in server.impairments if it.severity != "notice"]
+    found = [it for it in server.impairments if it.severity != outlook.NOTICE]
     names = sorted({it.name for it in found})
     if choice.EVERYTHING in accepted or set(names) <= set(accepted):
         return []

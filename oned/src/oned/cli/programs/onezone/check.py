@@ -23,7 +23,6 @@ from oned.fitness.overview import Overview, Server, State
 EXIT_PROBLEMS = 1
 
 _NOT_AUTHORIZED = 0x0200
-_NO_DATABASE = "the database of this server cannot be read"
 _LISTS = ("SERVERS/SERVER", "FINDING", "SKIPPED/TEXT")
 
 
@@ -92,7 +91,9 @@ def _zone_id(session: Session) -> int:
     try:
         return session.zone_id()
     except ApiError as error:
-        if _NO_DATABASE in str(error):
+        from oned.model.calls.failures import NO_DATABASE  # noqa: PLC0415 (slow to load)
+
+        if NO_DATABASE in str(error):
             raise CommandError(
                 f"{error}\nThis server is impaired [{DATABASE.name}]. {DATABASE.remedy} To check"
                 " the zone, name another server with --endpoint."
