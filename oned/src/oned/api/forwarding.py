@@ -8,14 +8,19 @@ from __future__ import annotations
 
 import asyncio
 import ssl
+import xmlrpc.client
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from typing import Any, cast
 from weakref import WeakValueDictionary
+from xml.parsers.expat import ExpatError
 
 import aiohttp
 
 from oned.api.attempts import Attempt, Connector
-from oned.model.calls.failures import Code, Failure, internal_error, lost
+from oned.model.calls import replies
+from oned.model.calls.failures import Code, Failure, FailureKind, lost, transient
+from oned.model.calls.older_servers import kind_by_wording
 from oned.model.calls.values import with_warnings
 from oned.template import warnings
 
@@ -61,6 +66,9 @@ IDLE_SECONDS = 5.0
 """Shorter than the server's keep-alive timeout, so that a reused connection is still open."""
 
 _OK = 200
+_HEAD_BYTES = 160
+"""A response shows within so many bytes whether the call failed."""
+
 _UNREACHABLE = "Cannot process request, the leader cannot be reached"
 
 
@@ -126,7 +134,7 @@ class Forwarder:
             async with asyncio.timeout(self._timeout.total):
                 await connections.acquire()
         except TimeoutError:
-            raise internal_error(
+            raise transient(
                 f"Cannot process request, {CONNECTIONS_EACH} of your calls wait for the leader,"
                 " try again"
             ) from None
@@ -159,7 +167,7 @@ class Forwarder:
 
         Raises:
             Unsent: the leader was replaced while the call waited for a connection.
-            Failure: there is no answer. If a write may have run, the text says so.
+            Failure: there is no answer. Its kind says whether a write may have run.
         """
         headers = {"Content-Type": "text/xml", HOPS_HEADER: str(hops + 1)}
         if linearizable:
@@ -178,20 +186,41 @@ class Forwarder:
                 ) as response,
             ):
                 if response.status == _OK:
-                    lines = warnings.from_headers(response.headers.getall(warnings.HEADER, ()))
-                    return with_warnings(await response.read(), lines)
+                    return _with_headers(await response.read(), response)
                 if NOT_RUN_HEADER in response.headers:
-                    raise internal_error(
+                    raise transient(
                         f"Cannot process request, the leader answered HTTP {response.status}"
                     )
                 raise lost(f"the leader answered HTTP {response.status}", writes=writes)
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.InvalidURL):
             # No connection: the call cannot have reached the leader.
-            kind = Unsent if attempt.is_abandoned else Failure
-            raise kind(Code.INTERNAL, _UNREACHABLE) from None
+            cls = Unsent if attempt.is_abandoned else Failure
+            raise cls(Code.INTERNAL, _UNREACHABLE, kind=FailureKind.TRANSIENT) from None
         except TimeoutError:
             if attempt.is_abandoned and attempt.is_unsent:
-                raise Unsent(Code.INTERNAL, _UNREACHABLE) from None
+                raise Unsent(Code.INTERNAL, _UNREACHABLE, kind=FailureKind.TRANSIENT) from None
             raise lost("the leader did not answer in time", writes=writes) from None
         except aiohttp.ClientError:
             raise lost("the connection to the leader was lost", writes=writes) from None
+
+
+def _with_headers(body: bytes, response: aiohttp.ClientResponse) -> bytes:
+    """Return the leader's answer, with what its headers say."""
+    headers = response.headers
+    kind = replies.read_kind(headers.get(replies.KIND_HEADER)) or _unstated_kind(body)
+    if kind is None:
+        return with_warnings(body, warnings.from_headers(headers.getall(warnings.HEADER, ())))
+    return replies.failed(body, kind, replies.read_attribute(headers.get(replies.ATTRIBUTE_HEADER)))
+
+
+def _unstated_kind(body: bytes) -> FailureKind | None:
+    """Return the kind of an older leader's failure, or None for a success."""
+    if body.find(b"<methodResponse><fault>", 0, _HEAD_BYTES) >= 0:
+        return FailureKind.REFUSED
+    if body.find(b"<param><value><array><data><value><boolean>0<", 0, _HEAD_BYTES) < 0:
+        return None
+    try:
+        _, text, code, *_ = cast("Any", xmlrpc.client.loads(body)[0][0])
+    except (ExpatError, xmlrpc.client.Error, ValueError):
+        return FailureKind.UNKNOWN
+    return kind_by_wording(code, text)

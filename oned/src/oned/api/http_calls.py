@@ -27,8 +27,9 @@ from oned.api.short_response import ShortResponse
 from oned.api.steps.request import Envelope
 from oned.api.xmlrpc import write_fault
 from oned.errors import StorageError
-from oned.model.calls.values import Fault, FaultCode, Warned
-from oned.template import warnings
+from oned.model.calls.failures import FailureKind
+from oned.model.calls.replies import failed, failure_headers, headers_of
+from oned.model.calls.values import Fault, FaultCode
 from oned.transactions.fair_scheduling import Work, pause
 
 BODY_MAX = 2 * 2**20
@@ -47,8 +48,10 @@ The answer holds a read snapshot, which keeps the write-ahead log from being res
 STALL_SECONDS = 15.0
 """How long a client may stall while it reads a long answer."""
 
-NOT_RUN = {NOT_RUN_HEADER: "1"}
+NOT_RUN = {NOT_RUN_HEADER: "1", **failure_headers(FailureKind.REFUSED)}
 """The headers of a response to a request that had no effect."""
+
+_TRY_AGAIN = NOT_RUN | failure_headers(FailureKind.TRANSIENT)
 
 _CONTENT_TYPE = "text/xml"
 _log = structlog.get_logger()
@@ -166,7 +169,7 @@ class HttpCalls:
         except TimeoutError:
             self._rejected("request_too_slow")
             return web.Response(
-                status=408, text="The request did not arrive in time\n", headers=NOT_RUN
+                status=408, text="The request did not arrive in time\n", headers=_TRY_AGAIN
             )
 
     async def _call(self, request: web.BaseRequest, body: bytes, work: Work) -> web.StreamResponse:
@@ -189,9 +192,7 @@ class HttpCalls:
                     return await self._stream(request, answer)
             if request.version == HttpVersion11:
                 return ShortResponse(answer)
-            lines = answer.warnings if isinstance(answer, Warned) else ()
-            notes = [(warnings.HEADER, it) for it in warnings.to_headers(lines)]
-            return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=notes)
+            return _response(answer)
         finally:
             self._set_busy(protocol, is_busy=False)
 
@@ -239,16 +240,20 @@ class HttpCalls:
         if refusal is None:
             return None
         self._rejected("long_request_without_session")
-        response = web.Response(body=refusal, content_type=_CONTENT_TYPE)
+        response = _response(refusal)
         response.force_close()
         return response
 
     def _too_large(self) -> web.Response:
         self._rejected("request_too_large")
         fault = Fault(FaultCode.LIMIT, f"A request has {self._bodies.most} bytes at most")
-        response = web.Response(body=write_fault(fault), content_type=_CONTENT_TYPE)
+        response = _response(failed(write_fault(fault), FailureKind.REFUSED))
         response.force_close()
         return response
+
+
+def _response(answer: bytes) -> web.Response:
+    return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=headers_of(answer))
 
 
 def _hops(text: str | None) -> int:

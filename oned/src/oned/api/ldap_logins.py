@@ -25,7 +25,7 @@ from oned.errors import ProposalError, StorageError
 from oned.model.access.callers import SERVER
 from oned.model.accounts import users
 from oned.model.calls import failures
-from oned.model.calls.failures import Failure, internal_error
+from oned.model.calls.failures import Failure, transient
 from oned.model.tables.levels import Level
 from oned.resources.accounts import directory_users
 from oned.resources.accounts.directory_users import Account, Entry
@@ -100,21 +100,21 @@ class DirectoryLogins:
             try:
                 await self._changes.carry_out(method, arguments, SERVER, lambda: SERVER)
             except ProposalError:
-                raise internal_error(failures.NO_LEADER) from None
+                raise transient(failures.NO_LEADER) from None
             return
         if may_forward:
             if reason := await self._leader.post(PATH, session.encode(), _NO_USER, is_slow=True):
-                raise internal_error(reason.decode())
+                raise transient(reason.decode())
             await self._services.freshness.confirm()
         if not directory_users.is_current(database.reader, account):
-            raise internal_error("Cannot process request, your account is being updated, try again")
+            raise transient("Cannot process request, your account is being updated, try again")
 
     async def _look_up(self, session: str, address: str) -> Entry | None:
         """Ask the directory. Concurrent calls of one session share the lookup."""
         lookup, waiting = self._lookups.get(session), self._waiting
         is_full = lookup is None and len(self._lookups) >= LOOKUPS_MAX
         if is_full or waiting.total() >= WAITING_MAX or waiting[address] >= WAITING_EACH:
-            raise internal_error("Cannot process request, too many logins wait for LDAP, try again")
+            raise transient("Cannot process request, too many logins wait for LDAP, try again")
         if lookup is None:
             path, result = self._services.config.ldap_file, Future[Entry | Failure | None]()
             # A daemon, so that a hanging directory cannot delay this server's exit.
@@ -146,4 +146,4 @@ def _verify(path: Path, session: str) -> Entry | Failure | None:
 
 def _unavailable(reason: str) -> Failure:
     _log.error("an LDAP login cannot be checked", error=reason)
-    return internal_error("Cannot process request, LDAP is unavailable: see this server's log")
+    return transient("Cannot process request, LDAP is unavailable: see this server's log")

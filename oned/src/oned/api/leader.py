@@ -7,7 +7,7 @@ from urllib.parse import urljoin
 
 from oned.api.forwarding import Forwarder, Unsent
 from oned.api.services import Services
-from oned.model.calls.failures import NO_LEADER, internal_error
+from oned.model.calls.failures import NO_LEADER, transient
 from oned.raft.types import NO_SERVER, Role
 
 _POLL_SECONDS = 0.02
@@ -42,7 +42,7 @@ class Leader:
         """
         async with self._forwarder.turn(uid, self._database.term):
             if (endpoint := await self.endpoint(_WAIT_SECONDS)) is None:
-                raise internal_error(NO_LEADER)
+                raise transient(NO_LEADER)
             return await self.forward(
                 endpoint, body, path=path, hops=0, writes=True, is_slow=is_slow
             )

@@ -8,8 +8,7 @@ from __future__ import annotations
 from aiohttp import web
 from aiohttp.helpers import rfc822_formatted_time
 
-from oned.model.calls.values import Warned
-from oned.template import warnings
+from oned.model.calls.replies import headers_of
 
 _HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: text/xml\r\n%b\r\nDate: %b\r\n%b\r\n"
 
@@ -21,11 +20,11 @@ def head(headers: bytes, *, stays_open: bool) -> bytes:
 
 
 def whole(answer: bytes, *, stays_open: bool) -> bytes:
-    """Return the response with an XML answer and its warnings."""
+    """Return the response with an XML answer and its own headers."""
     headers = b"Content-Length: %d" % len(answer)
-    if isinstance(answer, Warned):
-        for value in warnings.to_headers(answer.warnings):
-            headers += f"\r\n{warnings.HEADER}: {value}".encode()
+    if type(answer) is not bytes:
+        for name, value in headers_of(answer):
+            headers += f"\r\n{name}: {value}".encode()
     return head(headers, stays_open=stays_open) + answer
 
 

@@ -21,6 +21,7 @@ from oned.model.access.permissions import Right
 from oned.model.accounts import users
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, wrong_parameter
+from oned.model.calls.replies import FailedReply
 from oned.model.common import sealing
 from oned.model.common.lists import Stream
 from oned.resources.accounts import receipts
@@ -174,5 +175,7 @@ class Viewer:
         except xmlrpc.client.Fault as fault:
             raise wrong_parameter(fault.faultString) from None
         if not is_done:
-            raise Failure(Code(code), result.removeprefix(f"[{name}] "))
+            assert isinstance(answer, FailedReply)
+            text = result.removeprefix(f"[{name}] ")
+            raise Failure(Code(code), text, kind=answer.kind, attribute=answer.attribute)
         return receipts.first_id(result)

@@ -19,8 +19,10 @@ from oned.federation.slave import Slave
 from oned.model import activation
 from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
-from oned.model.calls.failures import ZONE_DISABLED, Code, Failure, internal_error, lost
+from oned.model.calls.failures import ZONE_DISABLED, Code, Failure, internal_error, lost, transient
+from oned.model.calls.older_servers import kind_by_wording
 from oned.model.calls.registry import Method
+from oned.model.calls.replies import read_kind
 from oned.model.calls.values import with_warnings
 from oned.model.federation import log
 from oned.model.federation.membership import Epoch
@@ -56,7 +58,7 @@ class Forwarding:
         """Return the master's response, or None if this zone is to run the call.
 
         Raises:
-            Failure: the call failed. If it may have run, the text says so.
+            Failure: the call failed. Its kind says whether it may have run.
             NotLeader: it was not sent.
         """
         for _ in range(_ATTEMPTS):
@@ -71,13 +73,13 @@ class Forwarding:
             match reply:
                 case Done():
                     return await self._answer(reply)
-                case Failed(code=code, text=text, object_id=object_id):
-                    raise Failure(_CODES.get(code, Code.INTERNAL), text, object_id)
+                case Failed():
+                    raise _as_failure(reply)
                 case OtherEpoch(epoch=heard):
                     await self._peers.observe(heard)
                 case _:
                     raise lost("the master's reply does not answer the call", writes=True)
-        raise internal_error("Nothing was changed: the master's role is moving, try again")
+        raise transient("Nothing was changed: the master's role is moving, try again")
 
     async def _wait_for_handover(self) -> None:
         services, now = self._services, self._services.sources.now
@@ -97,7 +99,7 @@ class Forwarding:
                         await stack.enter_async_context(own)
                     await stack.enter_async_context(self._places)
             except TimeoutError:
-                raise internal_error(
+                raise transient(
                     "Nothing was changed: too many calls wait for the master zone, try again"
                 ) from None
             yield
@@ -181,8 +183,14 @@ class Forwarding:
         return with_warnings(done.response, (*done.warnings, late))
 
 
+def _as_failure(reply: Failed) -> Failure:
+    kind = read_kind(reply.kind) or kind_by_wording(reply.code, reply.text)
+    code = _CODES.get(reply.code, Code.INTERNAL)
+    return Failure(code, reply.text, reply.object_id, kind=kind, attribute=reply.attribute)
+
+
 def _unavailable(epoch: Epoch, reason: str) -> Failure:
-    return internal_error(
+    return transient(
         f"Nothing was changed: this call needs the master of the federation, zone"
         f" {epoch.master.zone_id}, which is unavailable: {reason}"
     )

@@ -92,7 +92,12 @@ class Master:
         except Failure as error:
             failure = error
         return Failed(
-            epoch=request.epoch, code=failure.code, text=failure.text, object_id=failure.object_id
+            epoch=request.epoch,
+            code=failure.code,
+            text=failure.text,
+            object_id=failure.object_id,
+            kind=failure.kind.value,
+            attribute=failure.attribute,
         )
 
     async def _answer(self, zone_id: int, request: Request) -> Reply:

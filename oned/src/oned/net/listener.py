@@ -35,7 +35,7 @@ DESCRIPTORS_WANTED = 65_536
 _EXHAUSTED = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 _REFUSAL = (
     b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain\r\nContent-Length: 32\r\n"
-    b"Retry-After: 1\r\nX-One-Not-Run: 1\r\nConnection: close\r\n\r\n"
+    b"Retry-After: 1\r\nX-One-Not-Run: 1\r\nX-One-Failure: transient\r\nConnection: close\r\n\r\n"
     b"Too many connections, try again\n"
 )
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from weakref import WeakValueDictionary
 
 from oned.model.access.callers import Caller
-from oned.model.calls.failures import internal_error
+from oned.model.calls.failures import transient
 
 BULK = 128 * 1024
 """Changes up to this size are not throttled. A VM with its quotas, image and network is a tenth."""
@@ -91,7 +91,7 @@ class Throttle:
                 self.record(caller, size)
         except TimeoutError:
             self._rejected("bulk_write_rate")
-            raise internal_error(
+            raise transient(
                 f"Cannot process request, changes of more than {BULK >> 10} KiB are limited by"
                 " BULK_WRITE_RATE while other users write, try again"
             ) from None

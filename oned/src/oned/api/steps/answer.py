@@ -10,13 +10,24 @@ from oned.api.services import Services
 from oned.api.steps.request import Request, Response, SystemRequest
 from oned.api.xmlrpc import write_failure, write_fault
 from oned.errors import ProposalError, StorageError, TemplateError
-from oned.model.calls.failures import NO_DATABASE, Failure, from_proposal, internal_error, lost
+from oned.model.calls.failures import (
+    NO_DATABASE,
+    Code,
+    Failure,
+    FailureKind,
+    from_proposal,
+    internal_error,
+    lost,
+    transient,
+)
 from oned.model.calls.registry import INTROSPECTION, Method
+from oned.model.calls.replies import failed
 from oned.model.calls.values import Fault, FaultCode
 
 UNKNOWN_METHOD = "unknown"
 """Metric label for methods that do not exist, so that callers cannot create labels."""
 
+_UNEXPECTED = "Internal error, see the log of this server"
 _log = structlog.get_logger()
 
 
@@ -50,10 +61,11 @@ class Answering:
             started: None if the call was refused before its body was read, which counts as 0 s.
         """
         if isinstance(error, Fault):
-            response, outcome = write_fault(error), "fault"
+            response, outcome = failed(write_fault(error), FailureKind.REFUSED), "fault"
         elif isinstance(request, Request):
             failure = self._as_failure(error, request.method)
-            response, outcome = self._write(failure, request), failure.code.name.lower()
+            response = failed(self._write(failure, request), failure.kind, failure.attribute)
+            outcome = failure.code.name.lower()
         else:
             raise error
         seconds = 0.0 if started is None else self._now() - started
@@ -67,7 +79,7 @@ class Answering:
             case ProposalError():
                 return from_proposal(error)
             case StorageError() if not method.writes:
-                return internal_error(NO_DATABASE)
+                return transient(NO_DATABASE)
             case TemplateError():
                 return internal_error(str(error))
             case asyncio.CancelledError() if self.is_stopping:
@@ -77,7 +89,8 @@ class Answering:
                 raise error
             case _:
                 _log.exception("a call failed unexpectedly", method=method.name)
-                return internal_error("Internal error, see the log of this server")
+                kind = FailureKind.UNKNOWN if method.writes else FailureKind.REFUSED
+                return Failure(Code.INTERNAL, _UNEXPECTED, kind=kind)
 
     def _write(self, failure: Failure, request: Request) -> bytes:
         name = request.method.name

@@ -16,7 +16,7 @@ from oned.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.accounts import users
 from oned.model.calls import failures
-from oned.model.calls.failures import Code, Failure, internal_error
+from oned.model.calls.failures import Code, Failure, transient
 from oned.model.calls.registry import Where
 from oned.model.calls.values import Fault, FaultCode
 from oned.raft.types import Role
@@ -50,7 +50,7 @@ class Authentication:
                 await self._ask_directory(request)
             return self.check_session(request), tables
         except StorageError as error:
-            raise internal_error(failures.NO_DATABASE) from error
+            raise transient(failures.NO_DATABASE) from error
 
     async def authenticate_early(self, request: Request) -> None:
         """Check the session of a call whose body has not been read to its end."""
@@ -60,7 +60,7 @@ class Authentication:
             await self._ask_directory(request)
             self.check_session(request)
         except StorageError as error:
-            raise internal_error(failures.NO_DATABASE) from error
+            raise transient(failures.NO_DATABASE) from error
 
     def check_session(self, request: Request) -> Caller:
         """Check the session without waiting. A write repeats this after each of its waits."""
@@ -69,11 +69,11 @@ class Authentication:
         if session is None:
             raise Fault(FaultCode.TYPE, f"Parameter 0 of {method.name}, the session, is a string")
         if database.is_removed:
-            raise internal_error(REMOVED)
+            raise transient(REMOVED)
         try:
             caller = services.caller(session, work.address)
         except NoUsers as error:
-            raise internal_error(f"Cannot process request, {error}") from None
+            raise transient(f"Cannot process request, {error}") from None
         except TooManyGuesses as error:
             raise Failure(Code.AUTHENTICATION, f"{failures.UNAUTHENTICATED} {error}") from None
         if services.logs_calls:
@@ -136,7 +136,7 @@ class CallsInProgress:
         """Count a call, or raise ``Failure`` if its user has too many."""
         count = self._counts.get(caller.uid, 0)
         if count >= CALLS_EACH and not caller.is_admin:
-            raise internal_error(
+            raise transient(
                 f"Cannot process request, you have {CALLS_EACH} calls in progress, try again"
             )
         self._counts[caller.uid] = count + 1

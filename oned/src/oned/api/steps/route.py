@@ -12,7 +12,7 @@ from oned.api.steps.request import Request
 from oned.errors import NotLeader
 from oned.model.access.callers import Caller
 from oned.model.calls import failures
-from oned.model.calls.failures import Failure, internal_error
+from oned.model.calls.failures import Failure, internal_error, transient
 from oned.model.calls.registry import Where
 from oned.raft.types import RaftStatus, Role
 from oned.transactions.effects import PassToNewLeader
@@ -67,7 +67,7 @@ class Routing:
         """Forward the call, waiting up to ``wait`` seconds for a leader to be known."""
         method, envelope = request.method, request.envelope
         if envelope.hops >= HOPS_MAX or (endpoint := await self._leader.endpoint(wait)) is None:
-            raise internal_error(failures.NO_LEADER)
+            raise transient(failures.NO_LEADER)
         return await self._leader.forward(
             endpoint,
             envelope.body,
@@ -81,8 +81,8 @@ class Routing:
 def _require_leader(status: RaftStatus) -> None:
     """Raise ``Failure`` while no leader is ready. The client may retry."""
     if status.role is Role.CANDIDATE:
-        raise internal_error(failures.IN_ELECTION)
+        raise transient(failures.IN_ELECTION)
     if not status.serving:
-        raise internal_error(
+        raise transient(
             failures.NO_LEADER if status.role is Role.FOLLOWER else failures.REPLICATING
         )

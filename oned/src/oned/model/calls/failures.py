@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from enum import IntEnum
+from enum import IntEnum, StrEnum
 
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
 from oned.errors import ProposalError as _ProposalError
@@ -26,17 +26,46 @@ class Code(IntEnum):
     REPLICATION = 0x10000
 
 
+class FailureKind(StrEnum):
+    """What a failure means for the caller. Callers decide by this, never by the text."""
+
+    REFUSED = "refused"
+    """Nothing was changed, and repeating the call will not help."""
+
+    TRANSIENT = "transient"
+    """Nothing was changed, and the call is worth repeating."""
+
+    UNKNOWN = "unknown"
+    """The call may have been carried out."""
+
+
 class Failure(Exception):
     """A failed call. The dispatcher adds the ``[method]`` prefix to ``text``.
 
-    Raising it means that nothing was changed, unless the text says that this is unknown.
+    Attributes:
+        attribute: what it is about, if anything: a template's attribute (``NAME``, or ``DISK/SIZE``
+            inside a vector), or else the declared name of the method's parameter.
     """
 
-    def __init__(self, code: Code, text: str, object_id: int = -1) -> None:
+    def __init__(
+        self,
+        code: Code,
+        text: str,
+        object_id: int = -1,
+        *,
+        kind: FailureKind = FailureKind.REFUSED,
+        attribute: str = "",
+    ) -> None:
         super().__init__(text)
         self.code = code
         self.text = text
         self.object_id = object_id
+        self.kind = kind
+        self.attribute = attribute
+
+    def restated(self, code: Code, text: str, object_id: int = -1) -> Failure:
+        """Return it with another code or text, but the same kind and attribute."""
+        return Failure(code, text, object_id, kind=self.kind, attribute=self.attribute)
 
 
 NO_LEADER = "Cannot process request, no leader found"
@@ -56,19 +85,25 @@ UNKNOWN = (
 )
 
 
-def internal_error(text: str) -> Failure:
-    return Failure(Code.INTERNAL, text)
+def internal_error(text: str, *, attribute: str = "") -> Failure:
+    """Build a refusal with the code INTERNAL, which OpenNebula also gives to much bad input."""
+    return Failure(Code.INTERNAL, text, attribute=attribute)
+
+
+def transient(text: str, code: Code = Code.INTERNAL) -> Failure:
+    """Build the failure for a call that changed nothing, and may succeed if it is repeated."""
+    return Failure(code, text, kind=FailureKind.TRANSIENT)
 
 
 def lost(reason: str, *, writes: bool) -> Failure:
     """Build the failure for a lost answer. For a write, the outcome is unknown."""
     if writes:
-        return internal_error(UNKNOWN.format(reason=reason))
-    return internal_error(f"Cannot process request, {reason}")
+        return Failure(Code.INTERNAL, UNKNOWN.format(reason=reason), kind=FailureKind.UNKNOWN)
+    return transient(f"Cannot process request, {reason}")
 
 
-def action_error(text: str, object_id: int = -1) -> Failure:
-    return Failure(Code.ACTION, text, object_id)
+def action_error(text: str, object_id: int = -1, *, attribute: str = "") -> Failure:
+    return Failure(Code.ACTION, text, object_id, attribute=attribute)
 
 
 def not_supported(what: str) -> Failure:
@@ -91,8 +126,8 @@ def dated(message: str, now: int) -> str:
     return f"{datetime.fromtimestamp(now, UTC).ctime()}: {message}"
 
 
-def wrong_parameter(text: str) -> Failure:
-    return Failure(Code.RPC_API, text)
+def wrong_parameter(text: str, *, attribute: str = "") -> Failure:
+    return Failure(Code.RPC_API, text, attribute=attribute)
 
 
 def not_found(word: str, oid: int) -> Failure:
@@ -108,7 +143,7 @@ def referenced() -> Iterator[None]:
         yield
     except Failure as failure:
         if failure.code is Code.NO_EXISTS:
-            raise internal_error(failure.text) from None
+            raise failure.restated(Code.INTERNAL, failure.text) from None
         raise
 
 
@@ -123,15 +158,14 @@ def from_proposal(error: _ProposalError) -> Failure:
     """Translate a failed or uncertain proposal into the failure that the caller sees."""
     match error:
         case OutcomeUnknown():
-            reason = "leadership was lost while the change was being replicated"
-            return internal_error(UNKNOWN.format(reason=reason))
+            return lost("leadership was lost while the change was being replicated", writes=True)
         case NotLeader():
-            return internal_error(NO_LEADER)
+            return transient(NO_LEADER)
         case Busy():
-            return internal_error(BUSY)
+            return transient(BUSY)
         case MembershipPending():
             reason = str(error) or "another change of the zone's servers is under way, try again"
-            return internal_error(f"Cannot process request, {reason}")
+            return transient(f"Cannot process request, {reason}")
         case Rejected():
             return internal_error(
                 "Nothing was changed: the change contradicts what the database holds"

@@ -153,11 +153,13 @@ class Done(_Message, frozen=True, kw_only=True):
 
 
 class Failed(_Message, frozen=True, kw_only=True):
-    """The request failed, with the code, text and object of a ``Failure``."""
+    """The request failed, with the members of a ``Failure``. An older master sends no kind."""
 
     code: int
     text: str
     object_id: int = -1
+    kind: str = ""
+    attribute: str = ""
 
 
 class OtherEpoch(_Message, frozen=True, kw_only=True):

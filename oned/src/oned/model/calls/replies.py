@@ -1,0 +1,62 @@
+"""What a reply says beside its body: warnings, or a failure's kind and attribute.
+
+They are HTTP headers, because programs that unpack the result array would fail on another element.
+"""
+
+from __future__ import annotations
+
+from urllib.parse import quote, unquote
+
+from oned.model.calls.failures import FailureKind
+from oned.model.calls.values import Warned
+from oned.template import warnings
+
+KIND_HEADER = "X-One-Failure"
+ATTRIBUTE_HEADER = "X-One-Attribute"
+
+ATTRIBUTE_MAX = 256
+"""Characters of the encoded attribute. A longer one is not sent: users choose its name."""
+
+
+class FailedReply(bytes):
+    """The response to a call that failed. See ``Failure`` for the attributes."""
+
+    kind: FailureKind
+    attribute: str
+
+
+def failed(response: bytes, kind: FailureKind, attribute: str = "") -> FailedReply:
+    reply = FailedReply(response)
+    reply.kind, reply.attribute = kind, attribute
+    return reply
+
+
+def headers_of(response: bytes) -> list[tuple[str, str]]:
+    """Return the headers to send with a response, in ASCII. Plain ``bytes`` have none."""
+    if isinstance(response, FailedReply):
+        return list(failure_headers(response.kind, response.attribute).items())
+    if isinstance(response, Warned):
+        return [(warnings.HEADER, it) for it in warnings.to_headers(response.warnings)]
+    return []
+
+
+def failure_headers(kind: FailureKind, attribute: str = "") -> dict[str, str]:
+    headers = {KIND_HEADER: kind.value}
+    if 0 < len(encoded := quote(attribute, errors="replace")) <= ATTRIBUTE_MAX:
+        headers[ATTRIBUTE_HEADER] = encoded
+    return headers
+
+
+def read_kind(value: str | None) -> FailureKind | None:
+    """Parse ``KIND_HEADER``. A kind that a later release has added promises nothing: unknown."""
+    if not value:
+        return None
+    try:
+        return FailureKind(value)
+    except ValueError:
+        return FailureKind.UNKNOWN
+
+
+def read_attribute(value: str | None) -> str:
+    """Parse ``ATTRIBUTE_HEADER``."""
+    return unquote(value or "")
