@@ -3,84 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
 
 import aiohttp
 import pytest
 
-from oned.api.server import ApiServer
-from oned.clock_and_rng import SYSTEM
 from oned.config.console import ConsoleSettings
 from oned.console import live, logins, selection
-from oned.console.routes import Console
 from oned.raft.types import NO_SERVER, Role
 from oned.resources.accounts import logouts
-from oned.transactions.feed import Feed
+from tests.oned.api.conftest import as_user, one, server, sources
 
-
-class Browser:
-    """Sends what the console's script sends, with a cookie of its own."""
-
-    def __init__(self, http, port):
-        self.http, self.origin, self.ticket = http, f"http://127.0.0.1:{port}", ""
-
-    def headers(self, **changed):
-        usual = {"Origin": self.origin, "X-OneZone-Console": "1"}
-        given = usual | {"Cookie": f"onezone_session={self.ticket}"} | changed
-        return {name: value for name, value in given.items() if value is not None}
-
-    async def send(self, method, path, body=None, **headers):
-        url, headers = f"{self.origin}/console/{path}", self.headers(**headers)
-        async with self.http.request(method, url, json=body, headers=headers) as response:
-            await response.read()
-            return response
-
-    async def log_in(self, user="oneadmin", password="opennebula", **headers):
-        body = {"user": user, "password": password}
-        response = await self.send("POST", "session", body, **headers)
-        self.ticket = response.cookies["onezone_session"].value if response.ok else ""
-        return response
-
-    async def is_in(self):
-        return (await self.send("GET", "session")).status == 200
-
-    def connect(self, **headers):
-        return self.http.ws_connect(f"{self.origin}/console/live", headers=self.headers(**headers))
-
-    async def view(self, **query):
-        async with self.connect() as socket:
-            await socket.send_json({"it": query})
-            while "key" not in (message := await socket.receive_json()):
-                pass
-            return message
-
-
-@pytest.fixture
-def clock():
-    return {"ahead": 0}
-
-
-@pytest.fixture
-async def serve(database, config, clock, tmp_path):
-    """Start another server of the same zone, and return a browser for it."""
-    started, http = [], aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar())
-    sources = replace(SYSTEM, wall=lambda: SYSTEM.wall() + clock["ahead"])
-
-    async def start(key="k" * 32, **settings):
-        file = tmp_path / f"key-{len(started)}"
-        if key:
-            file.write_text(key)
-        changed = replace(config, console=ConsoleSettings(**settings))
-        api = ApiServer(database, changed, sources=sources, keys=[file])
-        started.append((api, Console(api, Feed(lambda _tables: None), dict)))
-        await api.start()
-        return Browser(http, api.port)
-
-    yield start
-    await http.close()
-    for api, console in started:
-        console.stop()
-        await api.stop()
+__all__ = ["as_user", "one", "server", "sources"]  # fixtures: changes come through another server
 
 
 @pytest.fixture

@@ -3,60 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
 import time
 
 import pytest
 
 from oned.console import plain
 from oned.errors import OutcomeUnknown
-from oned.model.tables import levels
 from oned.resources.accounts import receipts
-from tests.oned.api.conftest import ONEADMIN, Client
-from tests.oned.api.test_console_logins import Browser, clock, serve  # noqa: F401
-
-_serial = itertools.count()
-
-
-def new_key():
-    return f"{int(time.time())}-{next(_serial):016x}"
-
-
-async def describe(browser, form, oid=-1, item=-1, **values):
-    body = {"form": form, "id": oid, "item": item, "values": values}
-    return await (await browser.send("POST", "form", body)).json()
-
-
-async def submit(browser, form, oid=-1, item=-1, sent=None, **values):
-    body = {"form": form, "id": oid, "item": item, "values": values}
-    body |= {"key": new_key(), "level": levels.LATEST} | (sent or {})
-    return await (await browser.send("POST", "submit", body)).json()
-
-
-@pytest.fixture
-async def admin(serve):  # noqa: F811
-    browser = await serve()
-    await browser.log_in()
-    return browser
-
-
-@pytest.fixture
-def one(admin):
-    """A client of the same server: only one may decide changes."""
-    return Client(int(admin.origin.rpartition(":")[2]), ONEADMIN)
-
-
-@pytest.fixture
-async def alice(admin, one):
-    assert await one("user.allocate", "alice", "secret", "core", [1]) == 2
-    browser = Browser(admin.http, admin.origin.rpartition(":")[2])
-    await browser.log_in("alice", "secret")
-    return browser
-
-
-@pytest.fixture
-async def vm(one):
-    return await one("vm.allocate", "NAME=web CPU=1 MEMORY=64", False)
+from tests.oned.console.browser import describe, new_key, submit
 
 
 async def test_a_dry_run_gives_the_real_refusal_and_changes_nothing(admin, alice, vm, database):

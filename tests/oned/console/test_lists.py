@@ -12,10 +12,6 @@ from oned.console.views.pools import POOLS
 from oned.model.tables.row_changes import RowChange
 from oned.transactions.feed import Feed
 from tests.oned.api.conftest import Client
-from tests.oned.api.test_console_forms import admin, alice, one  # noqa: F401
-from tests.oned.api.test_console_logins import clock, serve  # noqa: F401
-
-# ruff: noqa: F811 (fixtures)
 
 NETWORK = (
     "NAME=net VN_MAD=bridge AR=[TYPE=IP4, IP=10.0.1.8, SIZE=3] AR=[TYPE=IP4, IP=10.0.0.9, SIZE=9]"

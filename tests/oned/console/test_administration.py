@@ -12,10 +12,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from oned.template import Template, Vector
 from tests.oned.api.conftest import Client
-from tests.oned.api.test_console_forms import admin, alice, describe, one, submit  # noqa: F401
-from tests.oned.api.test_console_logins import clock, serve  # noqa: F401
-
-# ruff: noqa: F811 (fixtures)
+from tests.oned.console.browser import describe, submit
 
 _PAIR = Ed25519PrivateKey.from_private_bytes(bytes(32))
 _OPENSSH = serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH

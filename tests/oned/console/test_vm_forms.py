@@ -1,7 +1,5 @@
 """The forms of VMs over HTTP: what they ask, and the VM that results."""
 
-# ruff: noqa: F811  # fixtures
-
 from __future__ import annotations
 
 import base64
@@ -11,16 +9,7 @@ import pytest
 
 from oned.console.forms.base import FORMS
 from oned.resources.vms.methods import actions
-from tests.oned.api.test_console_forms import (  # noqa: F401
-    admin,
-    alice,
-    clock,
-    describe,
-    one,
-    serve,
-    submit,
-    vm,
-)
+from tests.oned.console.browser import describe, submit
 
 PUBLIC = (1, 1, 0, 1, 0, 0, 1, 0, 0)
 KEY = "ssh-ed25519 " + base64.b64encode(b"\0\0\0\x0bssh-ed25519\0\0\0\x20" + bytes(32)).decode()
