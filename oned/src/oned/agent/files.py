@@ -7,21 +7,23 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from posixpath import dirname
 
+from oned.agent.backoff import Backoff
 from oned.agent.errors import Unavailable
 from oned.agent.system import Lock, System
 
 _LOCK_SECONDS = 60
+_POLL = Backoff(first=0.002, most=0.1)
 
 
 @asynccontextmanager
 async def locked(system: System, path: str) -> AsyncIterator[Lock]:
     """Hold a lock that everybody holds only briefly."""
-    waited, delay = 0.0, 0.002
+    waited, delay = 0.0, _POLL.first
     while (lock := await system.try_lock(path)) is None:
         if waited > _LOCK_SECONDS:
             raise Unavailable(f"{path} stays locked. To see by whom, run on the host: lslocks")
         await asyncio.sleep(delay)
-        waited, delay = waited + delay, min(2 * delay, 0.1)
+        waited, delay = waited + delay, _POLL.after(delay)
     try:
         yield lock
     finally:

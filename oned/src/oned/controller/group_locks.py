@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import dataclass
 from functools import partial
 
+from oned.agent.backoff import Backoff
 from oned.agent.protocol import Result
 from oned.agent.protocol.group_locks import WAITING, Inquiry, Request
 from oned.controller.links import Links
@@ -92,7 +93,7 @@ class GroupLocks:
                 waiter.ticket = ""
 
     async def _wait_until_free(self, group: str) -> None:
-        pause, longest = POLL_SECONDS
+        pauses = iter(Backoff(*POLL_SECONDS, _SLOWDOWN))
         finished: list[Holder] = []
         silent: list[Holder] = []
         while True:
@@ -108,8 +109,7 @@ class GroupLocks:
             finished = [it for it in holders if found[it] is False]
             silent = [it for it in holders if found[it] is None]
             if not finished:
-                await asyncio.sleep(pause)
-                pause = min(pause * _SLOWDOWN, longest)
+                await asyncio.sleep(next(pauses))
 
     async def _is_in_use(self, group: str, holder: Holder, *, is_granted: bool) -> bool | None:
         """Ask a host about a ticket. None if it gives no answer."""

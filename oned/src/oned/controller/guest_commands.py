@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
+from oned.agent.backoff import Backoff
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.resources.vms.guest import guest_commands
@@ -31,11 +32,10 @@ class GuestCommands:
         self._tasks.start(("command", oid), partial(self._collect, oid))
 
     async def _collect(self, oid: int) -> None:
-        pause, longest = POLL_SECONDS
+        pauses = iter(Backoff(*POLL_SECONDS))
         while command := RUNNING.get(self._database.reader, oid):
             poll = self._changes.read(guest_commands.next_poll, command)
             result = await self._links.ask(*poll) if poll else None
             if result is None or result["outcome"] == "unknown" or "details" in result:
                 await self._changes.decide(guest_commands.record, command, result)
-            await asyncio.sleep(pause)
-            pause = min(2 * pause, longest)
+            await asyncio.sleep(next(pauses))

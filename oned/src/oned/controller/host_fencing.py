@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import structlog
 
+from oned.agent.backoff import Backoff
 from oned.controller.evacuator import Evacuator
 from oned.controller.host_probe import HostProbe
 from oned.controller.tasks import Tasks
@@ -141,7 +142,7 @@ class HostFencer:
         self._tasks.start(("fence", oid), partial(self._watch, oid))
 
     async def _watch(self, oid: int) -> None:
-        pause, longest = PAUSE_SECONDS
+        pauses = iter(Backoff(*PAUSE_SECONDS, _SLOWDOWN))
         while oid in self._silence.since or oid in self._phases:
             is_active = self.is_loaded and not self._changes.services.zone_disabled
             is_overdue = is_active and self._may_fence(oid)
@@ -162,8 +163,8 @@ class HostFencer:
                 is_fenced = self._phases.get(oid) in (Phase.FENCED, Phase.BLOCKLISTED)
                 self._stranded[oid] = await self._evacuator.run(oid) if is_fenced else 0
             is_awaited = objection and not objection.is_alive and oid in self._members
+            pause = next(pauses)
             await asyncio.sleep(PAUSE_SECONDS[0] if is_awaited else pause)
-            pause = min(pause * _SLOWDOWN, longest)
         self._stranded.pop(oid, None)
         self._stop_asking(oid)
 

@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 
+from oned.agent.backoff import Backoff
 from oned.agent.protocol import STAT_SECONDS, Query, Result, Token
 from oned.controller.drivers.interface import (
     Connection,
@@ -169,9 +170,8 @@ class Links:
         if link.is_queued:
             await self._queues[target.driver].wait()
             link.is_queued = False
-        first, longest = RECONNECT_SECONDS
-        pause = self._pauses.get(target, 0.0)
-        self._pauses[target] = min(max(2 * pause, first), longest)
+        backoff, pause = Backoff(*RECONNECT_SECONDS), self._pauses.get(target, 0.0)
+        self._pauses[target] = backoff.after(pause)
         await asyncio.sleep(pause)
         try:
             link.connection = await self._drivers[target.driver].connect(target.host, self._token)
@@ -183,7 +183,7 @@ class Links:
         else:
             self._failures.pop(target, None)
             link.tried.set()
-            await asyncio.sleep(longest)
+            await asyncio.sleep(backoff.most)
             # reset the backoff only now: a host may accept connections and then drop them
             del self._pauses[target]
             await asyncio.sleep(IDLE_SECONDS)

@@ -10,6 +10,7 @@ from functools import cache
 
 import structlog
 
+from oned.agent.backoff import Backoff
 from oned.errors import NotLeader
 from oned.fitness.clocks import is_future
 from oned.model.calls.call import Call
@@ -109,9 +110,9 @@ class Timetable:
 
     async def _visit(self, oid: int) -> None:
         del self._visits[oid]
-        now, (first, longest) = self._services.now(), RETRY_SECONDS
+        now = self._services.now()
         await self._decide(self._decision, oid)
-        pause = min(2 * self._pauses.pop(oid, 0) or first, longest)
+        pause = int(Backoff(*RETRY_SECONDS).after(self._pauses.pop(oid, 0)))
         for action in self._changes.read(due_actions.pending, oid, self._table):
             if action.time <= now:
                 self._pauses[oid] = pause

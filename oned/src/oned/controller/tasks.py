@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Hashable
 
 import structlog
 
+from oned.agent.backoff import Backoff
 from oned.clock_and_rng import SYSTEM
 from oned.errors import OnedError
 from oned.model.calls.failures import Failure
@@ -69,7 +70,7 @@ class Tasks:
 
 
 async def _until_done(key: Hashable, work: Callable[[], Awaitable[None]]) -> None:
-    pause, longest = RETRY_SECONDS
+    pauses = iter(Backoff(*RETRY_SECONDS))
     while True:
         try:
             return await work()
@@ -77,5 +78,4 @@ async def _until_done(key: Hashable, work: Callable[[], Awaitable[None]]) -> Non
             _log.warning("a task of the leader is retried", task=key, error=str(error))
         except Exception:  # noqa: BLE001  # the root of a task: one VM must not stop the others
             _log.exception("a task of the leader failed unexpectedly", task=key)
-        await asyncio.sleep(pause)
-        pause = min(2 * pause, longest)
+        await asyncio.sleep(next(pauses))

@@ -7,6 +7,7 @@ import asyncio
 import structlog
 from msgspec.structs import replace
 
+from oned.agent.backoff import Backoff
 from oned.errors import OnedError
 from oned.federation.master import WAIT_SECONDS
 from oned.federation.peers import Peers
@@ -61,16 +62,16 @@ class Slave:
     async def run(self) -> None:
         """Pull for as long as this zone is a slave."""
         shortest, longest = RETRY_SECONDS
-        pause = 0.0
+        backoff, pause = Backoff(shortest, shortest + longest), 0.0
         while asked := self._changes.read(copying.next_pull):
             self._is_needed = False
             try:
                 await self._pull(asked)
             except (OnedError, Failure) as error:
                 self._note_failure(str(error) or type(error).__name__)
-                await asyncio.sleep(shortest)
-                await self._peers.wait_until(lambda: self._is_needed, pause)
-                pause = min(2 * pause + shortest, longest)
+                pause = backoff.after(pause)
+                await asyncio.sleep(shortest)  # A waiting call cuts only the rest short.
+                await self._peers.wait_until(lambda: self._is_needed, pause - shortest)
             else:
                 if self.error:
                     _log.info("this zone follows its master again")

@@ -28,10 +28,11 @@ import aiohttp
 import structlog
 
 from oned import constants
+from oned.agent.backoff import Backoff
 from oned.errors import ConfigError, HookError
 from oned.leader_hooks.endpoint_slice import Keep, Me, Write, Yield, decide, decide_release, term_of
 from oned.leader_hooks.rehearsal import Costly
-from oned.leader_hooks.resident import Backoff, Side
+from oned.leader_hooks.resident import Side
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

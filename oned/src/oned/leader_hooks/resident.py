@@ -6,8 +6,10 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Protocol
 
+from oned.agent.backoff import Backoff
+
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Sequence
 
 __all__ = ["Backoff", "Occasion", "Resident", "Side"]
 
@@ -66,17 +68,3 @@ class Resident(Protocol):
         Called at shutdown, after the last run.
         """
         ...
-
-
-@dataclass(frozen=True, slots=True)
-class Backoff:
-    """Exponential backoff, in seconds."""
-
-    first: float
-    most: float
-
-    def __iter__(self) -> Iterator[float]:
-        pause = self.first
-        while True:
-            yield pause
-            pause = min(pause * 2, self.most)

@@ -18,13 +18,14 @@ from typing import TYPE_CHECKING, Protocol
 
 import structlog
 
+from oned.agent.backoff import Backoff
 from oned.errors import ConfigError, HookError
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.leader_hooks.floating import FloatingAddresses
 from oned.leader_hooks.kubernetes import KubernetesHook
 from oned.leader_hooks.process import execute, why_not_executable
 from oned.leader_hooks.rehearsal import Rehearses
-from oned.leader_hooks.resident import Backoff, Occasion, Resident, Side
+from oned.leader_hooks.resident import Occasion, Resident, Side
 from oned.leader_hooks.vip import Vip
 
 if TYPE_CHECKING:

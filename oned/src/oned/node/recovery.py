@@ -22,6 +22,7 @@ from pathlib import Path
 
 import structlog
 
+from oned.agent.backoff import Backoff
 from oned.errors import (
     DatabaseDamaged,
     ForeignDatabase,
@@ -134,11 +135,10 @@ class Recovery:
         self._replica.store.abandon()
 
     async def _reopen_until_it_works(self) -> None:
-        pause, longest = PAUSE_SECONDS
+        pauses = iter(Backoff(*PAUSE_SECONDS))
         try:
             await self._close_database()
-            while not await self._is_closing_within(pause):
-                pause = min(2 * pause, longest)
+            while not await self._is_closing_within(next(pauses)):
                 if await self._try_to_reopen():
                     return
         except Exception as error:  # noqa: BLE001 - the root of a task

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import structlog
 
+from oned.agent.backoff import Backoff
 from oned.config import Config, Environment
 from oned.errors import (
     DatabaseDamaged,
@@ -52,7 +53,7 @@ async def wait_until_open(
     """
     path = environment.var / "one.db"
     loop = asyncio.get_running_loop()
-    pause, longest = OPEN_PAUSE_SECONDS
+    pauses = iter(Backoff(*OPEN_PAUSE_SECONDS))
 
     def opened() -> Store:
         server, solo = environment.server_name, config.federation.solo
@@ -63,8 +64,7 @@ async def wait_until_open(
             return await loop.run_in_executor(None, opened)
         except DatabaseFailed as error:
             _log.error("the database cannot be opened, it is tried again", error=str(error))
-            await asyncio.sleep(pause)
-            pause = min(2 * pause, longest)
+            await asyncio.sleep(next(pauses))
         except DatabaseDamaged as error:
             if config.federation.solo or not Store.others_vote(path):
                 raise identity.damaged(path, error) from error

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from oned.agent.backoff import Backoff
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution.attempt import Attempt, clock
 from oned.agent.execution.leader_token import LeaderToken
@@ -13,7 +14,7 @@ from oned.agent.system import ASLEEP, CRASHED, IO_ERROR
 
 RESUME_FREE_MB = 16
 """With less space, a guest would be paused again at once."""
-_RESUME_PAUSE_SECONDS = (5.0, 300.0)
+_RESUME = Backoff(first=5.0, most=300.0)
 """First and longest pause between two attempts: free space does not cure a broken disk."""
 
 
@@ -56,13 +57,13 @@ class Resumer:
 
     async def resume_next(self, report: Report) -> None:
         """Resume at most one domain, so that the next report is not late."""
-        first, longest = _RESUME_PAUSE_SECONDS
+        longest = _RESUME.most
         self._backoffs = {k: it for k, it in self._backoffs.items() if clock() < it[0] + longest}
         for uuid, directory in self._paused(report):
             due, pause = self._backoffs.get(uuid, (clock(), 0.0))
             if clock() < due or not await _has_space(self._mounts, directory):
                 continue
-            pause = min(max(2 * pause, first), longest)
+            pause = _RESUME.after(pause)
             self._backoffs[uuid] = clock() + pause, pause
             await self._leader.check()
             with suppress(Failed, Unavailable):  # The reports continue to show it as paused.

@@ -13,6 +13,8 @@ from __future__ import annotations
 from collections import OrderedDict
 from typing import NamedTuple
 
+from oned.agent.backoff import Backoff
+
 FREE = 10
 PAUSE_SECONDS = 0.5
 PAUSE_MAX_SECONDS = 10.0
@@ -61,10 +63,8 @@ class Guesses:
         """Record a failure, and return the number of consecutive ones."""
         found = self._wrong.pop(who, None)
         count = found.number + 1 if found and now - found.at < MEMORY_SECONDS else 1
-        pause = 0.0
-        if count >= FREE:
-            # Cap the exponent to avoid a float overflow.
-            pause = min(PAUSE_SECONDS * 2.0 ** min(count - FREE, 32), PAUSE_MAX_SECONDS)
+        backoff = Backoff(PAUSE_SECONDS, PAUSE_MAX_SECONDS)
+        pause = backoff.nth(count - FREE) if count >= FREE else 0.0
         self._wrong[who] = _Wrong(count, now, now + pause)
         if len(self._wrong) > REMEMBERED_MAX:
             self._wrong.popitem(last=False)

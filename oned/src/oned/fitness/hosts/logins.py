@@ -7,6 +7,8 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from enum import IntEnum
 
+from oned.agent.backoff import Backoff
+
 SESSIONS_MAX = 8
 """Logins that stay open. They show a lost route within seconds, and add nothing to auth logs."""
 
@@ -89,7 +91,7 @@ class Trail:
         if self.outcome is Outcome.DENIED:
             return self.ended + _LONGEST_PAUSE_SECONDS
         most = _LONGEST_PAUSE_SECONDS if self.outcome.is_sign_of_life else _UNLOGGED_PAUSE_SECONDS
-        return self.ended + min(FIRST_PAUSE_SECONDS * 2.0 ** min(self.repeats - 1, 10), most)
+        return self.ended + Backoff(FIRST_PAUSE_SECONDS, most).nth(self.repeats - 1)
 
     @property
     def hangs_after(self) -> float:

@@ -17,6 +17,7 @@ import aiohttp
 import structlog
 from aiohttp import web
 
+from oned.agent.backoff import Backoff
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import PeerError
 from oned.net import pki, tls
@@ -243,14 +244,14 @@ class Peers:
     # --- connecting ----------------------------------------------------------------
 
     async def _dial(self, name: str, address: str) -> None:
-        first, longest = REDIAL_SECONDS
-        pause = first
+        backoff = Backoff(*REDIAL_SECONDS)
+        pause = backoff.first
         said = ""
         lost = self._lost[name] = asyncio.Event()
         while True:
             try:
                 if await self._connect(name, address):
-                    pause, said = first, ""
+                    pause, said = backoff.first, ""
             except (aiohttp.ClientError, OSError, TimeoutError, PeerError) as error:
                 if str(error) != said:
                     said = str(error)
@@ -265,7 +266,7 @@ class Peers:
                 async with asyncio.timeout(pause):
                     await lost.wait()
             lost.clear()
-            pause = min(pause * 2, longest)
+            pause = backoff.after(pause)
 
     async def _connect(self, name: str, address: str) -> bool:
         """Connect, and serve the connection until it ends.

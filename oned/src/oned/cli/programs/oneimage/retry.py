@@ -10,11 +10,12 @@ from contextlib import suppress
 from typing import TypeVar
 from urllib.parse import urlsplit
 
+from oned.agent.backoff import Backoff
 from oned.cli.client import ApiError, ClientError
 from oned.cli.toolkit.session import Session
 
 PATIENCE_SECONDS = 300
-_PAUSE_SECONDS = (0.1, 2.0)
+_BACKOFF = Backoff(first=0.1, most=2.0)
 _NO_LEADER = re.compile(r"\[[\w.]+\] (Cannot process request|Outcome unknown)")
 
 T = TypeVar("T")
@@ -37,7 +38,7 @@ class Servers:
 
     def retry(self, request: Callable[[Session], T]) -> T:
         """Run an idempotent request until a server answers or refuses it."""
-        pause, longest = _PAUSE_SECONDS
+        pauses = iter(_BACKOFF)
         deadline = None
         while True:
             try:
@@ -49,5 +50,4 @@ class Servers:
                     raise
                 self._say(f"Retrying: {error}")
             self._clients.rotate(-1)
-            time.sleep(pause)
-            pause = min(2 * pause, longest)
+            time.sleep(next(pauses))

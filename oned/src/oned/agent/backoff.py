@@ -1,0 +1,35 @@
+"""Pauses that grow between attempts. It is in the agent, which can import nothing outside it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Backoff:
+    """Pauses in seconds: ``first``, and then each ``factor`` times the last, up to ``most``.
+
+    Iterating yields them without end, so the caller sets the limit on attempts.
+    """
+
+    first: float
+    most: float
+    factor: float = 2
+
+    def after(self, pause: float) -> float:
+        """Return the pause that follows ``pause``. After 0, it is the first."""
+        return min(max(pause * self.factor, self.first), self.most)
+
+    def nth(self, count: int) -> float:
+        """Return the pause after ``count`` others."""
+        try:
+            return min(self.first * float(self.factor) ** count, self.most)
+        except OverflowError:
+            return self.most
+
+    def __iter__(self) -> Iterator[float]:
+        pause = self.first
+        while True:
+            yield pause
+            pause = self.after(pause)
