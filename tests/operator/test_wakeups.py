@@ -113,7 +113,7 @@ async def test_stop_meets_a_wakeup(turns):
 
 async def test_backoff_is_bounded():
     wakeups = queue(Passes())
-    assert all(0 < wakeups._backoff(failures) <= 1.0 for failures in (1, 2, 5, 1000))
+    assert all(0 < wakeups._backoff.seconds(failures) <= 1.0 for failures in (1, 2, 5, 1000))
 
 
 def test_settings_from_the_environment(monkeypatch):

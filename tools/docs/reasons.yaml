@@ -348,6 +348,9 @@ reasons:
   StepFailed:
     means: Kubernetes or the zone refused a call of the operator, which keeps retrying it.
     do: Correct what the message names, such as a quota, an admission policy or a missing role.
+  StepRetried:
+    means: The zone was too busy for a call of the operator, or could not tell whether it took effect. The operator observes the zone, and retries if necessary.
+    do: Nothing, unless it lasts. Then see the message, and the leader's log.
   Suspended:
     means: '`spec.backup.suspend` is set.'
     do: To resume backups, set it to false.

@@ -56,12 +56,30 @@ class ZoneUnreachable(ZoneError):
     """No answer in time. The change may have been applied; the next reconciliation finds out."""
 
 
-class ZoneRefused(ZoneError):
-    """The server answered with an error: nothing was changed. ``code`` is OpenNebula's."""
+class ZoneFailure(ZoneError):
+    """The server answered that a call failed. The subclass is the failure's kind.
 
-    def __init__(self, text: str, code: int = 0) -> None:
+    Attributes:
+        code: OpenNebula's.
+        attribute: the template attribute or the parameter that it is about, if the server says so.
+    """
+
+    def __init__(self, text: str, code: int = 0, attribute: str = "") -> None:
         super().__init__(text)
         self.code = code
+        self.attribute = attribute
+
+
+class ZoneRefused(ZoneFailure):
+    """Nothing was changed, and the answer stays the same until the call or the zone changes."""
+
+
+class ZoneBusy(ZoneFailure):
+    """Nothing was changed, and the same call may succeed in a moment."""
+
+
+class ZoneOutcomeUnknown(ZoneFailure):
+    """The call may have taken effect. Observe the zone before repeating it."""
 
 
 class VolumeRefused(OperatorError):

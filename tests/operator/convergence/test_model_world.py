@@ -18,7 +18,7 @@ from structlog.contextvars import merge_contextvars
 from structlog.testing import capture_logs
 
 from onezone_operator import naming
-from onezone_operator.errors import OperatorError
+from onezone_operator.errors import OperatorError, ZoneBusy, ZoneOutcomeUnknown
 from tests.operator.support.cluster import Disk
 from tests.operator.support.world import NAMESPACE, ZONE, World
 
@@ -322,6 +322,35 @@ async def test_refused_step_is_told_and_tried_again():
     world.refusal = ""
     await settle(world)
     assert world.zone().status.condition("Degraded").status == "False"
+
+
+@pytest.mark.parametrize("kind", [ZoneBusy, ZoneOutcomeUnknown])
+async def test_a_step_that_may_work_later_is_reported_but_stalls_nothing(kind):
+    world = await grown(3)
+    world.refusal, world.refusal_kind = "Any words", kind
+    world.declare(replicas=5)
+    for _ in range(8):
+        world.step()
+        with contextlib.suppress(OperatorError):
+            await world.run_pass()
+    status = world.zone().status
+    assert status.plan.waiting_for == "StepRetried"
+    assert status.plan.message.endswith("Any words")
+    assert status.condition("Reconciling").status == "True"
+    assert status.condition("Degraded").reason != "StepFailed"
+    world.refusal = ""
+    await settle(world)
+    assert len(world.voters()) == 5
+
+
+async def test_a_slow_wait_is_checked_as_rarely_as_a_zone_at_rest():
+    world = await grown(3)
+    at_rest = (await world.run_pass()).retry_seconds
+    world.declare(config={"PORT": 1})
+    await world.run_pass()
+    outcome = await world.run_pass()
+    assert world.zone().status.plan.waiting_for == "InvalidConfig"
+    assert outcome.retry_seconds == at_rest > 1
 
 
 async def test_gone_zone_ends():

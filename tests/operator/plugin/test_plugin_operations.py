@@ -17,7 +17,7 @@ from click.testing import CliRunner
 from cryptography.hazmat.primitives import serialization
 
 from onezone_operator import naming
-from onezone_operator.errors import OperatorError
+from onezone_operator.errors import OperatorError, ZoneBusy, ZoneOutcomeUnknown, ZoneRefused
 from onezone_operator.kube.observe import secret_data
 from onezone_operator.plugin import follow
 from onezone_operator.plugin import main as plugin
@@ -160,6 +160,20 @@ async def test_direct_needs_the_credentials_and_a_member(run, server):
     assert answer.exit_code == 1
     assert "Secret zone-auth cannot be read" in answer.stderr
     assert server.world.session not in answer.output
+
+
+@pytest.mark.parametrize(
+    ("kind", "last_line"),
+    [
+        (ZoneRefused, "try:   kubectl onezone status zone"),
+        (ZoneBusy, "Nothing was changed. The same command may work in a moment."),
+        (ZoneOutcomeUnknown, "The call may have taken effect. Check that before you repeat it."),
+    ],
+)
+async def test_direct_advises_by_the_kind_of_the_failure(run, server, kind, last_line):
+    server.world.refusal, server.world.refusal_kind = "Any words", kind
+    answer = await run("promote", "zone", "zone-1", "--direct", works=False)
+    assert (answer.exit_code, answer.stderr.splitlines()[-1]) == (1, last_line)
 
 
 async def test_a_task_that_fails_is_told_with_the_next_command(run, server):

@@ -41,7 +41,7 @@ class LocalClient(ZoneClient):
 
     endpoint = ""
 
-    async def _request(self, verb: str, _: str, **options: Any) -> bytes:
+    async def _request(self, verb: str, _: str, **options: Any) -> Any:
         return await super()._request(verb, self.endpoint, **options)
 
 

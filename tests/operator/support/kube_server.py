@@ -15,7 +15,7 @@ from typing import Any
 
 from aiohttp import web
 
-from onezone_operator.errors import ZoneError
+from onezone_operator.errors import ZoneBusy, ZoneError, ZoneRefused
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.zone.interface import ApiAddress
 from tests.operator.support.cluster import merge_patch
@@ -126,11 +126,12 @@ class KubeServer:
                     value = zone
                 case unknown:
                     raise AssertionError(unknown)
-            answer = [True, value, 0]
+            answer, headers = [True, value, 0], {}
         except ZoneError as error:
-            answer = [False, str(error), 0x800]
+            kind = {ZoneRefused: "refused", ZoneBusy: "transient"}.get(type(error), "unknown")
+            answer, headers = [False, str(error), 0x800], {"X-One-Failure": kind}
         text = xmlrpc.client.dumps((answer,), methodresponse=True)
-        return web.Response(text=text, content_type="text/xml")
+        return web.Response(text=text, content_type="text/xml", headers=headers)
 
     def _list(self, kind: str, namespace: str | None, selector: str) -> web.Response:
         items = []

@@ -14,7 +14,7 @@ from oned.fitness import choice
 from oned.fitness.impairments import Finding, cause
 from oned.model.tables.levels import Level
 from onezone_operator import naming
-from onezone_operator.errors import ZoneRefused, ZoneUnreachable
+from onezone_operator.errors import ZoneFailure, ZoneRefused, ZoneUnreachable
 from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import (
     Member,
@@ -64,6 +64,7 @@ class Servers(Cluster):
     session: str = ""
     """oneadmin's credentials at the time of the bootstrap."""
     refusal: str = ""
+    refusal_kind: type[ZoneFailure] = ZoneRefused
     """The error with which every membership change is refused."""
     commit_takes: int = 0
     """Ticks until a change of the server set is committed."""
@@ -417,7 +418,7 @@ class Servers(Cluster):
         if address.zone_id != self.zone_id:
             self._refuse(f"zone {self.zone_id} was called as zone {address.zone_id}")
         if self.refusal:
-            raise ZoneRefused(self.refusal)
+            raise self.refusal_kind(self.refusal)
         if self.leader is None or not self.has_quorum():
             raise ZoneUnreachable("no leader")
         pod = self.objects.get(("Pod", self.leader))

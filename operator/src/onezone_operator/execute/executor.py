@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import singledispatchmethod
 
 from onezone_operator import naming
-from onezone_operator.errors import FactsChanged, Invalid, ZoneRefused
+from onezone_operator.errors import FactsChanged, Invalid, ZoneFailure
 from onezone_operator.kube.apply import (
     add_to_secret,
     annotate_secret,
@@ -381,7 +381,7 @@ class Executor:
                 )
             else:
                 await self.zone_api.transfer_leadership(address, session, server_id=step.server_id)
-        except ZoneRefused as error:
+        except ZoneFailure as error:
             if step.task is not None:
                 # The task is retried until its deadline; show the reason in the meantime.
                 message = str(error)[:_MESSAGE_MAX]

@@ -9,7 +9,8 @@ from datetime import datetime, timedelta
 
 import structlog
 
-from onezone_operator.errors import KubeError, ZoneError, ZoneRefused
+from onezone_operator.backoff import Backoff
+from onezone_operator.errors import KubeError, ZoneBusy, ZoneError, ZoneFailure, ZoneRefused
 from onezone_operator.fixtures.cloud import NOUNS, Cloud, SecretData
 from onezone_operator.fixtures.outage import Outage, plan_outage
 from onezone_operator.fixtures.plan import plan
@@ -26,6 +27,7 @@ STEPS_MAX = 16
 
 RETRY_SECONDS_MAX = 60
 """The wait before a change is repeated doubles from a second up to this."""
+_RETRY = Backoff(1, RETRY_SECONDS_MAX)
 
 log = structlog.get_logger()
 
@@ -40,9 +42,13 @@ class Attempt:
     error: ZoneError | None
 
     def setback(self, now: datetime) -> Setback:
-        wait = timedelta(seconds=min(2 ** min(self.count - 1, 16), RETRY_SECONDS_MAX))
-        is_refused = isinstance(self.error, ZoneRefused)
-        return Setback(self.change, str(self.error or ""), is_refused, now >= self.time + wait)
+        return Setback(
+            self.change,
+            str(self.error or ""),
+            is_refused=isinstance(self.error, ZoneRefused),
+            is_due=now >= self.time + timedelta(seconds=_RETRY.seconds(self.count)),
+            attribute=self.error.attribute if isinstance(self.error, ZoneFailure) else "",
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +104,9 @@ class FixtureExecutor:
     async def reconcile(self, fixture: AnyFixture) -> None:
         """Take steps until the fixture is in sync, or has to wait.
 
+        A failed change waits for a later reconciliation, which first reads the zone again. So a
+        call whose outcome is unknown is repeated only if it is seen to have had no effect.
+
         Raises:
             OperatorError: the next reconciliation finds out how far it got.
         """
@@ -126,7 +135,7 @@ class FixtureExecutor:
                 if planned.change.is_elsewhere:
                     return
                 await self._read_again(fixture, oid)
-            elif planned.oid is None and isinstance(error, ZoneRefused):
+            elif planned.oid is None and isinstance(error, ZoneRefused | ZoneBusy):
                 # This call created nothing, so an object of that name would be a stranger's.
                 undone = {"creation": before.creation, "history": before.history}
                 status = fixture.status.model_copy(update=undone)

@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import datetime
 
 from onezone_operator import naming
-from onezone_operator.errors import ZoneError, ZoneRefused
+from onezone_operator.errors import ZoneError, ZoneFailure
 from onezone_operator.kube.companions import list_companion_pods, observe_access
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import Credentials, parse_pod
@@ -44,7 +44,7 @@ async def observe_companions(
             ApiAddress(pod.address, host, trusted, leader.zone_id), credentials.session
         )
     except ZoneError as error:
-        cause = str(error) if isinstance(error, ZoneRefused) else "it does not answer"
+        cause = str(error) if isinstance(error, ZoneFailure) else "it does not answer"
         message = f"Waiting for serveradmin's credentials from {leader.name}, 0.4 or later: {cause}"
         access = ObservedAccess(problem=("CompanionNotReady", message))
     else:

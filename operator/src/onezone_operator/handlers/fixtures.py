@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from structlog.contextvars import bound_contextvars
 
 from onezone_operator import naming
+from onezone_operator.backoff import Backoff
 from onezone_operator.config import Settings
 from onezone_operator.errors import Conflict, KubeError, NotFound, ZoneError
 from onezone_operator.execute.fixtures import Attempt, Connection, FixtureExecutor
@@ -67,7 +68,7 @@ class FixtureMemory:
         parsed: by uid.
         served: when each fixture was last worked on.
         silent_since: since when the zone has not answered.
-        pause: seconds before the present reconciliation.
+        passes: reconciliations since the last one that had work, including that one.
     """
 
     parsed: dict[str, AnyFixture] = field(default_factory=dict)
@@ -75,7 +76,7 @@ class FixtureMemory:
     served: dict[str, datetime] = field(default_factory=dict)
     secrets: dict[str, SecretData | None] = field(default_factory=dict, repr=False)
     silent_since: datetime | None = None
-    pause: float = 0.0
+    passes: int = 0
 
     def update(self, listed: list[tuple[str, Manifest]]) -> None:
         """Parse what has changed, and forget what is gone."""
@@ -136,8 +137,9 @@ class FixtureReconciler:
             longest = max(self.settings.steady_seconds, SECONDS_PER_ITEM * (len(fixtures) + read))
             # What follows from a change, such as a host's first report, tends to follow soon.
             least = max(self.settings.progress_seconds, longest / _BUSY_SPEEDUP)
-            memory.pause = least if busy else min(max(2 * memory.pause, least), longest)
-            return Outcome(f"{len(busy)} of {len(fixtures)} fixtures needed work", memory.pause)
+            memory.passes = 1 if busy else memory.passes + 1
+            pause = Backoff(least, longest).seconds(memory.passes)
+            return Outcome(f"{len(busy)} of {len(fixtures)} fixtures needed work", pause)
 
     async def _connect(
         self, namespace: str, name: str, fixtures: list[AnyFixture], *, is_brief: bool

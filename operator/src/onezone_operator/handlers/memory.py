@@ -42,12 +42,14 @@ class ZoneMemory:
     Attributes:
         failed_step: the step that failed last, as long as it is still the planned one.
         failure: its error message.
+        is_failure_lasting: a retry is unlikely to help.
         asked_at: when a volume expansion was last requested.
     """
 
     failed_step: Step | None = None
     failure: str = ""
     asked_at: datetime | None = None
+    is_failure_lasting: bool = False
     _attempts: dict[ObjectKey, _Attempts] = field(default_factory=dict)
 
     def contested(self, now: datetime) -> frozenset[ObjectKey]:

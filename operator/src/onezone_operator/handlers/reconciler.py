@@ -22,6 +22,7 @@ from onezone_operator.errors import (
     KubeError,
     OperatorError,
     VolumeRefused,
+    ZoneFailure,
     ZoneRefused,
 )
 from onezone_operator.execute import Executor
@@ -44,6 +45,7 @@ from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.reporting.notices import notices_of_change
 from onezone_operator.reconcile.reporting.status import build_unreadable_status
 from onezone_operator.reconcile.steps import (
+    STEP_RETRIED,
     ExpandVolume,
     Nothing,
     Notice,
@@ -58,10 +60,7 @@ _AT_ONCE = 0.05
 """Seconds until the next reconciliation after a change, which observes its effect."""
 
 _LASTING = (Forbidden, Invalid, ZoneRefused)
-"""Errors that are shown in the status, because a retry is unlikely to help.
-
-All others may be transient.
-"""
+"""Errors that stall the zone, because a retry is unlikely to help."""
 
 _CONTEXT: dict[str, Any] = dict.fromkeys(("step", "leader", "term"))
 """Log fields that are bound during a reconciliation, and reset at its end."""
@@ -155,8 +154,9 @@ class Reconciler:
             observed = replace(observed, refusal=str(error), asks_again=False)
             await self._report(zone, observed, self._plan(zone, observed))
             return Outcome(str(error), self.settings.progress_seconds)
-        except _LASTING as error:
+        except (*_LASTING, ZoneFailure) as error:
             memory.failed_step, memory.failure = step, f"{step.sentence}: {error}"
+            memory.is_failure_lasting = isinstance(error, _LASTING)
             await self._report(zone, observed, _failed(memory))
             raise
         memory.failed_step = None
@@ -221,23 +221,7 @@ class Reconciler:
 
     def _retry_seconds(self, step: Step) -> float:
         match step:
-            case (
-                Nothing()
-                | Wait(
-                    reason="MaintenanceWindow"
-                    | "LeaderApproval"
-                    | "ShrinkRefused"
-                    | "ExpansionRefused"
-                    | "InvalidConfig"
-                    | "ImportApproval"
-                    | "ImportRefused"
-                    | "ImportFailed"
-                    | "EndpointUnusable"
-                    | "CompanionNotStarting"
-                    | "ServerAdminPasswordUnknown"
-                )
-            ):
-                # These waits can take hours, and a user's change triggers a reconciliation.
+            case Nothing() | Wait(is_slow=True):
                 return self.settings.steady_seconds
             case Wait() | WaitForCatchUp():
                 return self.settings.progress_seconds
@@ -246,7 +230,9 @@ class Reconciler:
 
 
 def _failed(memory: ZoneMemory) -> Wait:
-    return Wait("StepFailed", memory.failure, is_trouble=True)
+    if memory.is_failure_lasting:
+        return Wait("StepFailed", memory.failure, is_trouble=True)
+    return Wait(STEP_RETRIED, memory.failure)
 
 
 def _first_error(error: ValidationError) -> str:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import random
 import time
 from collections.abc import Awaitable, Callable
 
 import structlog
 
+from onezone_operator.backoff import Backoff
 from onezone_operator.errors import OperatorError
 from onezone_operator.handlers.metrics import (
     ERRORS,
@@ -24,7 +24,6 @@ from onezone_operator.handlers.metrics import (
 )
 from onezone_operator.handlers.reconciler import Outcome
 
-_BACKOFF_FIRST = 0.5
 _UNEXPECTED = "unexpected"
 
 log = structlog.get_logger()
@@ -48,7 +47,7 @@ class Wakeups:
         self._has_metrics = has_metrics
         self._run_pass = run_pass
         self._slots = asyncio.Semaphore(concurrent_passes)
-        self._backoff_max = backoff_max_seconds
+        self._backoff = Backoff(0.5, backoff_max_seconds, jitter=0.3)
         self._signals: dict[Key, asyncio.Event] = {}
         self._tasks: dict[Key, asyncio.Task[None]] = {}
         self._due_since: dict[Key, float] = {}
@@ -83,7 +82,7 @@ class Wakeups:
                 failures = failures + 1 if outcome is None else 0
                 if outcome is None:
                     # Ignore wake-ups during the backoff: errors tend to cause many of them.
-                    await asyncio.sleep(self._backoff(failures))
+                    await asyncio.sleep(self._backoff.seconds(failures))
                 elif outcome.retry_seconds is not None:
                     await _wait(signal, outcome.retry_seconds)
                 elif not signal.is_set():
@@ -125,10 +124,6 @@ class Wakeups:
             note_success(namespace, name)
         log.debug("pass", zone=name, namespace=namespace, outcome=outcome.sentence)
         return outcome
-
-    def _backoff(self, failures: int) -> float:
-        seconds = min(_BACKOFF_FIRST * 2.0 ** min(failures - 1, 16), self._backoff_max)
-        return seconds * random.uniform(0.7, 1.0)  # noqa: S311 - jitter is no secret
 
 
 async def _wait(signal: asyncio.Event, seconds: float) -> None:

@@ -57,7 +57,8 @@ async def observe_access(kube: KubeApi, zone: OneZone, answer: ZoneAnswer) -> Ob
     try:
         version, values = await _resolve(kube, zone, answer)
     except BadConfig as error:
-        return ObservedAccess(answer.zones, problem=("ServerAdminPasswordUnknown", str(error)))
+        problem = ("ServerAdminPasswordUnknown", str(error))
+        return ObservedAccess(answer.zones, problem=problem, needs_user=True)
     live = await read_secret(kube, zone, naming.companion_keys_name(zone.name))
     return ObservedAccess(answer.zones, version, is_written=secret_data(live) == values)
 

@@ -15,6 +15,7 @@ from typing import Self
 import structlog
 
 from onezone_operator import naming
+from onezone_operator.backoff import Backoff
 from onezone_operator.errors import Forbidden, Gone, KubeError, NotFound
 from onezone_operator.kube.client import KubeClient
 from onezone_operator.kube.store import Place, Store
@@ -59,7 +60,7 @@ DOUBT_SECONDS = 10.0
 ABSENT_KIND_SECONDS = 30.0
 """Polling interval for a kind that is not installed."""
 
-_BACKOFF_FIRST, _BACKOFF_MAX = 0.25, 5.0
+_BACKOFF = Backoff(0.5, 5.0, jitter=0.5)
 
 log = structlog.get_logger()
 
@@ -134,8 +135,7 @@ class Informers:
                 failures += 1
                 if failures > 1:
                     log.warning("watch failed", kind=place[0], reason=str(error))
-                longest = min(_BACKOFF_FIRST * 2.0 ** min(failures, 10), _BACKOFF_MAX)
-                await asyncio.sleep(longest * random.uniform(0.5, 1.0))  # noqa: S311 - jitter
+                await asyncio.sleep(_BACKOFF.seconds(failures))
 
     async def _list(self, place: Place) -> str:
         kind, namespace = place
@@ -147,7 +147,7 @@ class Informers:
     async def _watch(self, place: Place, version: str) -> str:
         """Watch from a version until the watch ends, and return the version to resume from."""
         kind, namespace = place
-        seconds = WATCH_SECONDS * random.uniform(0.8, 1.0)  # noqa: S311 - not all at once
+        seconds = WATCH_SECONDS * random.uniform(0.8, 1.0)  # noqa: S311 - jitter is no secret
         async for event in self._client.watch(
             kind, namespace, WATCHED[kind], version=version, seconds=seconds
         ):

@@ -7,7 +7,7 @@ Forbidden objects are treated as missing and their kinds recorded, except OneZon
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -133,7 +133,16 @@ class KubeReader(KubeClient):
     async def call_server(
         self, namespace: str, pod: str, body: bytes, *, scheme: str = "http"
     ) -> bytes:
+        """Like ``send_call``, but return only the body."""
+        return (await self.send_call(namespace, pod, body, scheme=scheme))[0]
+
+    async def send_call(
+        self, namespace: str, pod: str, body: bytes, *, scheme: str = "http"
+    ) -> tuple[bytes, Mapping[str, str]]:
         """Send an XML-RPC call through the pod proxy, which does not verify certificates.
+
+        Returns:
+            The reply's body and headers.
 
         Raises:
             KubeError: the server does not answer, or the proxy is forbidden. The call may still
@@ -158,7 +167,7 @@ class KubeReader(KubeClient):
             raise Forbidden(f"POST {path}: you may not create pods/proxy")
         if response.status != 200 or answer is None:  # noqa: PLR2004 - OK
             raise Unavailable(f"POST {path}: HTTP {response.status}")
-        return bytes(answer)
+        return bytes(answer), response.headers
 
     async def stream_log(
         self,

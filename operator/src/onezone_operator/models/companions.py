@@ -67,12 +67,14 @@ class ObservedAccess:
         version: changes with serveradmin's password; empty if that is unknown.
         is_written: whether the companions' Secret holds this version.
         problem: why the password is unknown, as a reason and a message.
+        needs_user: only a user can solve that problem.
     """
 
     zones: Mapping[int, tuple[str, str]] = field(default_factory=dict)
     version: str = ""
     is_written: bool = False
     problem: tuple[str, str] | None = None
+    needs_user: bool = False
 
 
 @dataclass(frozen=True, slots=True)

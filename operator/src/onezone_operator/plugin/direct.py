@@ -37,7 +37,7 @@ async def hand_over(
     A zone that can keep a leader keeps that server ``despite`` these impairments.
 
     Raises:
-        OperatorError: the transfer failed, or its outcome is unknown; the message says which.
+        OperatorError: the transfer failed, or its outcome is unknown.
     """
     diagnosis = _diagnose(facts)
     if diagnosis.leader is None:
@@ -89,9 +89,8 @@ async def _call(
 ) -> Any:
     zone = facts.zone
     body = encode_call(method, await _session(kube, facts), leader.zone_id, *parameters)
-    return decode_answer(
-        await kube.call_server(zone.namespace, leader.name, body, scheme=zone.spec.tls.scheme)
-    )
+    reply = await kube.send_call(zone.namespace, leader.name, body, scheme=zone.spec.tls.scheme)
+    return decode_answer(*reply)
 
 
 async def _session(kube: KubeReader, facts: Facts) -> str:

@@ -12,7 +12,14 @@ from typing import Any, get_args
 import click
 
 from onezone_operator import naming
-from onezone_operator.errors import Invalid, NotFound, OperatorError
+from onezone_operator.errors import (
+    Invalid,
+    NotFound,
+    OperatorError,
+    Unavailable,
+    ZoneBusy,
+    ZoneOutcomeUnknown,
+)
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezonetask import ImpairmentName
@@ -382,5 +389,10 @@ async def _release_directly(kube: KubeReader, zone: Manifest, output: str) -> in
 
 
 def _failed_directly(zone: str, error: OperatorError) -> int:
-    click.echo(f"error: {error}\ntry:   kubectl onezone status {zone}", err=True)
+    advice = f"kubectl onezone status {zone}"
+    if isinstance(error, ZoneBusy):
+        advice += "\nNothing was changed. The same command may work in a moment."
+    elif isinstance(error, ZoneOutcomeUnknown | Unavailable):
+        advice += "\nThe call may have taken effect. Check that before you repeat it."
+    click.echo(f"error: {error}\ntry:   {advice}", err=True)
     return EXIT_FAILED

@@ -571,13 +571,24 @@ class WaitForCatchUp(Rest):
         return "CatchUp"
 
 
+STEP_RETRIED = "StepRetried"
+"""The reason of the wait that reports a step which the zone could not complete just now."""
+
+
 @dataclass(frozen=True, slots=True)
 class Wait(Rest):
-    """Wait for something outside the operator's control."""
+    """Wait for something outside the operator's control.
+
+    Attributes:
+        is_trouble: the zone is reported as degraded.
+        is_slow: it can take hours, so the zone is checked only as often as one at rest. A change
+            by a user still triggers a reconciliation at once.
+    """
 
     reason: str
     message: str
     is_trouble: bool = False
+    is_slow: bool = False
 
     @property
     def sentence(self) -> str:

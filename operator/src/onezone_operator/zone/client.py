@@ -142,7 +142,7 @@ class ZoneClient:
 
     async def _read_report(self, address: str) -> ServerReport:
         url = f"http://{_host(address)}:{naming.ADMIN_PORT}/status"
-        body = await self._request("GET", url, deadline=self._status_timeout)
+        body, _ = await self._request("GET", url, deadline=self._status_timeout)
         try:
             data = json.loads(body)
         except ValueError as error:
@@ -155,7 +155,7 @@ class ZoneClient:
         self._may_write()
         scheme = "http" if address.authority is None else "https"
         url = f"{scheme}://{_host(address.address)}:{naming.API_PORT}/RPC2"
-        body = await self._request(
+        body, headers = await self._request(
             "POST",
             url,
             deadline=_SLOW.get(method, self._call_timeout),
@@ -163,7 +163,7 @@ class ZoneClient:
             data=encode_call(method, *parameters),
             tls={} if address.authority is None else _tls(address.host, address.authority),
         )
-        return decode_answer(body)
+        return decode_answer(body, headers)
 
     async def _request(
         self,
@@ -174,7 +174,8 @@ class ZoneClient:
         most: int = _ANSWER_MAX,
         data: bytes | None = None,
         tls: Mapping[str, Any] | None = None,
-    ) -> bytes:
+    ) -> tuple[bytes, Mapping[str, str]]:
+        """Return the response's body and headers."""
         if self._session is None:
             raise RuntimeError("ZoneClient is used outside of its context")
         headers = {"Content-Type": "text/xml"} if data is not None else {}
@@ -198,7 +199,7 @@ class ZoneClient:
             raise ZoneError(f"{url} answers with more than {most} bytes")
         if status != 200:  # noqa: PLR2004 - OK
             raise ZoneError(f"{url} answers {status}")
-        return bytes(body)
+        return bytes(body), response.headers
 
 
 @lru_cache(maxsize=256)  # Connections are reused only with the same context.

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import xmlrpc.client
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, TypeVar
 from xml.etree import ElementTree as ET
 from xml.parsers.expat import ExpatError
 
-from onezone_operator.errors import ZoneError, ZoneRefused
+from onezone_operator.errors import ZoneError
 from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import (
     Fitness,
@@ -23,6 +24,7 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 from onezone_operator.models.zone_objects import Parameter
+from onezone_operator.zone.failures import build_failure
 
 _T = TypeVar("_T")
 
@@ -34,23 +36,23 @@ def encode_call(method: str, *parameters: Parameter) -> bytes:
     return xmlrpc.client.dumps(parameters, method).encode()
 
 
-def decode_answer(body: bytes) -> Any:
+def decode_answer(body: bytes, headers: Mapping[str, str] | None = None) -> Any:
     """Return the value of an OpenNebula response, ``[success, value or message, code, …]``.
 
     Raises:
-        ZoneRefused: the server returned an error.
+        ZoneFailure: the server returned an error, whose kind is in the HTTP ``headers``.
         ZoneError: the response is malformed.
     """
     try:
         (answer,), _ = xmlrpc.client.loads(body)
     except xmlrpc.client.Fault as error:
-        raise ZoneRefused(f"{error.faultString} ({error.faultCode})") from error
+        raise build_failure(f"{error.faultString} ({error.faultCode})", 0, headers or {}) from error
     except (xmlrpc.client.Error, ExpatError, ValueError, TypeError, LookupError) as error:
         raise ZoneError("the server's answer is no XML-RPC") from error
     if not isinstance(answer, list) or len(answer) < 2 or not isinstance(answer[0], bool):  # noqa: PLR2004
         raise ZoneError("the server's answer is not one of OpenNebula")
     if not answer[0]:
-        raise ZoneRefused(str(answer[1]), *answer[2:3])
+        raise build_failure(str(answer[1]), next(iter(answer[2:]), 0), headers or {})
     return answer[1]
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from xml.etree import ElementTree as ET
 
-from onezone_operator.errors import ZoneError, ZoneRefused, ZoneUnreachable
+from onezone_operator.errors import ZoneError, ZoneRefused
 from onezone_operator.models.zone_objects import Call, Pool, ZoneObject, call
 from onezone_operator.zone.interface import ApiAddress, ObjectApi
 
@@ -14,16 +14,14 @@ _FILTERED = frozenset({"vn", "image", "template"})
 """Their lists take an owner and a range of IDs."""
 _EVERYBODY, _ANY_ID = -2, -1
 _NO_EXISTS = 0x0400
-_TRANSIENT = ("] Cannot process request", "] Outcome unknown")
-"""How errors begin, after the method's name, that say nothing about the call itself."""
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneObjects:
     """A ``noun`` is the middle of a method's name, such as ``vn``.
 
-    All methods raise ``ZoneRefused`` if nothing was changed and a retry is unlikely to help, and
-    another ``ZoneError`` if the outcome is unknown.
+    All methods raise ``ZoneRefused`` or ``ZoneBusy`` if nothing was changed, and another
+    ``ZoneError`` if the outcome is unknown.
     """
 
     api: ObjectApi
@@ -31,12 +29,7 @@ class ZoneObjects:
     session: str = field(repr=False)
 
     async def call(self, made: Call) -> Any:
-        try:
-            return await self.api.call(self.address, made.method, self.session, *made.parameters)
-        except ZoneRefused as error:
-            if any(each in f"] {error}" for each in _TRANSIENT):
-                raise ZoneUnreachable(str(error)) from error
-            raise
+        return await self.api.call(self.address, made.method, self.session, *made.parameters)
 
     async def read_pool(self, noun: str) -> Pool:
         if noun == "acl":

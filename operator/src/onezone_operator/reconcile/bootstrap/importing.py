@@ -62,7 +62,8 @@ def plan_import_progress(zone: OneZone, observed: ObservedZone) -> Step | None:
     report = parse_import_report(seed.import_failure, fallback="it was killed")
     cause = report.error or "the source has changed since the dry run"
     advice = _repeat(zone, dry_run_name(zone, source))
-    return Wait("ImportFailed", f"{seed.name} could not import: {cause}. {advice}", is_trouble=True)
+    text = f"{seed.name} could not import: {cause}. {advice}"
+    return Wait("ImportFailed", text, is_trouble=True, is_slow=True)
 
 
 def build_import_status(zone: OneZone, observed: ObservedZone) -> ImportStatus | None:
@@ -106,12 +107,12 @@ def _wait_for_user(zone: OneZone, job: ObservedJob, report: ImportReport) -> Wai
             f" annotate --overwrite onezone {zone.name}"
             f" {naming.APPROVE_IMPORT_ANNOTATION}={report.digest}'"
         )
-        return Wait("ImportApproval", text)
+        return Wait("ImportApproval", text, is_slow=True)
     if report.status == "refused":
         text = f"The dry run refuses the import: see {findings}. {_repeat(zone, job.name)}"
-        return Wait("ImportRefused", text, is_trouble=True)
+        return Wait("ImportRefused", text, is_trouble=True, is_slow=True)
     text = f"The dry run failed: {report.error}. {_repeat(zone, job.name)}"
-    return Wait("ImportFailed", text, is_trouble=True)
+    return Wait("ImportFailed", text, is_trouble=True, is_slow=True)
 
 
 def _repeat(zone: OneZone, job: str) -> str:

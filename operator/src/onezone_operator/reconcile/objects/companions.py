@@ -73,7 +73,7 @@ def plan_companions(
     if taken := _find_taken(zone, observed, [("Secret", naming.companion_keys_name(zone.name))]):
         yield taken
     elif access.problem is not None:
-        yield Wait(*access.problem)
+        yield Wait(*access.problem, is_slow=access.needs_user)
     elif not access.is_written:
         yield WriteCompanionKeys(leader.name, access.version)
     else:
@@ -129,12 +129,14 @@ def _find_problem(
     spec, path = companion.spec(zone), f"spec.{companion.field}.settings"
     assert spec is not None
     if problem := companion.find_problem(zone, link):
-        return Wait("EndpointUnusable", problem)
+        return Wait("EndpointUnusable", problem, is_slow=True)
     if own := sorted(spec.settings.keys() & companion.own_settings(zone, link).keys()):
-        return Wait("InvalidConfig", f"{path}.{own[0]} is set by the operator: remove it")
+        return Wait(
+            "InvalidConfig", f"{path}.{own[0]} is set by the operator: remove it", is_slow=True
+        )
     if (name := next(_bad_names(spec.settings), None)) is not None:
         advice = "a name has only letters, digits and underscores, and no colon"
-        return Wait("InvalidConfig", f"{path} has the name {name[:64]!r}: {advice}")
+        return Wait("InvalidConfig", f"{path} has the name {name[:64]!r}: {advice}", is_slow=True)
     host = urlsplit(companion.api_url(zone, link)).hostname or ""
     certificate = observed.api_certificate
     if certificate and not certificate.names & {host, f"*.{host.partition('.')[2]}"}:
@@ -142,6 +144,7 @@ def _find_problem(
             "EndpointUnusable",
             f"{companion.title} calls {host}, which the API's certificate does not name. Add it to"
             " spec.tls.dnsNames, or to the certificate of spec.tls.secretRef",
+            is_slow=True,
         )
     return None
 
@@ -167,7 +170,7 @@ def _plan_ready(
         return Wait("CompanionNotReady", f"Waiting for the pods of {companion.title}: {cause}")
     if now - pod.since > START_DEADLINE:
         message = f"{companion.title} does not start: pod {pod.name}: {pod.trouble}"
-        return Wait("CompanionNotStarting", message)
+        return Wait("CompanionNotStarting", message, is_slow=True)
     return Wait(
         "CompanionNotReady", f"Waiting for {companion.title}: pod {pod.name}: {pod.trouble}"
     )

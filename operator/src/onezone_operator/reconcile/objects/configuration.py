@@ -57,4 +57,6 @@ def _with_live_config(zone: OneZone, observed: ObservedZone) -> OneZone:
 
 
 def _invalid(problem: str) -> Wait:
-    return Wait("InvalidConfig", f"spec.config is not applied: {problem}", is_trouble=True)
+    return Wait(
+        "InvalidConfig", f"spec.config is not applied: {problem}", is_trouble=True, is_slow=True
+    )

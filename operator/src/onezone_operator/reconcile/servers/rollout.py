@@ -121,7 +121,9 @@ def _wait_for_window(zone: OneZone, server: str, now: datetime) -> Wait | None:
     if opening.following is not None:
         moment = opening.following.strftime("%Y-%m-%d %H:%M UTC")
         return Wait(
-            "MaintenanceWindow", f"Waiting for the maintenance window that opens {moment}, {act}"
+            "MaintenanceWindow",
+            f"Waiting for the maintenance window that opens {moment}, {act}",
+            is_slow=True,
         )
     trouble = opening.trouble or "no date fits its schedule"
     return Wait("WindowNeverOpens", f"No maintenance window opens {act}: {trouble}", True)
@@ -139,4 +141,5 @@ def _plan_approval(zone: OneZone, observed: ObservedZone, leader: str) -> Step |
         f"{leader} is the leader, and the last server to be updated. To approve: kubectl annotate "
         f"--overwrite {naming.SINGULAR} {zone.name} -n {zone.namespace} "
         f"{naming.APPROVE_LEADER_ANNOTATION}={revision}; or transfer leadership",
+        is_slow=True,
     )

@@ -171,7 +171,7 @@ def plan_volumes(
         return None
     shrunk = _shrink_refusal(zone, observed, volumes.values())
     if shrunk is not None:
-        return Wait(SHRUNK, shrunk, is_trouble=True)
+        return Wait(SHRUNK, shrunk, is_trouble=True, is_slow=True)
     refused = _refusal(zone, observed)
     growing = _growing(zone, volumes, diagnosis)
     for server, volume in growing.items():
@@ -182,7 +182,7 @@ def plan_volumes(
         return _expand(zone, server, growing[server])
     step = _plan_template(zone, observed, volumes.values(), shape)
     if step is None and growing:
-        return Wait(REFUSED, refused, is_trouble=True)
+        return Wait(REFUSED, refused, is_trouble=True, is_slow=True)
     return step
 
 

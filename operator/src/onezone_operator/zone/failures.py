@@ -1,0 +1,39 @@
+"""Turns a failed XML-RPC reply into the error for its kind. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from urllib.parse import unquote
+
+from onezone_operator.errors import ZoneBusy, ZoneFailure, ZoneOutcomeUnknown, ZoneRefused
+
+KIND_HEADER = "X-One-Failure"
+ATTRIBUTE_HEADER = "X-One-Attribute"
+
+_KINDS: dict[str, type[ZoneFailure]] = {
+    "refused": ZoneRefused,
+    "transient": ZoneBusy,
+    "unknown": ZoneOutcomeUnknown,
+}
+
+_METHOD = re.compile(r"^\[[\w.]+\] ")
+_WORDING: tuple[tuple[str, type[ZoneFailure]], ...] = (
+    (r"^Outcome unknown", ZoneOutcomeUnknown),
+    (r"^Cannot process request, (zone disabled|this server was removed)", ZoneRefused),
+    (r"^Cannot process request|[,.;] [Tt]ry again( later| in a moment)?$", ZoneBusy),
+)
+"""The texts of releases 0.1 to 0.4, which send no header. The first match counts."""
+
+
+def build_failure(text: str, code: int, headers: Mapping[str, str]) -> ZoneFailure:
+    """Build the error for a reply. A kind from a later release counts as an unknown outcome."""
+    named = headers.get(KIND_HEADER)
+    kind = _guess_kind(text) if named is None else _KINDS.get(named, ZoneOutcomeUnknown)
+    return kind(text, code, unquote(headers.get(ATTRIBUTE_HEADER, "")))
+
+
+def _guess_kind(text: str) -> type[ZoneFailure]:
+    """The fallback for older servers. No other code of the operator reads a failure's wording."""
+    text = _METHOD.sub("", text)
+    return next((kind for pattern, kind in _WORDING if re.search(pattern, text)), ZoneRefused)
