@@ -22,6 +22,10 @@ from tests import parts
 
 assert oned.__file__ is not None, "oned is not installed: run make deps"
 
+# A failed assertion shows its values in the tests' helper modules too.
+pytest.register_assert_rewrite(
+    "tests.cloud", "tests.e2e", "tests.oned", "tests.operator", "tests.s3"
+)
 
 SLOWEST_FILES = 15
 POLITE_SECONDS = 1800

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.chart.test_chart import CHART, helm, needs_helm
+from tests.chart.rendering import CHART, helm, needs_helm
 
 pytestmark = needs_helm
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import yaml
 
-from tests.chart.test_chart import CHART, needs_helm, render
+from tests.chart.rendering import CHART, needs_helm, render
 from tests.publishing import samples
 
 ANNOTATIONS_MAX_BYTES = 256 * 1024

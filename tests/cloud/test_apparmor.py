@@ -6,7 +6,6 @@ The zone is an import, so that it also has a guest to adopt.
 from __future__ import annotations
 
 import socket
-import subprocess
 from collections.abc import Iterator
 from types import SimpleNamespace
 from xml.etree import ElementTree as ET
@@ -17,20 +16,16 @@ from lab.cloudlab.cloud import NAME, settle
 from lab.cloudlab.servers import Fault
 from lab.hostlab import full_hosts, guests
 from lab.hostlab.lab import Lab
-from lab.opennebula import Database
-from lab.opennebula.objects import ONEADMIN_PASSWORD
 from lab.processes import free_ports
 from oned.model.vm_states import State
 from tests.cloud import every_operation
+from tests.cloud.confined_cloud import LOCAL_RULES, Importer, SmallCloud, SmallVm, take_denials
 from tests.cloud.every_operation import OPERATIONS, Marked, Site
-from tests.cloud.moving import Administrator
-from tests.cloud.old_cloud import OldCloud, OldVm
-from tests.cloud.test_guest_access import started
+from tests.cloud.started_guests import started
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(5400)]
 
 FULL_HOSTS = 2
-LOCAL_RULES = "/etc/apparmor.d/local/abstractions/libvirt-qemu"
 OPENNEBULAS_RULE = "/shared/datastore-*/** rwk,\n"
 """For the real paths of the datastores, as its manual has it for /var/lib/one/datastores."""
 OWN_GUEST = ("uefi", "direct_boot")
@@ -39,46 +34,6 @@ SLOW_HOSTS = """
 TIMEOUTS = [ SSH = 180, LIBVIRT = 180, MOUNT = 60, COMMAND = 1800, UNPLUG = 600 ]
 MONITORING_INTERVAL_HOST = 900
 """
-
-
-class SmallCloud(OldCloud):
-    """An OpenNebula without security groups, whose front-end was the first host."""
-
-    def __init__(self, lab: Lab) -> None:
-        self.lab, self.db, self.hosts, self.front_end = lab, Database(), lab.hosts, lab.hosts[0]
-        for host in self.hosts:
-            self.db.host(host.address, vm_mad="kvm" if lab.settings.kvm else "qemu")
-        self.network = self.db.network(NAME, ip=lab.address(100))
-
-
-class SmallVm(OldVm):
-    def start(self) -> None:
-        """Full hosts have no genisoimage, so this machine writes the CD."""
-        cd, number = self.cloud.lab.shared / "context.iso", self.spec["CONTEXT"]["DISK_ID"]
-        subprocess.run(["genisoimage", "-quiet", "-o", cd, guests.tiny()], check=True)
-        self.host.run("install", "-Dm600", f"/shared/{cd.name}", f"{self.directory}/disk.{number}")
-        self.create_domain()
-
-
-class Importer(Administrator):
-    """Has the database at hand, and no daemon to stop."""
-
-    def step(self, heading: str, block: int = 0) -> str:
-        if heading != "3. Import":
-            return ""
-        self.old.db.write_sqlite(self.folder / "one.db")
-        (self.folder / "one_key").write_text(self.old.db.one_key)
-        (self.folder / "one_auth").write_text(f"oneadmin:{ONEADMIN_PASSWORD}")
-        return self.type(
-            "onedb import one.db --one-key one_key; install one_auth /var/lib/one/.one/one_auth"
-        )
-
-
-def take_denials(lab: Lab) -> list[str]:
-    found = lab.denials()
-    for host in lab.hosts if found else ():
-        host.run("truncate", "--size=0", "/var/log/audit/audit.log", user="root")
-    return found
 
 
 @pytest.fixture(scope="module")

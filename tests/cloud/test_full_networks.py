@@ -20,9 +20,9 @@ from lab.cloudlab.servers import Servers
 from lab.hostlab import full_hosts
 from lab.hostlab.hosts import Host
 from lab.hostlab.lab import Lab
-from tests.cloud import test_network_contract as contract
+from tests.cloud import network_contract as contract
 from tests.cloud.contract_hosts import JOURNAL, RealHost
-from tests.cloud.test_tenant_networks import RULES, Tenant, check_filters, reaches
+from tests.cloud.tenants import RULES, Tenant, check_filters, reaches
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(1700)]
 
@@ -101,10 +101,10 @@ async def net(
 @pytest.mark.parametrize(
     ("net", "check"),
     [
-        ("802.1Q", contract.test_a_network_is_set_up_updated_and_removed),
-        ("802.1Q", contract.test_two_vlans_are_never_joined_and_a_leftover_is_reclaimed),
-        ("ovswitch_vxlan", contract.test_a_network_is_set_up_updated_and_removed),
-        ("ovswitch", contract.test_a_filtered_guest_is_never_on_the_switch_itself),
+        ("802.1Q", contract.a_network_is_set_up_updated_and_removed),
+        ("802.1Q", contract.two_vlans_are_never_joined_and_a_leftover_is_reclaimed),
+        ("ovswitch_vxlan", contract.a_network_is_set_up_updated_and_removed),
+        ("ovswitch", contract.a_filtered_guest_is_never_on_the_switch_itself),
     ],
     indirect=["net"],
 )

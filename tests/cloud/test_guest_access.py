@@ -5,10 +5,8 @@ from __future__ import annotations
 import os
 import socket
 import subprocess
-import sys
 from base64 import b64decode, b64encode
 from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -20,6 +18,7 @@ from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from lab.hostlab.lab import Lab
 from lab.processes import free_ports
+from tests.cloud.started_guests import started
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(400)]
 
@@ -48,27 +47,6 @@ def guest(zone: Servers, lab: Lab, key: Path) -> Iterator[Guest]:
     settle(lambda: onevm(guest, "exec", "true", "--wait")[2], 60)
     yield guest
     assert not zone.exceptions()
-
-
-@contextmanager
-def started(guest: Guest, verb: str, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Run onevm against a follower."""
-    client = guest.zone.client(avoiding=guest.zone.leader()[0])
-    user, _, password = client.session.partition(":")
-    login = ("--endpoint", client.endpoint, "--user", user, f"--password={password}")
-    command = [
-        str(Path(sys.executable).with_name("onevm")),
-        verb,
-        str(guest.vm),
-        *arguments,
-        *login,
-    ]
-    pipe = subprocess.PIPE
-    with subprocess.Popen(command, bufsize=0, stdin=pipe, stdout=pipe, stderr=pipe) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 def onevm(guest: Guest, *arguments: str, stdin: bytes = b"") -> tuple[int, bytes, str]:

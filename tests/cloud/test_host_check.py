@@ -28,7 +28,7 @@ from tests.cloud.host_checks import (
     shadow,
     stored,
 )
-from tests.cloud.test_host_trouble import HANGING_MOUNT, running_on
+from tests.cloud.host_trouble import HANGING_MOUNT, running_on
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import shlex
-import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
 
 import pytest
 
@@ -16,6 +14,7 @@ from lab.hostlab.lab import VIRSH, Host, Lab
 from lab.hostlab.processes import succeeds
 from oned.cli.client import Client, ClientError
 from oned.model.vm_states import State
+from tests.cloud.host_trouble import HANGING_MOUNT, running_on
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 
@@ -37,14 +36,6 @@ print(flush=True)
 open(0).read()
 """
 
-# A FUSE mount that nobody serves blocks like a hard NFS mount without its server.
-HANGING_MOUNT = """
-[ -e /dev/fuse ] || mknod /dev/fuse c 10 229
-mkdir -p "$0" && exec 3<>/dev/fuse || exit
-mount -icn -t "${1:-fuse}" -o fd=3,rootmode=40000,user_id=0,group_id=0,allow_other none "$0" || exit
-echo; read _
-exec 3>&-; umount -icl "$0"
-"""
 
 # libvirt looks for its disk with the domain locked.
 STUCK_DOMAIN = """<domain type="qemu"><name>stuck</name><memory>16384</memory>
@@ -71,15 +62,6 @@ def cloud(zone: Cloud) -> Iterator[Cloud]:
 def host(lab: Lab) -> Host:
     """Host 0 of the zone, which is also its storage host."""
     return lab.hosts[0]
-
-
-@contextmanager
-def running_on(host: Host, *command: str) -> Iterator[None]:
-    """Run a program that prints a line when it is ready, and ends with its input."""
-    login = [*host.ssh("root"), shlex.join(command)]
-    with subprocess.Popen(login, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
-        assert process.stdout.readline()
-        yield
 
 
 def deploy(cloud: Cloud, template: str) -> int:

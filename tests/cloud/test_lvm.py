@@ -15,9 +15,9 @@ from oned.agent.storage.lvm import tags
 from oned.resources.datastores.backends.lvm import LVM, THICK_COPIES, THIN_COPIES
 from proof.orders import Subject, disk
 from tests.cloud.contract_hosts import do, send
+from tests.cloud.storage_guests import Guest, refused
 from tests.cloud.storage_hosts import SHARED, lvm
 from tests.cloud.storage_hosts.lvm import GROUP, RealLvmPair
-from tests.cloud.test_storage_contract import Guest, refused
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(lvm.TIMEOUT_SECONDS)]
 

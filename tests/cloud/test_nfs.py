@@ -18,14 +18,14 @@ from lab.hostlab.lab import VIRSH, Host, Lab
 from lab.hostlab.nfs import Nfs
 from lab.hostlab.processes import LabError, succeeds
 from oned.model.vm_states import State
-from tests.cloud.every_operation import OPERATIONS, Marked, Site
-from tests.cloud.test_apparmor import (
+from tests.cloud.confined_cloud import (
     LOCAL_RULES,
     Importer,
     SmallCloud,
     SmallVm,
     take_denials,
 )
+from tests.cloud.every_operation import OPERATIONS, Marked, Site
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(3600)]
 

@@ -9,8 +9,8 @@ from oned.resources.datastores.backends.ceph import CEPH
 from proof.orders import Subject
 from proof.sim.cloud.hypervisor import Observer
 from tests.cloud.contract_hosts import do, send
+from tests.cloud.storage_guests import Guest
 from tests.cloud.storage_hosts.ceph import CLUSTER, SimulatedCephPair
-from tests.cloud.test_storage_contract import Guest
 
 
 @pytest.fixture

@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import json
 import math
-import shutil
 import sqlite3
-import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime
@@ -24,44 +20,14 @@ from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
 from oned.cli.client import ClientError
 from oned.cli.server import local_commands
-from oned.cli.server.local_server import ssh_directory
 from oned.cli.server.local_zone import LocalZone
 from oned.model.activation import Copy
 from oned.model.vm_states import State
+from tests.cloud.restored_zones import COPY, give_keys, obeyed, onedb, restore
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
 
-ONEDB = Path(sys.executable).with_name("onedb")
 CONSOLE = "GRAPHICS = [TYPE = vnc]"
-COPY = "server-0"
-
-
-def onedb(zone: LocalZone, name: str, *arguments: object) -> str:
-    server = zone.servers[name]
-    environment = server.environment(
-        auth_file=zone.auth_file, zone_endpoint=server.endpoint, bootstrap=""
-    )
-    command = [ONEDB, *map(str, arguments), "--config", server.config.path]
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
-
-
-def restore(cloud: Cloud, zone: Servers, *source: object) -> str:
-    """Lose all servers and their databases, and rebuild the zone."""
-    zone.kill_all()
-    for directory in zone.state_directories():
-        for file in directory.glob("one.db*"):
-            file.unlink()
-    first, *others = zone.local.servers
-    said = onedb(zone.local, first, "restore", *source, "--first-server")
-    for name in (first, *others):
-        zone.local.start(name)
-    for name in others:
-        zone.local.register(name)
-        zone.local.wait_until_voter(name)
-    cloud.client = zone.client()
-    return said
 
 
 def console_port(cloud: Cloud, vm: int) -> str:
@@ -181,19 +147,9 @@ def copied(backup: Path, directory: Path) -> Iterator[LocalZone]:
         local_commands.down(directory)
 
 
-def give_keys(zone: Servers, copy: LocalZone) -> None:
-    keys = ssh_directory(zone.local.directory)
-    shutil.copytree(keys, ssh_directory(copy.directory), dirs_exist_ok=True)
-
-
 def wait_for_phase(copy: LocalZone, phase: str) -> str:
     settle(lambda: copy.wait_for_leader()[1]["activation"] != phase)
     return str(copy.wait_for_leader()[1]["activation_advice"])
-
-
-def obeyed(cloud: Cloud) -> set[str]:
-    tokens = (host.run("cat", "journal/token.json") for host in cloud.lab.hosts)
-    return {json.loads(each)["history"] for each in tokens}
 
 
 @pytest.mark.parametrize("has_keys", [True, False])

@@ -16,7 +16,7 @@ from oned.cli.server import local_commands
 from oned.cli.server.local_zone import LocalZone
 from oned.model.vm_states import State
 from tests.cloud.moving import watched
-from tests.cloud.test_restored_zone import COPY, ONEDB, give_keys, obeyed, onedb, restore
+from tests.cloud.restored_zones import COPY, ONEDB, give_keys, obeyed, onedb, restore
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
 

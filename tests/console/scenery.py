@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from base64 import b64encode
 
 from lab import marketsite
 from lab.cloudlab.cloud import settle
@@ -80,3 +81,6 @@ def build(demo: Demo, site: marketsite.Site) -> dict[str, int]:
         **{"datastores": 100, "networks": network, "secgroups": group, "hosts": 0},  # noqa: PIE800
         **{"users": uid, "groups": gid},  # noqa: PIE800
     }
+
+
+SHELL_ON_SCREEN = b64encode(b"#!/bin/sh\nsetsid sh -i </dev/tty1 >/dev/tty1 2>&1 &\n").decode()

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from base64 import b64encode
-
 import pytest
 from playwright.sync_api import expect
 
@@ -13,10 +11,10 @@ from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Fault
 from lab.hostlab import guests
 from tests.cloud.conftest import lab, zone  # noqa: F401 (fixtures)
+from tests.console.scenery import SHELL_ON_SCREEN
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(600)]
 
-SHELL_ON_SCREEN = b64encode(b"#!/bin/sh\nsetsid sh -i </dev/tty1 >/dev/tty1 2>&1 &\n").decode()
 INPUTS = """USER_INPUTS = [SITE = "M|text|Name of the site", WORKERS = "M|range|Workers|1..16|4",
     TIER = "M|list|Tier|staging,production|staging", SECRET = "O|password|Password"]
     INPUTS_ORDER = "SITE,TIER" """

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import copy
 from typing import Any
 
-from tests.e2e import kube, timeouts
+from tests.e2e import kube, onezones, timeouts
 
 CLAIM = {
     "apiVersion": "v1",
@@ -36,3 +37,10 @@ def wait_until_taken(namespace: str, name: str) -> dict[str, Any]:
     status = dict(backup(namespace, name)["status"])
     assert status["conditions"][0]["status"] == "True", status["message"]
     return status
+
+
+def manifest(name: str, **spec: Any) -> dict[str, Any]:
+    found = copy.deepcopy(onezones.example("three-servers"))
+    found["metadata"]["name"] = name
+    found["spec"] |= spec
+    return found

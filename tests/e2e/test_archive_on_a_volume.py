@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from tests.e2e import kube, timeouts
-from tests.e2e.test_backup_to_s3 import zone_of
-from tests.e2e.test_point_in_time import names, wait_until_archived, windows, write
-from tests.e2e.test_tasks import Task
+from tests.e2e.archives import names, wait_until_archived, windows, write
+from tests.e2e.onezonetasks import Task
+from tests.e2e.zones_with_buckets import zone_of
 
 pytestmark = timeouts.limit(900)
 

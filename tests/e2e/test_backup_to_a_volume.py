@@ -4,21 +4,11 @@ with it.
 
 from __future__ import annotations
 
-import copy
-from typing import Any
-
 from tests.e2e import kube, onezones, timeouts
-from tests.e2e.onezonebackups import CLAIM, STORAGE, backup, wait_until_taken
+from tests.e2e.onezonebackups import CLAIM, STORAGE, backup, manifest, wait_until_taken
 from tests.e2e.writer import Writer
 
 pytestmark = timeouts.limit(900)
-
-
-def manifest(name: str, **spec: Any) -> dict[str, Any]:
-    found = copy.deepcopy(onezones.example("three-servers"))
-    found["metadata"]["name"] = name
-    found["spec"] |= spec
-    return found
 
 
 def test_a_new_zone_begins_with_a_backup_of_one_that_is_gone(namespace: str) -> None:

@@ -4,18 +4,24 @@ are in a Secret, and nowhere else.
 
 from __future__ import annotations
 
-import copy
 import hashlib
 import json
-from collections.abc import Iterator
 from typing import Any
 
 import pyone
-import pytest
 
 from tests.e2e import buckets, kube, onezones, timeouts
 from tests.e2e.onezonebackups import backup, wait_until_taken
 from tests.e2e.writer import Writer
+from tests.e2e.zones_with_buckets import (
+    ask,
+    assert_in_none,
+    everything_said,
+    store,
+    zone_of,
+)
+
+__all__ = ["store"]  # a fixture
 
 pytestmark = timeouts.limit(900)
 
@@ -28,38 +34,6 @@ assert ok, pool
 users = tree.fromstring(pool).iter("USER")
 print(json.dumps({{u.findtext("ID"): [u.findtext("NAME"), u.findtext("GNAME")] for u in users}}))
 """
-SHOWN = (
-    "onezones,onezonebackups,onezonetasks,statefulsets,jobs,pods,configmaps,services,events,"
-    "controllerrevisions"
-)
-"""Kinds in which a key must not be."""
-
-
-@pytest.fixture(scope="module")
-def store(nodes: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[buckets.Store]:
-    """A real S3 server that speaks https."""
-    with buckets.running(tmp_path_factory.mktemp("s3")) as found:
-        yield found
-
-
-def zone_of(namespace: str, name: str, replicas: int, **spec: Any) -> onezones.Zone:
-    manifest = copy.deepcopy(onezones.example("three-servers"))
-    manifest["metadata"]["name"] = name
-    manifest["spec"] |= spec
-    return onezones.make(namespace, manifest, replicas)
-
-
-def ask(namespace: str, name: str, **spec: Any) -> None:
-    kube.apply(
-        {
-            "apiVersion": "onezone.dev/v1alpha1",
-            "kind": "OneZoneBackup",
-            "metadata": {"name": name},
-            "spec": {"zoneRef": {"name": "first"}, **spec},
-        },
-        "-n",
-        namespace,
-    )
 
 
 def users(zone: onezones.Zone, server: str) -> dict[str, list[str]]:
@@ -78,23 +52,6 @@ def wait_until_failed(namespace: str, name: str) -> str:
         return str(status["message"]) if over == ["False"] else ""
 
     return kube.wait_until(f"backup {name} has failed", words, timeouts.BACKUP)
-
-
-def everything_said(namespace: str) -> dict[str, str]:
-    """All that somebody without a right to Secrets may read of this."""
-    where = ("-n", namespace)
-    found = {"objects": kube.kubectl(*where, "get", SHOWN, "-o", "yaml")}
-    for pod in kube.kubectl(*where, "get", "pods", "-o", "name").split():
-        found[pod] = kube.kubectl(*where, "logs", pod, "--all-containers", "--tail=-1")
-    operator = ("-n", kube.OPERATOR_NAMESPACE, "logs", kube.OPERATOR_DEPLOYMENT)
-    found["operator"] = kube.kubectl(*operator, "--tail=-1")
-    return found
-
-
-def assert_in_none(said: dict[str, str], secrets: list[str]) -> None:
-    for place, text in said.items():
-        assert text, f"{place} says nothing at all"
-        assert not any(secret in text for secret in secrets), f"a key is in {place}"
 
 
 def assert_stored(store: buckets.Store, status: dict[str, Any], folder: str) -> None:

@@ -13,10 +13,10 @@ from lab import browser
 from lab.cloudlab.cloud import settle, vm_template
 from lab.goprograms import NotBuilt
 from lab.hostlab import guests
-from tests.console.test_real_guest import SHELL_ON_SCREEN
+from tests.console.scenery import SHELL_ON_SCREEN
 from tests.console.visit import PATIENCE_MS, Visit
 from tests.e2e import https, kube, onezones, timeouts, traefik
-from tests.e2e.test_virtual_machines import with_hosts
+from tests.e2e.hypervisors import with_hosts
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 

@@ -22,8 +22,8 @@ from lab import history
 from oned.model.tables.levels import Level
 from tests.e2e import clients, kube, onezones, timeouts
 from tests.e2e.releases import former_image, image_of
-from tests.e2e.test_backup_to_s3 import ask
 from tests.e2e.writer import Writer
+from tests.e2e.zones_with_buckets import ask
 from tools.artifacts import images
 from tools.envs import clusters
 

@@ -14,8 +14,7 @@ import yaml
 
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.buckets import make_secret
-from tests.e2e.onezonebackups import CLAIM, STORAGE, wait_until_taken
-from tests.e2e.test_backup_to_a_volume import manifest
+from tests.e2e.onezonebackups import CLAIM, STORAGE, manifest, wait_until_taken
 from tests.e2e.writer import Writer
 from tools.envs import clusters
 

@@ -2,47 +2,18 @@
 
 from __future__ import annotations
 
-import json
-from datetime import UTC, datetime
-from typing import Any
+from tests.e2e import buckets, kube, timeouts
+from tests.e2e.archives import names, wait_until_archived, windows, write
+from tests.e2e.onezonetasks import Task
+from tests.e2e.zones_with_buckets import assert_in_none, everything_said, store, zone_of
 
-import pyone
-
-from tests.e2e import buckets, kube, onezones, timeouts
-from tests.e2e.test_backup_to_s3 import assert_in_none, everything_said, store, zone_of  # noqa: F401
-from tests.e2e.test_tasks import Task
+__all__ = ["store"]  # a fixture
 
 pytestmark = timeouts.limit(900)
 
 
-def write(zone: onezones.Zone, name: str) -> datetime:
-    """Allocate a document, and return a time after that."""
-    client = pyone.OneServer(zone.url(), session=zone.session())
-    client.document.allocate(f'NAME="{name}"', onezones.DOCUMENT_TYPE)
-    return datetime.now(UTC)
-
-
-def names(zone: onezones.Zone) -> list[str]:
-    return sorted(zone.documents(zone.leader()).values())
-
-
-def windows(zone: onezones.Zone) -> list[dict[str, Any]]:
-    command = ("exec", zone.leader(), "-c", "oned", "--", "onedb", "archive-list", "--json")
-    return list(json.loads(kube.kubectl("-n", zone.namespace, *command)))
-
-
-def wait_until_archived(zone: onezones.Zone) -> None:
-    now = datetime.now(UTC)
-
-    def is_archived() -> bool:
-        until = (zone.server_status(zone.leader())["archive"] or {}).get("until")
-        return bool(until) and datetime.fromisoformat(until) >= now
-
-    kube.wait_until("the archive is up to date", is_archived, 60)
-
-
 def test_a_new_zone_and_a_task_restore_only_the_first_of_two_writes(
-    store: buckets.Store,  # noqa: F811
+    store: buckets.Store,
     namespace: str,
 ) -> None:
     """The leader is killed before it has archived them."""

@@ -7,6 +7,7 @@ from typing import Any
 from tests.e2e import kube, onezones, timeouts
 from tests.e2e.onezonebackups import CLAIM, STORAGE, wait_until_taken
 from tests.e2e.plugin import onezone
+from tests.e2e.restored_copies import wait_for
 
 pytestmark = timeouts.limit(900)
 
@@ -23,19 +24,6 @@ def make(namespace: str, name: str, **spec: Any) -> onezones.Zone:
 
 def restore(namespace: str, name: str, **options: bool) -> onezones.Zone:
     return make(namespace, name, bootstrap={"restore": {"backupRef": {"name": "now"}, **options}})
-
-
-def wait_for(zone: onezones.Zone, reason: str) -> str:
-    """Wait until the condition Activated has this reason, and return its message."""
-
-    def activated() -> dict[str, str]:
-        conditions = zone.get()["status"]["conditions"]
-        return next((each for each in conditions if each["type"] == "Activated"), {})
-
-    kube.wait_until(
-        f"{zone.name} is {reason}", lambda: activated().get("reason") == reason, timeouts.STEP
-    )
-    return activated()["message"]
 
 
 def delete(zone: onezones.Zone) -> None:

@@ -5,15 +5,17 @@ from __future__ import annotations
 import json
 
 from tests.e2e import buckets, kube, timeouts
-from tests.e2e.test_backup_to_s3 import store, zone_of  # noqa: F401
-from tests.e2e.test_point_in_time import names, wait_until_archived, write
-from tests.e2e.test_restored_copy import wait_for
+from tests.e2e.archives import names, wait_until_archived, write
+from tests.e2e.restored_copies import wait_for
+from tests.e2e.zones_with_buckets import store, zone_of
+
+__all__ = ["store"]  # a fixture
 
 pytestmark = timeouts.limit(900)
 
 
 def test_a_planned_promotion_waits_for_the_handover_and_loses_nothing(
-    store: buckets.Store,  # noqa: F811
+    store: buckets.Store,
     namespace: str,
 ) -> None:
     store.make_secrets(namespace)

@@ -8,10 +8,9 @@ import os
 import random
 import socket
 import subprocess
-import sys
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from itertools import cycle, product
 from pathlib import Path
 
@@ -20,14 +19,12 @@ import pytest
 from lab.cloudlab import gates
 from lab.cloudlab.cloud import NAME, Cloud, settle, vm_template
 from lab.hostlab import guests
-from lab.hostlab.lab import temporary
 from lab.processes import free_ports
-from oned.cli.client import Client
 from tests.e2e import kube, onezones, timeouts
+from tests.e2e.hypervisors import BIN, with_hosts
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
-BIN = Path(sys.executable).parent
 VMS = 20
 KILLS = 2
 
@@ -36,20 +33,6 @@ KILLS = 2
 def cloud(nodes: None, zone: onezones.Zone, tmp_path: Path) -> Iterator[Cloud]:
     with with_hosts(zone, tmp_path) as found:
         yield found
-
-
-@contextmanager
-def with_hosts(zone: onezones.Zone, folder: Path) -> Iterator[Cloud]:
-    """Give a zone the hosts of a new lab."""
-    with temporary(folder / "lab") as hosts:
-        gates.install(hosts)
-        plugin, which = BIN / "kubectl-onezone", (zone.name, "-n", zone.namespace)
-        kube.run(plugin, "known-hosts", *which, "--add", "-", stdin=hosts.known_hosts)
-        hosts.authorize(kube.run(plugin, "ssh-key", *which))
-        cloud = Cloud(Client(zone.url(), zone.session(), timeouts.CLIENT_PATIENCE), hosts)
-        cloud.register()
-        yield cloud
-        cloud.unregister()
 
 
 def create_and_kill(zone: onezones.Zone, cloud: Cloud, folder: Path) -> list[int]:

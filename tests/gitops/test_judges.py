@@ -13,9 +13,9 @@ from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.tasks import fail, report, start, succeed
 from onezone_operator.reconcile.verdict import Standing, as_conditions
 from tests.gitops.judges import PREFIX, SCRIPTS, argo_cd, kstatus
-from tests.operator.models.test_crd import schema, walk
-from tests.operator.reconcile.test_standing import FENCED, OLD_LEADER, OLD_PODS, window
 from tests.operator.support.facts import NOW, build_observed, build_zone
+from tests.operator.support.schemas import schema, walk
+from tests.operator.support.standing_facts import FENCED, OLD_LEADER, OLD_PODS, window
 
 PAGE = (ROOT / "docs" / "how-to" / "gitops.md").read_text()
 

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from tests.oned.processes.test_copied_zone import until
-from tests.oned.processes.test_standby_zone import Site
-from tests.s3.test_archived_zone import Archiving, bucket  # noqa: F401
+from tests.oned.processes.machines import until
+from tests.oned.processes.sites import Site
+from tests.s3.archiving import Archiving, bucket
+
+__all__ = ["bucket"]  # a fixture
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
 
-def test_it_follows_each_upload_and_takes_over(bucket, tmp_path):  # noqa: F811
+def test_it_follows_each_upload_and_takes_over(bucket, tmp_path):
     with Archiving(tmp_path / "primary", bucket, servers=1) as primary:
         standby = Site(tmp_path / "standby", f'STANDBY=[LOCATION="{bucket}",INTERVAL=1]')
         standby.run("onedb", "restore", bucket, "--latest", "--first-server", "--standby")

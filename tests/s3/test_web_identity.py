@@ -12,10 +12,10 @@ import pytest
 from oned.errors import StorageError
 from oned.storage import web_identity
 from oned.storage.locations import place
-from tests.oned.processes.test_copied_zone import until
-from tests.oned.processes.test_standby_zone import Site
+from tests.oned.processes.machines import until
+from tests.oned.processes.sites import Site
 from tests.s3 import token_service
-from tests.s3.test_archived_zone import Archiving
+from tests.s3.archiving import Archiving
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

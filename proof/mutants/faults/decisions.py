@@ -8,7 +8,7 @@ from __future__ import annotations
 from proof.mutants.faults import CHANGES, FACTS, HOLDS
 from proof.mutants.mutant import Edit, Mutant
 
-_TEST = "tests/oned/api/test_decisions_under_way.py::test_"
+_TEST = "tests/oned/transactions/test_decisions_under_way.py::test_"
 
 MUTANTS = (
     Mutant(

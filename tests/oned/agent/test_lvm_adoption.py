@@ -7,8 +7,8 @@ import pytest
 from oned.resources.datastores.backends.lvm import LVM
 from proof.sim.cloud.files import DiskImage, Link
 from tests.cloud.contract_hosts import do
+from tests.cloud.storage_guests import Guest, refused
 from tests.cloud.storage_hosts.lvm import GROUP, Simulated
-from tests.cloud.test_storage_contract import Guest, refused
 
 
 @pytest.fixture

@@ -11,9 +11,9 @@ from proof.orders import Subject, disk
 from proof.sim.cloud import lvm
 from proof.sim.cloud.files import DiskImage
 from tests.cloud.contract_hosts import do, send, until
+from tests.cloud.storage_guests import Guest, refused
 from tests.cloud.storage_hosts import SHARED
 from tests.cloud.storage_hosts.lvm import GROUP, Simulated
-from tests.cloud.test_storage_contract import Guest, refused
 
 STAGED = {"path": f"{SHARED}/staged", "directory": SHARED}
 

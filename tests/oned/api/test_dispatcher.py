@@ -17,7 +17,10 @@ from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Reje
 from oned.model.tables.entry import Change
 from oned.model.zones import Zone
 from oned.raft.types import NO_SERVER, Configuration, Role, ServerId
-from tests.oned.api.conftest import ONEADMIN, Client, make_database, member  # type: ignore[import-not-found]
+from tests.oned.api.conftest import ONEADMIN, Client, member  # type: ignore[import-not-found]
+from tests.oned.api.two_servers import zone
+
+__all__ = ["zone"]  # a fixture
 
 pytestmark = pytest.mark.integration
 
@@ -38,29 +41,6 @@ def encode(method, *parameters):
 def decode(body):
     (answer,), _ = xmlrpc.client.loads(body)
     return answer
-
-
-@pytest.fixture
-async def zone(config):
-    """Two servers: 0 leads, 1 follows and has the same rows."""
-    databases = [make_database(member(0)), make_database(member(0))]
-    servers = [ApiServer(database, config) for database in databases]
-    for api in servers:
-        await api.start()
-    members = Configuration(
-        tuple(
-            member(n, endpoint=f"http://127.0.0.1:{api.port}/RPC2") for n, api in enumerate(servers)
-        )
-    )
-    for database in databases:
-        database.members = members
-    follower = databases[1]
-    follower.state = follower.state._replace(server_id=ServerId(1), role=Role.FOLLOWER)
-    yield list(zip(servers, databases, strict=True))
-    for api in servers:
-        await api.stop()
-    for database in databases:
-        database.close()
 
 
 async def test_a_follower_forwards_writes_with_the_callers_session(zone):

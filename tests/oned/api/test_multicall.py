@@ -8,7 +8,9 @@ import pytest
 from oned.api import bodies
 from oned.api.xmlrpc import LIMITS, PIECE
 from tests.oned.api.conftest import ONEADMIN  # type: ignore[import-not-found]
-from tests.oned.api.test_dispatcher import zone  # type: ignore[import-not-found]  # noqa: F401
+from tests.oned.api.two_servers import zone
+
+__all__ = ["zone"]  # a fixture
 
 pytestmark = pytest.mark.integration
 
@@ -64,7 +66,7 @@ async def test_guesses_count_as_if_they_came_alone(server):
     assert "oo many" in last[1]
 
 
-async def test_a_follower_forwards_only_the_writes(zone):  # noqa: F811
+async def test_a_follower_forwards_only_the_writes(zone):
     (_, leader), (follower, tables) = zone
     calls = [document("long", "x" * 2 * PIECE), call("system.version"), call("zone.rename", "x")]
     [created], [version], fault = await send(follower, calls)

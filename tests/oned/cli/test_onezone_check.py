@@ -10,7 +10,7 @@ from oned.fitness.impairments import CLOCK, DATABASE, HOOK_SCRIPT, SETTINGS
 from oned.fitness.overview import Overview, Server, Shown, State
 from oned.resources.zone.fitness import overview_xml
 from tests.oned.cli.conftest import FrontEnd
-from tests.oned.cli.test_onezone_command import zone_xml
+from tests.oned.cli.zone_answers import zone_xml
 
 NOWHERE = "http://127.0.0.1:1/RPC2"
 

@@ -9,24 +9,13 @@ from oned import __version__
 from oned.cli import programs
 from oned.cli.programs.onezone.commands import onezone
 from oned.template import Template, Vector
+from tests.oned.cli.zone_answers import zone_xml
 
 RAFT = (
     "<RAFT><SERVER_ID>0</SERVER_ID><STATE>{state}</STATE><TERM>1</TERM><VOTEDFOR>-1</VOTEDFOR>"
     "<COMMIT>3</COMMIT><LOG_INDEX>3</LOG_INDEX><LOG_TERM>1</LOG_TERM>"
     "<FEDLOG_INDEX>-1</FEDLOG_INDEX></RAFT>"
 )
-
-
-def zone_xml(endpoint, servers=(), state=0, number=0, name="OpenNebula"):
-    pool = "".join(
-        f"<SERVER><ENDPOINT><![CDATA[{url}]]></ENDPOINT><ID><![CDATA[{at}]]></ID>"
-        f"<NAME><![CDATA[server-{at}]]></NAME></SERVER>"
-        for at, url in enumerate(servers)
-    )
-    return (
-        f"<ZONE><ID>{number}</ID><NAME>{name}</NAME><STATE>{state}</STATE><TEMPLATE><ENDPOINT>"
-        f"<![CDATA[{endpoint}]]></ENDPOINT></TEMPLATE><SERVER_POOL>{pool}</SERVER_POOL></ZONE>"
-    )
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from oned.model import activation
 from oned.model.calls.failures import Failure
 from oned.resources.federation import imported, roles, serving, status
 from oned.storage import tables
-from tests.oned.federation.test_replication import add_user, scenario
+from tests.oned.federation.scenarios import add_user, scenario
 from tests.oned.federation.world import Refused
 
 EAST, ANA, STAFF = 100, 2, 100

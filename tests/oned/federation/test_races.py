@@ -6,7 +6,7 @@ import pytest
 
 from oned.model.federation import log
 from oned.resources.federation import promotion, serving
-from tests.oned.federation.test_replication import add_user, scenario
+from tests.oned.federation.scenarios import add_user, scenario
 
 
 @pytest.fixture

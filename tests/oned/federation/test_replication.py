@@ -1,7 +1,6 @@
 """Zones share their accounts, survive partitions, and move the master's role."""
 
 import asyncio
-import inspect
 import itertools
 from contextlib import suppress
 
@@ -18,27 +17,11 @@ from oned.model.federation.messages import Batch, Failed, Forward, Pull
 from oned.model.tables import repairs
 from oned.resources.accounts.directory_users import Entry
 from oned.resources.federation import copying, promotion, roles, serving, status
-from tests.oned.federation.world import Refused, simulated
+from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario
+from tests.oned.federation.world import Refused
 
-ALICE = "alice:secret"
 FIRST_USERS = ["oneadmin", "serveradmin"]
 USER_1, HOST, USE, ZONE = 0x1_0000_0001, 0x21_0000_0000, "1", 0x1_0000_0000
-MARKET = "NAME=shop MARKET_MAD=s3 BUCKET=b REGION=r ACCESS_KEY_ID=id SECRET_ACCESS_KEY=hidden"
-
-
-def scenario(test):
-    """Run a test in a world of its own, which is its first argument."""
-
-    def run(tmp_path, **fixtures):
-        simulated(lambda world: test(world, **fixtures), tmp_path)
-
-    world, *others = inspect.signature(test).parameters.values()
-    run.__signature__ = inspect.Signature([world.replace(name="tmp_path"), *others])
-    return run
-
-
-def add_user(zone, name):
-    return zone("user.allocate", name, "secret", "core")
 
 
 @pytest.fixture

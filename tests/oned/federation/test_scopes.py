@@ -12,9 +12,9 @@ from oned.model.tables import attributes
 from oned.resources.catalogue import MODELS
 from oned.resources.federation import shared
 from oned.storage import tables
-from tests.oned.resources.all_methods.test_method_effects import Zone, having
 from tests.oned.resources.support.decisions import METHODS, Known
 from tests.oned.resources.support.method_effects import CHANGES, COMMON, CREATIONS
+from tests.oned.resources.support.observed_zone import Zone, having
 
 PARTLY_SHARED = {"object_references", "pool_control", "system_attributes", "text_authors"}
 

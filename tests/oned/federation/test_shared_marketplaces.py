@@ -18,7 +18,7 @@ from oned.model.federation.messages import Forward
 from oned.model.tables import orders
 from oned.resources.federation import promotion, roles
 from oned.resources.reactions import results
-from tests.oned.federation.test_replication import ALICE, MARKET, add_user, scenario
+from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario
 from tests.oned.federation.world import Refused, simulated
 
 BOB = "bob:secret"

@@ -1,21 +1,16 @@
 """A disk is adopted as what its own DISK says, however old it is and whatever has changed since."""
 
 import pytest
-from lxml import etree
 
 from lab.opennebula import Database
-from oned.model import activation
-from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.calls.slices import at_once
-from oned.model.tables import attributes, orders
-from oned.model.tables.orders import OpenOrder
 from oned.resources.images import Image
-from oned.resources.reactions import results
 from oned.resources.vms.adoption import imported as adoption
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
-from oned.resources.zone.activation import batches, vm_files
+from oned.resources.zone.activation import vm_files
+from tests.oned.importing.disks import activated, edit, next_boot, open_orders, spec_of
 
 CEPH = {"POOL_NAME": "pool", "CEPH_HOST": "mon"}
 
@@ -33,41 +28,6 @@ def cloud_with(changes, *, images="shared", system="shared", state="POWEROFF", *
     cloud.vm("it", host=host, datastore=ds, images=[made], networks=[network], state=state)
     edit(spec_of(cloud)["DISK"][0], changes)
     return cloud
-
-
-def spec_of(cloud):
-    return cloud.objects["VM"][0]["TEMPLATE"]
-
-
-def edit(items, changes):
-    items.update(changes)
-    for key in [key for key, it in changes.items() if it is None]:
-        del items[key]
-
-
-def activated(zone):
-    """Return the open orders' work by their names."""
-
-    def begin(call):
-        with Draft(call) as draft:
-            draft.put(attributes.ROWS, activation.Import(phase=activation.Phase.ACTIVATING).row())
-
-    assert zone.report.status == "ready", zone.report.to_json()
-    zone.decide(begin)
-    while activation.phase(zone.database) is activation.Phase.ACTIVATING:
-        zone.decide(batches.advance)
-    return {name: it.order["work"] for name, it in open_orders(zone).items()}
-
-
-def open_orders(zone):
-    return {it.name: OpenOrder.parse(it.body) for it in orders.ROWS.find(zone.database)}
-
-
-def next_boot(zone, **details):
-    found = {"definition": [], "thin": [], "reserved": {}} | details
-    zone.decide(results.finish, open_orders(zone)["vm-0"], {"outcome": "done", "details": found})
-    zone.check()
-    return etree.fromstring(zone.decide(work.boot, Vm.load(zone.database, 0))["xml"])
 
 
 @pytest.mark.parametrize(

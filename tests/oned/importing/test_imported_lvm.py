@@ -11,7 +11,7 @@ from oned.resources.images import Image
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
 from oned.resources.zone.activation import old_volumes, vm_files
-from tests.oned.importing.test_imported_disks import activated, edit, next_boot, spec_of
+from tests.oned.importing.disks import activated, edit, next_boot, spec_of
 
 IMAGES, SYSTEM = 100, 101
 THIN = {"LVM_THIN_ENABLE": "yes"}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
 import sys
 import time
@@ -12,6 +13,7 @@ from pathlib import Path
 from lxml import etree
 
 from oned.cli.client import Client
+from oned.config import load_config
 from tests.oned.processes.local_zone import LocalZone
 
 
@@ -51,3 +53,12 @@ def until(condition: Callable[[], object], seconds: float = 60) -> None:
     while not condition():
         assert time.monotonic() < deadline, "not in time"
         time.sleep(0.1)
+
+
+def conf(zone: Zone):
+    return zone.directory / "server-0" / "oned.conf"
+
+
+def listens(zone: Zone) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", load_config(conf(zone)).federation.port)) == 0

@@ -20,7 +20,6 @@ import urllib.request
 import xmlrpc.client
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from pathlib import Path
 
 import pyone
 import pytest
@@ -28,6 +27,7 @@ import pytest
 from lab.zonelab.trouble import Trouble
 from lab.zonelab.zone import Zone
 from proof.chaos import damage
+from tests.oned.processes.waiting import POLL_SECONDS, running, within
 
 pytestmark = [
     pytest.mark.integration,
@@ -43,18 +43,6 @@ TROUBLES = {
 RESIGN_SECONDS = 1.0
 ELECT_SECONDS = 5.0
 BACK_SECONDS = 10.0
-POLL_SECONDS = 0.01
-
-
-@asynccontextmanager
-async def running(directory: Path, servers: int) -> AsyncIterator[Zone]:
-    zone = Zone(directory)
-    try:
-        await zone.found(servers)
-        yield zone
-    finally:
-        await zone.heal()
-        await zone.close()
 
 
 def _probe(zone: Zone, name: str, path: str) -> tuple[int, dict]:
@@ -68,19 +56,6 @@ def _probe(zone: Zone, name: str, path: str) -> tuple[int, dict]:
 
 async def probe(zone: Zone, name: str, path: str) -> tuple[int, dict]:
     return await asyncio.to_thread(_probe, zone, name, path)
-
-
-async def within(seconds: float, condition):
-    """Wait until ``condition`` gives something; how long that took, and what it was.
-
-    A look takes time itself: it is too late when one that began after the time was up saw nothing.
-    """
-    started = looked = time.monotonic()
-    while not (found := await condition()):
-        assert looked < started + seconds, f"not within {seconds} s"
-        await asyncio.sleep(POLL_SECONDS)
-        looked = time.monotonic()
-    return time.monotonic() - started, found
 
 
 def _allocate(zone: Zone, name: str, document: str) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import socket
 import time
 import urllib.request
 from dataclasses import replace
@@ -11,9 +10,8 @@ from dataclasses import replace
 import pytest
 
 from oned.cli.client import ApiError, Client
-from oned.config import load_config
 from oned.model.federation.joining import Token
-from tests.oned.processes.federated import Zone, until
+from tests.oned.processes.federated import Zone, conf, listens, until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
@@ -29,15 +27,6 @@ def zones(tmp_path):
         for zone in made:
             if (zone.directory / "zone.json").exists():
                 zone.down()
-
-
-def conf(zone: Zone):
-    return zone.directory / "server-0" / "oned.conf"
-
-
-def listens(zone: Zone) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", load_config(conf(zone)).federation.port)) == 0
 
 
 def refusal(zone: Zone, method: str, *parameters) -> str:

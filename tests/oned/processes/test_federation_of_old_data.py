@@ -13,7 +13,7 @@ import pytest
 from lab.opennebula import Database
 from lab.opennebula.federation import add_zone, oned_conf, slave_of
 from oned.cli.server import local_zone
-from tests.oned.processes import test_upgrade_of_a_full_zone as upgrade
+from tests.oned.processes import full_zone as upgrade
 from tests.oned.processes.federated import Zone, until
 from tests.oned.processes.mixed_zone import PRESENT
 

@@ -9,8 +9,8 @@ import pytest
 
 from oned.cli.server.draining import show_command
 from oned.config import load_config
+from tests.oned.processes.backups import database, managed, onedb
 from tests.oned.processes.federated import Zone, until
-from tests.oned.processes.test_backup_and_restore import database, managed, onedb
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 

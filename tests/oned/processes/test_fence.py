@@ -10,7 +10,7 @@ import urllib.request
 import pytest
 
 from tests.oned.processes.local_zone import LocalZone, Writer
-from tests.oned.processes.test_leader_killed_twenty_times import wait_until_equal
+from tests.oned.processes.waiting import wait_until_equal
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

@@ -13,7 +13,7 @@ import pytest
 
 from lab.zonelab.trouble import Trouble
 from tests.oned.node.zone_with_api import Client
-from tests.oned.processes.test_disk_trouble import running, within
+from tests.oned.processes.waiting import running, within
 
 pytestmark = [
     pytest.mark.integration,

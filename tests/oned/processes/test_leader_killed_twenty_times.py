@@ -12,6 +12,7 @@ import time
 import pytest
 
 from tests.oned.processes.local_zone import LocalZone, Writer
+from tests.oned.processes.waiting import wait_until_equal
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
@@ -63,17 +64,6 @@ def test_leader_killed_twenty_times(tmp_path, capsys):
     for other in others:
         assert other == first
     assert acknowledged.items() <= {row[0]: row[1] for row in first["document_pool"]}.items()
-
-
-def wait_until_equal(zone: LocalZone, seconds: float = 20.0) -> None:
-    """Wait until every server has applied what the leader has."""
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        applied = {(zone.status(s) or {}).get("applied") for s in zone.listed()}
-        if len(applied) == 1 and None not in applied:
-            return
-        time.sleep(0.05)
-    raise AssertionError("the servers did not agree")
 
 
 def _documents(zone: LocalZone) -> list[tuple[int, str]]:

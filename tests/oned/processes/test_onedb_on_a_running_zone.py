@@ -11,7 +11,7 @@ from oned.cli.client import ApiError, Client
 from oned.cli.command import exit_code
 from oned.cli.server.onedb import onedb
 from tests.oned.processes.local_zone import LocalZone
-from tests.oned.processes.test_cloud_commands import until
+from tests.oned.processes.simulated_cloud import until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

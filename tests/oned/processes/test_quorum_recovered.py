@@ -11,8 +11,8 @@ import shutil
 
 import pytest
 
+from tests.oned.processes.backups import allocate, documents, managed, onedb, until
 from tests.oned.processes.local_zone import LocalZone
-from tests.oned.processes.test_backup_and_restore import allocate, documents, managed, onedb, until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

@@ -11,9 +11,9 @@ import pytest
 from lab import history
 from oned.model.tables.levels import LATEST, Level
 from tests.oned.processes import federated
-from tests.oned.processes import test_upgrade_of_a_full_zone as full
+from tests.oned.processes import full_zone as full
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone, written_to
-from tests.oned.processes.test_standby_zone import Sites
+from tests.oned.processes.sites import Sites
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 

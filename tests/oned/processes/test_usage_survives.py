@@ -9,7 +9,7 @@ from lxml import etree
 
 from oned.cli.client import Client
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone
-from tests.oned.processes.test_cloud_commands import Shell
+from tests.oned.processes.simulated_cloud import Shell
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 

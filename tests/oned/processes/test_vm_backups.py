@@ -8,13 +8,15 @@ import pyone
 import pytest
 
 from oned.resources.vms.backups import moves
-from tests.oned.processes.test_cloud_commands import Shell, until, zone  # noqa: F401 (a fixture)
+from tests.oned.processes.simulated_cloud import Shell, until, zone
+
+__all__ = ["zone"]  # a fixture
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
 
 @pytest.fixture
-def typed(zone, capsys, monkeypatch, tmp_path):  # noqa: F811
+def typed(zone, capsys, monkeypatch, tmp_path):
     """Types commands at a follower."""
     follower = next(it for it in zone.listed() if it != zone.leader())
     monkeypatch.chdir(tmp_path)
@@ -26,7 +28,7 @@ def typed(zone, capsys, monkeypatch, tmp_path):  # noqa: F811
     return shell
 
 
-def test_vms_are_backed_up_and_restored(zone, typed):  # noqa: F811
+def test_vms_are_backed_up_and_restored(zone, typed):
     one = typed.one
 
     def wait(vm, state):
@@ -83,7 +85,7 @@ def test_vms_are_backed_up_and_restored(zone, typed):  # noqa: F811
     assert one.vm.info(1).BACKUPS.BACKUP_CONFIG.BACKUP_JOB_ID is None
 
 
-def test_the_next_leader_completes_the_members_of_a_large_job(zone, typed):  # noqa: F811
+def test_the_next_leader_completes_the_members_of_a_large_job(zone, typed):
     zone.up()  # An earlier test may have killed a server.
     one = typed.one
     vms = [one.vm.allocate("CPU=0.1\nMEMORY=32", True) for _ in range(2 * moves.BATCH_VMS + 1)]

@@ -20,7 +20,7 @@ from lab.zonelab.zone import Zone
 from oned.controller import retention
 from oned.storage.archive.files import Archive
 from tests.oned.node.zone_with_api import Client
-from tests.oned.processes.test_disk_trouble import within
+from tests.oned.processes.waiting import within
 
 pytestmark = [
     pytest.mark.integration,

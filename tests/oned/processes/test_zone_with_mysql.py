@@ -12,7 +12,7 @@ from lab import mariadb
 from oned.config import load_config
 from oned.storage import tables
 from tests.oned.processes.local_zone import LocalZone, Writer
-from tests.oned.processes.test_copied_zone import Machine
+from tests.oned.processes.machines import Machine
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

@@ -9,35 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from oned.raft.types import Configuration, ServerId
+from tests.oned.raft.faults import FAULTS, act
 from tests.oned.raft.world import World
-
-FAULTS = ("propose", "propose", "crash", "restart", "cut", "heal link", "transfer", "wait")
-
-
-def act(world: World, fault: str, chooser: random.Random) -> None:
-    server_id = chooser.choice(list(world.servers))
-    match fault:
-        case "propose":
-            leader = world.leader()
-            if leader is not None and not leader.core.leadership.transfer:
-                world.propose()
-        case "crash" if len(world.down) < len(world.servers) // 2 + 1:
-            if server_id not in world.down:
-                world.crash(server_id)
-        case "restart" if server_id in world.down:
-            world.restart(server_id)
-        case "cut":
-            world.cut = {server_id}
-        case "heal link":
-            world.cut = set()
-        case "transfer":
-            leader = world.leader()
-            target = chooser.choice(list(leader.core.voters)) if leader else None
-            if leader and target != leader.server_id and leader.core.leadership.transfer is None:
-                leader.core.transfer(world.now, target)
-        case _:
-            pass
-    world.advance(chooser.uniform(0.01, 0.8))
 
 
 def recovers_and_agrees(world: World) -> None:

@@ -13,7 +13,7 @@ from oned.raft.errors import NotLeading
 from oned.raft.messages import Message
 from oned.raft.reads import ANSWERS, QUESTIONS, Reads
 from oned.raft.types import Index, Role, ServerId
-from tests.oned.raft.test_core_under_faults import FAULTS, act
+from tests.oned.raft.faults import FAULTS, act
 from tests.oned.raft.world import BASE, World
 
 

@@ -12,7 +12,9 @@ from oned.storage.archive import segments, tailing
 from oned.storage.archive.catalog import Point, Segment
 from oned.storage.archive.files import Archive
 from oned.storage.archive.segments import Timed
-from tests.oned.storage.test_archive import world  # noqa: F401
+from tests.oned.storage.archiving import world
+
+__all__ = ["world"]  # a fixture
 
 
 class Standby:
@@ -38,7 +40,7 @@ class Standby:
 
 
 @pytest.fixture
-def standby(world):  # noqa: F811
+def standby(world):
     return Standby(world)
 
 

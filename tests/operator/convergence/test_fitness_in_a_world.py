@@ -4,27 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from oned.fitness.impairments import CLOCK
-from oned.model.tables.levels import Level
-from tests.operator.convergence.test_model_world import grown, settle
+from tests.operator.support.settling import LATE, grown, settle, watch, with_fitness
 from tests.operator.support.world import World
-
-LATE = CLOCK.found("has a clock that is 61 s behind the majority's")
-
-
-async def with_fitness(world: World, *impaired: str) -> World:
-    """Give a zone servers that report their fitness."""
-    world.known_levels = dict.fromkeys(("oned:1", "oned:2"), int(Level.FITNESS))
-    world.findings = {name: [LATE] for name in impaired}
-    await watch(world)
-    return world
-
-
-async def watch(world: World) -> None:
-    """Let more time pass than an impaired leader needs to hand over."""
-    for _ in range(5):
-        world.step()
-        await world.run_pass()
 
 
 async def slowly(world: World) -> None:

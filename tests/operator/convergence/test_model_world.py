@@ -20,28 +20,8 @@ from structlog.testing import capture_logs
 from onezone_operator import naming
 from onezone_operator.errors import OperatorError, ZoneBusy, ZoneOutcomeUnknown
 from tests.operator.support.cluster import Disk
+from tests.operator.support.settling import PASSES_MAX, grown, settle
 from tests.operator.support.world import NAMESPACE, ZONE, World
-
-PASSES_MAX = 120
-
-
-async def settle(world: World, passes: int = PASSES_MAX) -> int:
-    """Reconcile until the zone is as desired, and return the number of passes."""
-    for count in range(passes):
-        with contextlib.suppress(OperatorError):
-            await world.run_pass()
-        world.step()
-        if world.is_as_desired():
-            return count
-    status = world.zone().status
-    raise AssertionError(f"not settled: {status.plan} {world.members} {status.conditions}")
-
-
-async def grown(replicas: int = 3) -> World:
-    world = World()
-    world.declare(replicas=replicas)
-    await settle(world)
-    return world
 
 
 async def test_the_key_of_attributes_outlasts_new_certificates_with_the_users_credentials():

@@ -10,8 +10,8 @@ import pytest
 from onezone_operator import naming
 from onezone_operator.errors import Forbidden, OperatorError
 from onezone_operator.models.status import OneZoneStatus
-from tests.operator.reconcile.test_standing import IN_FORCE, standing
 from tests.operator.support.convergence import converge
+from tests.operator.support.standing_facts import IN_FORCE, standing
 from tests.operator.support.world import ZONE, World
 
 

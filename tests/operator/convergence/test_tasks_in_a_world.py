@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from onezone_operator import naming
-from tests.operator.convergence.test_model_world import grown, settle
+from tests.operator.support.settling import grown, settle
 from tests.operator.support.world import ZONE, World
 
 

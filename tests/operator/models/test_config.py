@@ -15,9 +15,9 @@ from onezone_operator.kube.apply import secret_data
 from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.steps import ApplyObjects
 from onezone_operator.resources.configuration import build_oned_conf
-from tests.operator.convergence.test_model_world import grown
 from tests.operator.support.convergence import converge
 from tests.operator.support.facts import NOW, build_observed, build_zone
+from tests.operator.support.settling import grown
 from tests.operator.support.world import World
 
 REFERENCE = {"secretKeyRef": {"name": "onezone-db", "key": "password"}}

@@ -13,25 +13,13 @@ from onezone_operator.cli import main
 from onezone_operator.models.crd import DEFINITIONS, FILE_NAME, TASK, build_crd, render_crd
 from onezone_operator.models.onezone import OneZoneSpec
 from onezone_operator.naming import RBAC_RULES
+from tests.operator.support.schemas import schema, walk
 
 ROOT = Path(__file__).parents[3]
 REFUSED = yaml.safe_load((Path(__file__).parents[1] / "data" / "refused.yaml").read_text())
 
 
-def schema(definition=DEFINITIONS[0]):
-    return build_crd(definition)["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
-
-
 every_kind = pytest.mark.parametrize("definition", DEFINITIONS, ids=lambda each: each.kind)
-
-
-def walk(node, path=""):
-    yield path, node
-    for name, child in node.get("properties", {}).items():
-        yield from walk(child, f"{path}.{name}")
-    for key in ("items", "additionalProperties"):
-        if isinstance(node.get(key), dict):
-            yield from walk(node[key], f"{path}[]")
 
 
 @every_kind

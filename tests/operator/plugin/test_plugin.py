@@ -16,40 +16,13 @@ from pathlib import Path
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
 from onezone_operator import naming
 from onezone_operator.plugin import main as plugin
 from onezone_operator.plugin.view import Facts, build_view
-from tests.operator.convergence.test_model_world import grown
 from tests.operator.support.facts import build_observed, build_reports, build_zone
-from tests.operator.support.kube_server import KubeServer
 
 KEPT = ("onezone.yaml", "summary.txt", "pods.yaml", "services.yaml", "endpointslices.yaml")
-
-
-@pytest.fixture
-async def server(tmp_path, unused_tcp_port_factory, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    server = KubeServer(await grown(3))
-    kubeconfig = await server.start(unused_tcp_port_factory(), tmp_path)
-    monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
-    server.kubeconfig = kubeconfig
-    yield server
-    await server.stop()
-
-
-@pytest.fixture
-def run(server):
-    """Run the command as a user would: in a thread, since it has an event loop of its own."""
-
-    async def invoke(*arguments, kubeconfig=True, **options):
-        arguments = [*arguments]
-        if kubeconfig:
-            arguments += ["--kubeconfig", str(server.kubeconfig)]
-        return await asyncio.to_thread(CliRunner().invoke, plugin.main, arguments, **options)
-
-    return invoke
 
 
 async def test_status_of_a_healthy_zone(run, server):

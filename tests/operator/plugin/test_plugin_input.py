@@ -5,10 +5,6 @@ from __future__ import annotations
 import pytest
 import yaml
 
-from tests.operator.plugin import test_plugin
-
-server, run = test_plugin.server, test_plugin.run
-
 MANIFEST = "kind: OneZone\r\nmetadata: {name: zone}\r\nspec: {replicas: 5}\r\n"
 
 

@@ -21,10 +21,9 @@ from onezone_operator.errors import OperatorError, ZoneBusy, ZoneOutcomeUnknown,
 from onezone_operator.kube.observe import secret_data
 from onezone_operator.plugin import follow
 from onezone_operator.plugin import main as plugin
-from tests.operator.convergence.test_fitness_in_a_world import watch, with_fitness
-from tests.operator.convergence.test_model_world import grown, settle
 from tests.operator.support.kube_server import KubeServer
 from tests.operator.support.operations import DELETED
+from tests.operator.support.settling import grown, settle, watch, with_fitness
 
 LOCATION = "s3://backups/zone.bck"
 STORAGE = {"storage": {"volume": {"claimName": "backups"}}}

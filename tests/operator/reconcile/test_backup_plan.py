@@ -9,8 +9,6 @@ from datetime import timedelta
 import pytest
 
 from onezone_operator.models.observed import ObservedJob
-from onezone_operator.models.onezonebackup import OneZoneBackup
-from onezone_operator.reconcile import plan
 from onezone_operator.reconcile.backup.backup_status import build_backup_status, judge_backups
 from onezone_operator.reconcile.backup.backups import ATTEMPTS_MAX
 from onezone_operator.reconcile.steps import (
@@ -20,67 +18,15 @@ from onezone_operator.reconcile.steps import (
     ReportBackup,
     Wait,
 )
+from tests.operator.support.backup_facts import (
+    NIGHTLY,
+    S3,
+    VOLUME,
+    build_backup,
+    build_taken,
+    decide,
+)
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
-
-VOLUME = {"volume": {"claimName": "backups", "path": "front"}}
-S3 = {
-    "s3": {
-        "bucket": "front-end",
-        "prefix": "zones",
-        "endpoint": "https://s3.example.org",
-        "region": "eu-1",
-        "credentialsSecretRef": {"name": "s3-keys"},
-        "caSecretRef": {"name": "s3-ca"},
-    }
-}
-NIGHTLY = {"schedule": "0 2 * * *", "storage": VOLUME, "retention": {"last": 2}}
-
-
-def build_backup(name="one", *, created=0, scheduled=None, status=None, **spec):
-    spec = {"zoneRef": {"name": "zone"}, **spec}
-    moment = (NOW + timedelta(seconds=created)).strftime("%Y-%m-%dT%H:%M:%SZ")
-    annotations = {} if scheduled is None else {"onezone.dev/scheduled-for": scheduled}
-    return OneZoneBackup.model_validate(
-        {
-            "metadata": {
-                "name": name,
-                "namespace": "front",
-                "uid": f"uid-{name}-0123456789",
-                "generation": 1,
-                "creationTimestamp": moment,
-                "annotations": annotations,
-            },
-            "spec": spec,
-            "status": status or {},
-        }
-    )
-
-
-def build_taken(name, moment, *, good=True, verified=True, **spec):
-    """A finished scheduled backup."""
-    condition = {
-        "type": "Succeeded",
-        "status": "True" if good else "False",
-        "reason": "Done",
-        "lastTransitionTime": moment,
-    }
-    status = {
-        "observedGeneration": 1,
-        "startedAt": moment,
-        "completedAt": moment,
-        "location": f"file:///backups/zone/{name}.bck",
-        "storage": VOLUME,
-        "verified": verified,
-        "message": "no space left" if not good else "",
-        "conditions": [condition],
-    }
-    return build_backup(name, scheduled=moment, status=status, deletionPolicy="Delete", **spec)
-
-
-def decide(*backups, jobs=(), zone=None, servers=3, now=NOW, **changes):
-    zone = zone or build_zone(replicas=servers)
-    observed = build_observed(zone, servers, backups=backups, jobs=jobs, **changes)
-    return plan(zone, observed, now)
 
 
 def begun(backup, **kinds):

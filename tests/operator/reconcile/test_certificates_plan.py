@@ -27,25 +27,12 @@ from onezone_operator.reconcile.steps import (
 )
 from onezone_operator.resources.metadata import build_metadata
 from onezone_operator.resources.tls import api_hosts, build_certificate
-from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
+from tests.operator.support.certificate_facts import ISSUED, OWN, observe, with_authority
+from tests.operator.support.facts import NOW, build_pod, build_reports, build_zone
 
-OWN = build_zone(tls={"enabled": True})
 SECRET = build_zone(tls={"enabled": True, "secretRef": {"name": "ours"}})
 ISSUER = build_zone(tls={"enabled": True, "issuerRef": {"name": "internal"}})
 HTTP = build_zone()
-ISSUED = ObservedApiCertificate(
-    fingerprint="api",
-    not_before=NOW - timedelta(days=80),
-    not_after=NOW + timedelta(days=100),
-    names=frozenset(api_hosts(OWN)),
-    trusted=("fingerprint",),
-    is_of_authority=True,
-)
-
-
-def observe(zone=OWN, **changes):
-    changes.setdefault("api_certificate", ISSUED if zone.spec.tls.enabled else None)
-    return build_observed(zone, **changes)
 
 
 def reports(*, peer=None, api=None, **changes):
@@ -56,15 +43,6 @@ def reports(*, peer=None, api=None, **changes):
         name: replace(report, certificates=told)
         for name, report in build_reports(**changes).items()
     }
-
-
-def with_authority(observed, **changes):
-    authority = replace(observed.authority, **changes)
-    peers = replace(observed.peers, trusted=authority.trusted)
-    api = observed.api_certificate
-    if api is not None and not api.problem:
-        api = replace(api, trusted=authority.trusted)
-    return replace(observed, authority=authority, peers=peers, api_certificate=api)
 
 
 def step_of(zone, observed):

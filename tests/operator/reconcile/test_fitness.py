@@ -24,9 +24,9 @@ from onezone_operator.reconcile.steps import (
     ReplacePod,
 )
 from onezone_operator.resources.configuration import build_oned_conf
-from tests.operator.reconcile.test_task_plan import failure, outcome, started, step_of, task
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
 from tests.operator.support.fitness import overview, reported
+from tests.operator.support.task_facts import failure, outcome, started, step_of, task
 
 ZONE = build_zone(replicas=3)
 LATE = CLOCK.found("has a clock that is 61 s behind the majority's")

@@ -24,7 +24,6 @@ from onezone_operator.reconcile.steps import (
     SetReplicas,
     Wait,
 )
-from tests.operator.convergence.test_model_world import grown
 from tests.operator.support.facts import (
     NOW,
     UUID,
@@ -33,6 +32,7 @@ from tests.operator.support.facts import (
     build_reports,
     build_zone,
 )
+from tests.operator.support.settling import grown
 from tests.operator.support.world import NAMESPACE, ZONE, World
 
 DECISIVE = (RegisterMember, RemoveMember, SetReplicas, ReplacePod, RecordBootstrap)

@@ -10,8 +10,8 @@ from onezone_operator.models.observed import ReportedLevel
 from onezone_operator.plugin.view import Facts, build_view, render_table
 from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.steps import HoldLevel, Nothing, ReplacePod
-from tests.operator.convergence.test_model_world import grown, settle
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
+from tests.operator.support.settling import grown, settle
 from tests.operator.support.world import World
 
 FORMER, PRESENT = "oned:1", "oned:2"

@@ -10,7 +10,6 @@ import pytest
 from oned.server import forced_bootstrap
 from onezone_operator.models.observed import (
     ObservedAuthority,
-    ObservedStatefulSet,
     ObservedVolume,
     ObservedZone,
 )
@@ -21,33 +20,9 @@ from onezone_operator.reconcile.bootstrap.restore import forced_bootstrap_text, 
 from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.steps import ApplyObjects, CreateAuthority, Wait
 from onezone_operator.resources.children import Shape, build_children
-from tests.operator.reconcile.test_backup_plan import S3, VOLUME, build_backup, build_taken
+from tests.operator.support.backup_facts import S3, VOLUME, build_backup, build_taken
 from tests.operator.support.facts import NOW, UUID, build_observed, build_reports, build_zone
-
-LOCATION = "file:///backups/front/zone/one.bck"
-NEW = {"bootstrapped": False, "zoneUUID": None}
-
-
-def build_new(**restore):
-    restore = restore or {"location": LOCATION, "storage": VOLUME}
-    return build_zone(replicas=3, status=NEW, bootstrap={"restore": restore})
-
-
-def build_begun(zone, **changes):
-    """Facts of a zone that has its Secrets, but no other object yet."""
-    observed = build_observed(zone, 1, reports={}, **changes)
-    authority = ObservedAuthority(UUID, False, "fingerprint")
-    return replace(
-        observed, authority=authority, pods=(), statefulset=ObservedStatefulSet(1, "n", True)
-    )
-
-
-def with_rebuild(observed, text):
-    key = ("ConfigMap", "zone-config")
-    data = {**observed.objects[key]["data"], "founding": text}
-    return replace(
-        observed, objects={**observed.objects, key: {**observed.objects[key], "data": data}}
-    )
+from tests.operator.support.restore_facts import LOCATION, build_begun, build_new, with_rebuild
 
 
 def test_the_first_server_begins_with_the_backup_and_makes_no_empty_zone():

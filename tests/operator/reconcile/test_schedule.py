@@ -15,7 +15,7 @@ from onezone_operator.reconcile.backup.schedule import (
     kept,
     read_calendar,
 )
-from tests.operator.reconcile.test_backup_plan import build_taken
+from tests.operator.support.backup_facts import build_taken
 
 
 def moment(text):

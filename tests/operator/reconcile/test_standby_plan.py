@@ -18,9 +18,9 @@ from onezone_operator.reconcile.steps import PromoteStandby
 from onezone_operator.resources.configuration import build_oned_conf
 from onezone_operator.resources.pod import build_pod_template
 from onezone_operator.resources.policies import build_policies
-from tests.operator.reconcile.test_backup_plan import S3, VOLUME
-from tests.operator.reconcile.test_restore import NEW, build_begun
+from tests.operator.support.backup_facts import S3, VOLUME
 from tests.operator.support.facts import NOW, build_observed, build_reports, build_zone
+from tests.operator.support.restore_facts import NEW, build_begun
 
 FOLLOWING = ReportedStandby("0a1b2c3d-11111111-11111111", 7, is_handed_over=False)
 HANDED_OVER = replace(FOLLOWING, is_handed_over=True)

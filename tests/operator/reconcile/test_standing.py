@@ -19,25 +19,18 @@ from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.objects.certificates import find_unused_certificate
 from onezone_operator.reconcile.reporting.standing import PROGRESS_DEADLINE
 from onezone_operator.reconcile.steps import Nothing, ReportBackup
-from onezone_operator.reconcile.verdict import STANDINGS
-from tests.operator.reconcile.test_backup_plan import NIGHTLY, build_backup, build_taken
+from tests.operator.support.backup_facts import NIGHTLY, build_backup, build_taken
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
+from tests.operator.support.standing_facts import (
+    FENCED,
+    IN_FORCE,
+    OLD_LEADER,
+    OLD_PODS,
+    standing,
+    window,
+)
 
-IN_FORCE = ("Reconciled", "AsDesired")
-OLD_PODS = tuple(build_pod(each, revision="old") for each in range(3))
-OLD_LEADER = (OLD_PODS[0], build_pod(1), build_pod(2))
-FENCED = {
-    "pods": (build_pod(0), build_pod(1), build_pod(2, is_fenced=True, ready=False)),
-    "reports": build_reports(silent=(2,)),
-}
 STANDBY = {"zoneName": "primary", "storage": {"volume": {"claimName": "archive"}}}
-
-
-def standing(status):
-    """The one condition that is True, and its reason."""
-    (found,) = [it for it in status.conditions if it.type in STANDINGS and it.status == "True"]
-    assert found.message
-    return found.type, found.reason
 
 
 def judged(zone, observed, now=NOW):
@@ -47,10 +40,6 @@ def judged(zone, observed, now=NOW):
 def leader_says(silent=(), **changes):
     reports = build_reports(silent=silent)
     return {"reports": reports | {"zone-0": replace(reports["zone-0"], **changes)}}
-
-
-def window(schedule):
-    return {"updateStrategy": {"maintenanceWindows": [{"schedule": schedule}]}}
 
 
 REFUSED = {

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from onezone_operator.models.observed import ObservedRoute, ObservedVolume
+from onezone_operator.models.observed import ObservedRoute
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile import plan
 from onezone_operator.reconcile.steps import (
@@ -24,29 +24,7 @@ from onezone_operator.reconcile.steps import (
 )
 from onezone_operator.reconcile.tasks import HAND_OVER_WITHIN, timestamp
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
-
-ONE = build_zone(replicas=3)
-STARTED = {"startedAt": timestamp(NOW)}
-
-
-def task(kind: str, *, name: str = "task", age: int = 0, **spec: Any) -> OneZoneTask:
-    status = spec.pop("status", {})
-    return OneZoneTask.model_validate(
-        {
-            "metadata": {
-                "name": name,
-                "namespace": "front",
-                "uid": f"uid-{name}",
-                "creationTimestamp": timestamp(NOW - timedelta(seconds=age)),
-            },
-            "spec": {"zoneRef": {"name": "zone"}, "type": kind, **spec},
-            "status": status,
-        }
-    )
-
-
-def started(kind: str, *, record: dict[str, Any] | None = None, **spec: Any) -> OneZoneTask:
-    return task(kind, status={**STARTED, **(record or {})}, **spec)
+from tests.operator.support.task_facts import failure, outcome, started, step_of, task, volumes
 
 
 def finished(one: OneZoneTask, status: str = "True", *, at=NOW) -> OneZoneTask:
@@ -61,37 +39,8 @@ def finished(one: OneZoneTask, status: str = "True", *, at=NOW) -> OneZoneTask:
     return OneZoneTask.model_validate(data)
 
 
-def volumes(*ordinals: int, **changes: Any) -> tuple[ObservedVolume, ...]:
-    return tuple(
-        replace(ObservedVolume(f"data-zone-{each}", is_bound=True, uid=f"claim-{each}"), **changes)
-        for each in ordinals
-    )
-
-
-def observed(*tasks: OneZoneTask, zone=ONE, **changes: Any):
-    changes.setdefault("volumes", volumes(0, 1, 2))
-    return build_observed(zone, tasks=tuple(sorted(tasks, key=lambda each: each.order)), **changes)
-
-
 def routed(ordinal: int) -> ObservedRoute:
     return ObservedRoute((f"10.0.0.{ordinal}",), f"zone-{ordinal}", 4)
-
-
-def step_of(*tasks: OneZoneTask, zone=ONE, now=NOW, **changes: Any):
-    return plan(zone, observed(*tasks, zone=zone, **changes), now)
-
-
-def outcome(step: Any) -> tuple[str, str]:
-    assert isinstance(step, ReportTask), step
-    assert step.status.outcome is not None
-    return step.status.outcome.status, step.status.message
-
-
-def failure(step: Any) -> str:
-    status, message = outcome(step)
-    assert status == "False"
-    assert step.status.completed_at == timestamp(NOW)
-    return message
 
 
 # --- which one -----------------------------------------------------------------------------

@@ -16,8 +16,8 @@ from onezone_operator.reconcile.steps import (
     IssueCertificates,
     Nothing,
 )
-from tests.operator.reconcile.test_backup_plan import NIGHTLY, build_taken, decide
-from tests.operator.reconcile.test_certificates_plan import ISSUED, OWN, observe, with_authority
+from tests.operator.support.backup_facts import NIGHTLY, build_taken, decide
+from tests.operator.support.certificate_facts import ISSUED, OWN, observe, with_authority
 from tests.operator.support.facts import NOW, build_observed, build_reports, build_zone
 
 DAY = timedelta(days=1)

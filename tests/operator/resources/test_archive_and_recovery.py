@@ -23,9 +23,9 @@ from onezone_operator.reconcile.steps import ApplyObjects, ReportTask
 from onezone_operator.resources.configuration import build_oned_conf
 from onezone_operator.resources.pod import build_pod_template
 from onezone_operator.resources.policies import build_policies
-from tests.operator.reconcile.test_backup_plan import S3, VOLUME
-from tests.operator.reconcile.test_restore import build_begun, build_new, with_rebuild
+from tests.operator.support.backup_facts import S3, VOLUME
 from tests.operator.support.facts import NOW, build_observed, build_reports, build_zone
+from tests.operator.support.restore_facts import build_begun, build_new, with_rebuild
 
 HISTORY, EARLIER = "0a1b2c3d-11111111-22222222", "0a1b2c3d-11111111-11111111"
 WINDOW = ReportedArchive(HISTORY, NOW - timedelta(days=1), 3, is_failing=False)

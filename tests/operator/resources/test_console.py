@@ -10,10 +10,10 @@ from onezone_operator.reconcile import plan
 from onezone_operator.reconcile.steps import ApplyObjects, Nothing, RegisterMember
 from onezone_operator.resources.console import build_console, console_url
 from onezone_operator.resources.pod import build_pod_template
-from tests.operator.convergence.test_model_world import grown
-from tests.operator.resources.test_policies import SERVER, STRANGER, policies
 from tests.operator.support.facts import NOW, build_observed, build_reports, build_zone
 from tests.operator.support.network import End, is_let_through
+from tests.operator.support.policies import SERVER, STRANGER, policies
+from tests.operator.support.settling import grown
 
 EXPOSED = {"ingress": {"host": "cloud.example"}}
 SERVICE = ("Service", "zone-console")

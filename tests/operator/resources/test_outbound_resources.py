@@ -12,7 +12,7 @@ from onezone_operator.resources.backup_job import build_delete_job
 from onezone_operator.resources.importing import build_dry_run_job
 from onezone_operator.resources.pod import build_pod_template
 from onezone_operator.resources.policies import build_policies
-from tests.operator.reconcile.test_backup_plan import S3, build_backup
+from tests.operator.support.backup_facts import S3, build_backup
 from tests.operator.support.facts import build_zone
 
 

@@ -12,22 +12,16 @@ from onezone_operator.handlers.reconciler import Reconciler
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
-from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.policies import find_operator_namespace, policy_names
-from tests.operator.convergence.test_model_world import grown
-from tests.operator.support.facts import UUID, build_observed, build_zone
+from tests.operator.support.facts import build_observed, build_zone
 from tests.operator.support.network import End, is_let_through
+from tests.operator.support.policies import SERVER, STRANGER, SYSTEM, end, policies
+from tests.operator.support.settling import grown
 from tests.operator.support.world import SETTINGS, World
 
 API, PEER, ADMIN = naming.API_PORT, naming.PEER_PORT, naming.ADMIN_PORT
-SYSTEM = "onezone-system"
 
 
-def end(namespace, **labels):
-    return End(namespace, labels, {"kubernetes.io/metadata.name": namespace})
-
-
-SERVER = End("front", naming.selector_labels("zone"), {})
 OTHER_ZONE = End("front", naming.selector_labels("other"), {})
 JOB = End("front", {naming.BACKUP_ZONE_LABEL: "zone"}, {})
 OPERATOR_LABELS = {
@@ -36,25 +30,10 @@ OPERATOR_LABELS = {
 }
 OPERATOR = End(SYSTEM, OPERATOR_LABELS, {"kubernetes.io/metadata.name": SYSTEM})
 IMPOSTOR = End("elsewhere", OPERATOR_LABELS, {"kubernetes.io/metadata.name": "elsewhere"})
-STRANGER = end("front", app="stranger")
 FRONT_END = end("front", role="front-end")
 PROMETHEUS = end("monitoring", app="prometheus")
 OUTSIDE = End(address="192.0.2.7")
 NODE = End(address="172.18.0.2")
-
-
-def policies(storages=(), restore=None, **given):
-    given = {"enabled": True, "operatorNamespace": SYSTEM, **given}
-    zone = build_zone(networkPolicy=given)
-    shape = Shape(
-        zone_uuid=UUID,
-        replicas=3,
-        voters=3,
-        bootstrap="",
-        backup_storages=storages,
-        restore_storage=restore,
-    )
-    return [each for each in build_children(zone, shape) if each["kind"] == "NetworkPolicy"]
 
 
 def s3(endpoint=None):

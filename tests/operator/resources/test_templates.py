@@ -16,8 +16,8 @@ import yaml
 
 from onezone_operator.resources.metadata import digest
 from onezone_operator.resources.pod import build_pod_template
-from tests.operator.resources.test_resources import SPECS
 from tests.operator.support.facts import build_zone
+from tests.operator.support.specs import SPECS
 
 HISTORY = Path(__file__).parents[1] / "data" / "templates.yaml"
 

@@ -12,11 +12,13 @@ from oned.resources.datastores import Datastore
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.methods import display
 from oned.resources.vms.model import Vm
-from tests.oned.resources.all_methods.test_method_effects import zone  # noqa: F401
 from tests.oned.resources.support import storage_zone
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 from tests.oned.resources.support.inventory import CAPACITY, Inventory
 from tests.oned.resources.support.method_effects import APP
+from tests.oned.resources.support.observed_zone import zone
+
+__all__ = ["zone"]  # a fixture
 
 NICS = """NIC=[NETWORK_ID=0, NAME=main] NIC_ALIAS=[NETWORK_ID=0, PARENT=main]
     PCI=[TYPE=NIC, NETWORK_ID=0, VENDOR=8086] PCI=[VENDOR=10de]"""
@@ -53,7 +55,7 @@ def test_the_vms_of_the_former_release_gain_their_aliases_and_datastores():
         assert listed(old, oid).findtext("DISK/DATASTORE") == "system"
 
 
-def test_a_volatile_disk_names_the_datastore_that_it_is_in(zone):  # noqa: F811
+def test_a_volatile_disk_names_the_datastore_that_it_is_in(zone):
     def places():
         items = ("DATASTORE_ID", "DATASTORE", "TM_MAD")
         disks = Vm.load(zone.known, 0).spec.vectors("DISK")
@@ -77,12 +79,12 @@ def test_rules_have_their_alphabetical_place_and_actions_come_last(inventory, te
     assert shown.findtext("TEMPLATE/CONTEXT/CONTEXT") == text
 
 
-def test_the_vm_of_an_accounting_record_has_what_the_schema_requires(zone):  # noqa: F811
+def test_the_vm_of_an_accounting_record_has_what_the_schema_requires(zone):
     path = "HISTORY/VM/TEMPLATE/VMID/preceding-sibling::TM_MAD_SYSTEM"
     assert zone.read("vmpool.accounting -2 -1 -1", path) == "local"
 
 
-def test_a_range_has_its_derived_items_only_in_the_network_itself(zone):  # noqa: F811
+def test_a_range_has_its_derived_items_only_in_the_network_itself(zone):
     derived = "count(.//AR/MAC_END | .//AR/IP_END | .//AR/USED_LEASES)"
     assert [zone.read(it, derived) for it in ("vnpool.info -2 0 0", "vn.info 0")] == ["0", "3"]
 
@@ -119,7 +121,7 @@ def test_a_dangling_reference_does_not_read_as_a_missing_template(inventory, tex
         f"{AUTOMATIC}; vm.deploy 4 1 no 0 NIC=[NIC_ID=0,NETWORK_ID=41]",
     ],
 )
-def test_nor_as_another_missing_object(zone, lines):  # noqa: F811
+def test_nor_as_another_missing_object(zone, lines):
     with pytest.raises(Failure, match=r"\[41\]") as failure:
         zone.type(lines)
     assert failure.value.code is not Code.NO_EXISTS

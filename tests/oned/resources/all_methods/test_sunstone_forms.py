@@ -15,8 +15,8 @@ from oned.resources.hosts import inventory, reports
 from oned.resources.usage import sampling
 from tests.oned.resources.support.backup_zone import Backups
 from tests.oned.resources.support.decisions import ALICE
-from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT
-from tests.oned.resources.vms.operations.test_hotplug import NIC
+from tests.oned.resources.support.hotplug_zone import NIC
+from tests.oned.resources.support.life_cycle import REPORT
 
 parse = TemplateArgument.parse
 

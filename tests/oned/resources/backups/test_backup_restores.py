@@ -9,7 +9,7 @@ from oned.model.vm_states import State
 from oned.resources.images import Image
 from tests.oned.resources.support.backup_zone import INCREMENTAL, VAULT, Backups, text
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
-from tests.oned.resources.vms.operations.test_hotplug import FAILURE, NIC
+from tests.oned.resources.support.hotplug_zone import FAILURE, NIC
 
 BACKUP = 3
 DISKS = "DISK=[IMAGE=linux, CACHE=none] DISK=[IMAGE=cd] DISK=[TYPE=swap, SIZE=5] DISK=[IMAGE=data]"

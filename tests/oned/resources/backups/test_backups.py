@@ -20,7 +20,7 @@ from tests.oned.resources.support.backup_zone import (
     text,
 )
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
-from tests.oned.resources.vms.operations.test_hotplug import (
+from tests.oned.resources.support.hotplug_zone import (
     DELETE,
     DELETE_DB,
     FAILURE,

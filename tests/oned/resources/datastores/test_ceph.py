@@ -3,20 +3,22 @@
 from contextlib import closing
 
 import pytest
-from lxml import etree
 
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources import datastores
-from oned.resources.datastores import Datastore, measurements
+from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import ERROR, MONITORED, Host
 from oned.resources.images import Image
-from oned.resources.reactions import results
-from oned.resources.vms.lifecycle import work
-from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import blocklist, volumes
+from tests.oned.resources.support.datastore_calls import (
+    add,
+    carry_out,
+    deploy,
+    measure,
+    set_state,
+    sources,
+)
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
 from tests.oned.resources.support.storage_zone import (
     allocate,
@@ -30,22 +32,6 @@ from tests.oned.resources.support.storage_zone import (
 
 LOCAL, IMAGES, CEPH, SHARED = 0, 100, 101, 102
 SETTINGS = 'TM_MAD=ceph DISK_TYPE=RBD CEPH_HOST="mon1 [fd00::1]:3300" CEPH_USER=libvirt'
-DISKS = "DISK=[IMAGE=os, SIZE=30] DISK=[IMAGE=kept] DISK=[IMAGE=file] DISK=[TYPE=fs, SIZE=5]"
-
-
-def add(known, text, name="new"):
-    template = TemplateArgument.parse(f"NAME={name} {text}")
-    return known(ONEADMIN, "one.datastore.allocate", template, -1)
-
-
-def measure(known, oid, **more):
-    space = {"total_mb": 1000, "used_mb": 0, "free_mb": 1000}
-    known.decide(measurements.record, oid, {"outcome": "done", "space": space, **more})
-
-
-def set_state(known, oid, new):
-    with known.draft() as draft:
-        draft.edit(Host, oid).state = new
 
 
 @pytest.fixture
@@ -62,28 +48,6 @@ def zone(known):
     for name, oid in (("rbd-cd", IMAGES), ("file-cd", 1)):
         known(ALICE, "one.image.chtype", ready(known, name=name, datastore=oid), "CDROM")
     return known
-
-
-def carry_out(zone):
-    """Let all orders succeed, and return their work."""
-    done = []
-    while rows := orders.ROWS.find(zone):
-        row = orders.OpenOrder.parse(rows[0].body)
-        zone.decide(results.finish, row, {"outcome": "done"})
-        done.append(row.order["work"])
-    return done
-
-
-def deploy(zone, text=DISKS, datastore=-1):
-    oid = zone(ALICE, "one.vm.allocate", TemplateArgument.parse(f"CPU=1 MEMORY=64 {text}"), True)
-    zone(ONEADMIN, "one.vm.deploy", oid, 0, False, datastore, "")
-    carry_out(zone)
-    return Vm.load(zone, oid)
-
-
-def sources(zone, vm):
-    xml = work.boot(new_call(zone, ONEADMIN), vm)["xml"]
-    return etree.fromstring(xml).findall("devices/disk/source")
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from oned.resources.hosts.model import MONITORED
 from oned.resources.images import Image
 from oned.resources.vms.lifecycle import COPY_SECONDS, work
 from oned.resources.vms.model import Vm
-from tests.oned.resources.datastores.test_ceph import (
+from tests.oned.resources.support.datastore_calls import (
     add,
     carry_out,
     deploy,

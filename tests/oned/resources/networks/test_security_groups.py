@@ -13,8 +13,8 @@ from oned.resources.secgroups import enforcement, shares, vm_rules
 from oned.resources.secgroups.compiled import Compiler
 from oned.resources.vms.network import closed_nics
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.hotplug_zone import Zone
 from tests.oned.resources.support.storage_zone import BOB
-from tests.oned.resources.vms.operations.test_hotplug import Zone
 
 parse = TemplateArgument.parse
 

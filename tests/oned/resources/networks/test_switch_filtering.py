@@ -13,8 +13,8 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.resources.secgroups import enforcement, shares
 from oned.resources.secgroups.compiled import Compiler
-from tests.oned.resources.networks.test_network_links import NIC, Networks
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.network_zone import NIC, Networks
 
 parse = TemplateArgument.parse
 

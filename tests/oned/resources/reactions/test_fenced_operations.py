@@ -5,8 +5,8 @@ import pytest
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.steps.migration.tables import ROUTES
-from tests.oned.resources.reactions.test_fencing import CEPH, LOCAL, SHARED, A, B, C, Zone, parse
-from tests.oned.resources.vms.operations.test_hotplug import DELETE, RECREATE
+from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, Zone, parse
+from tests.oned.resources.support.hotplug_zone import DELETE, RECREATE
 
 recoveries = pytest.mark.parametrize(("recovery", "end"), [(DELETE, "DONE"), (RECREATE, "PENDING")])
 

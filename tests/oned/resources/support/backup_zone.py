@@ -14,7 +14,7 @@ from oned.resources.vms.backups.queue_order import Turns
 from oned.resources.vms.methods import backup_queue
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ALICE
-from tests.oned.resources.vms.operations.test_hotplug import Zone
+from tests.oned.resources.support.hotplug_zone import Zone
 
 VAULT = 100
 RESTIC = "NAME=vault TYPE=BACKUP_DS DS_MAD=restic RESTIC_PASSWORD=open-sesame"

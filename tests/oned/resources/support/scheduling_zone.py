@@ -9,7 +9,7 @@ from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import planning, plans, rescheduling, scheduling
 from oned.resources.vms.scheduler.offers import Offers
-from tests.oned.resources.reactions import test_fencing
+from tests.oned.resources.support import fencing_zone
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 
 parse = TemplateArgument.parse
@@ -19,7 +19,7 @@ def role(name):
     return f"VMGROUP=[VMGROUP_NAME=app, ROLE={name}]"
 
 
-class Zone(test_fencing.Zone):
+class Zone(fencing_zone.Zone):
     def offers(self):
         offers = Offers()
         for host in Host.load_all(self.known, range(3)):

@@ -3,20 +3,16 @@
 from contextlib import closing
 
 import pytest
-from lxml import etree
 
-from oned.api.listings import LongStream
 from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables.orders import OpenOrder
-from oned.resources.reactions import results
 from oned.resources.usage.accounting import records, repair
 from oned.resources.vms.model import Vm
+from tests.oned.resources.support.accounting import HOUR, accounted, after, listed
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, decided
-from tests.oned.resources.vms.lifecycle.test_life_cycle import SMALL, Cloud
+from tests.oned.resources.support.life_cycle import SMALL, Cloud
 
-HOUR = 3600
 NEW_YEAR = 1_704_067_200  # 2024
 START = NEW_YEAR - 100 * HOUR
 PRICES = "DEFAULT_COST=[CPU_COST=2, MEMORY_COST=0.25, DISK_COST=0.5]\n"
@@ -30,29 +26,9 @@ def cloud(request):
         yield Cloud(known)
 
 
-def listed(cloud, paths, method, *arguments, caller=ONEADMIN):
-    """The values at some paths, as one line for each record."""
-    stream = cloud.known(caller, f"one.{method}", *arguments)
-    found = etree.fromstring("".join(LongStream(stream)))
-    return [" ".join(each.findtext(path, "-") for path in paths.split()) for each in found]
-
-
-def accounted(cloud, paths, start=-1, end=-1, *, flag=-2, caller=ONEADMIN):
-    return listed(cloud, paths, "vmpool.accounting", flag, start, end, caller=caller)
-
-
 def billed(cloud, paths):
     cloud.admin("vmpool.calculateshowback", *ALWAYS)
     return listed(cloud, paths, "vmpool.showback", -2, *ALWAYS)
-
-
-def after(cloud, hours, method=None, *arguments):
-    """Let time pass, make a call, and let all of its orders succeed."""
-    cloud.known.now += hours * HOUR
-    if method:
-        cloud.admin(f"vm.{method}", *arguments)
-    while rows := cloud.known.rows("SELECT body FROM open_orders"):
-        cloud.known.decide(results.finish, OpenOrder.parse(rows[0][0]), {"outcome": "done"})
 
 
 def restart(cloud, hours=1):

@@ -14,9 +14,9 @@ from oned.errors import StorageError
 from oned.model.samples import HOST, HostSample
 from oned.resources.usage import sampling
 from oned.storage.sample_file import SampleFile, position_before
+from tests.oned.resources.support.accounting import accounted, after, listed
 from tests.oned.resources.support.decisions import ALICE
-from tests.oned.resources.usage.test_accounting import accounted, after, listed
-from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT, Cloud
+from tests.oned.resources.support.life_cycle import REPORT, Cloud
 
 DOMSTATS = """Domain: 'one-0'
   cpu.time={}000000000

@@ -16,7 +16,7 @@ from oned.resources.vms.methods import actions, due_actions
 from oned.resources.vms.schedules import reading, recurrence, repair
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, Repeat, ScheduledAction
 from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, Known, new_call
-from tests.oned.resources.vms.lifecycle.test_life_cycle import SMALL, Cloud
+from tests.oned.resources.support.life_cycle import SMALL, Cloud
 
 NOW, HOUR = 1_700_000_000, 3600
 HOURLY = "ACTION=reboot, TIME=+0, REPEAT=3, DAYS=1"

@@ -14,8 +14,8 @@ from oned.resources.vms.methods import due_actions
 from oned.resources.vms.model import Vm
 from oned.resources.zone.restores import guests, holds, precautions
 from oned.resources.zone.restores.future import Future
-from tests.oned.resources.reactions.test_fencing import LOCAL, A, B, Zone, parse
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
+from tests.oned.resources.support.fencing_zone import LOCAL, A, B, Zone, parse
 from tests.oned.resources.support.storage_zone import ready
 
 GUEST = "NIC=[NETWORK_ID=0, IP=10.0.0.{}] GRAPHICS=[TYPE=vnc, PORT={}]"

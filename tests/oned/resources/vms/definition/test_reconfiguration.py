@@ -11,7 +11,7 @@ from oned.resources.hosts import Host
 from oned.resources.vms.definition import spellings
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
-from tests.oned.resources.vms.operations.test_hotplug import NIC, Zone
+from tests.oned.resources.support.hotplug_zone import NIC, Zone
 
 parse = TemplateArgument.parse
 

@@ -14,7 +14,7 @@ from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.backup_zone import VAULT, Backups, text
 from tests.oned.resources.support.decisions import ALICE, new_call
-from tests.oned.resources.vms.operations.test_hotplug import NIC, RECREATE
+from tests.oned.resources.support.hotplug_zone import NIC, RECREATE
 
 BACKUP = 3
 CLONE, PERSISTENT = "DISK=[IMAGE=linux, DEV_PREFIX=vd]", "DISK=[IMAGE=data, DEV_PREFIX=vd]"

@@ -12,8 +12,10 @@ from oned.resources.reactions import results
 from oned.resources.vms.guest import monitoring
 from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.resources.vms.steps.migration.tables import ROUTES
-from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT, SMALL, Cloud
-from tests.oned.resources.vms.lifecycle.test_operations import (
+from tests.oned.resources.support.life_cycle import (
+    REPORT,
+    SMALL,
+    Cloud,
     assert_nothing_is_booked,
     drain,
     undone,

@@ -15,12 +15,17 @@ from oned.model.tables import orders
 from oned.model.vm_states import State
 from oned.resources.compat import level4
 from oned.resources.datastores import Datastore
-from oned.resources.reactions import results
 from oned.resources.vms.lifecycle import Role, store
-from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import Known
-from tests.oned.resources.vms.lifecycle.test_life_cycle import SMALL, Cloud, _moves
+from tests.oned.resources.support.life_cycle import (
+    SMALL,
+    Cloud,
+    _moves,
+    assert_nothing_is_booked,
+    drain,
+    undone,
+)
 
 EVENTS_OF_0_2 = {
     *("DEPLOY", "POWEROFF", "RESUME", "REBOOT", "TERMINATE", "DELETE", "RECREATE"),
@@ -31,24 +36,6 @@ EVENTS_OF_0_2 = {
 @pytest.fixture
 def cloud(known):
     return Cloud(known)
-
-
-def drain(cloud, outcome="done") -> list[str]:
-    """Answer all orders, and return their actions and hosts."""
-    done = []
-    while found := orders.ROWS.find(cloud.known):
-        row = orders.OpenOrder.parse(found[0].body)
-        cloud.known.decide(results.finish, row, {"outcome": outcome})
-        done.append(f"{row.order['work']['action']} {row.target.host}")
-    return done
-
-
-@contextmanager
-def undone(known):
-    known.rows("SAVEPOINT trial")
-    yield
-    known.rows("ROLLBACK TO trial")
-    known.rows("RELEASE trial")
 
 
 def situations(cloud, seen):
@@ -95,13 +82,6 @@ def on_two_hosts(cloud):
     with cloud.known.draft() as draft, store.editing(draft, draft.edit(Vm, 0)) as run:
         run.place(Role.TARGET, cloud.host(1), Datastore.load(cloud.known, 0))
         yield run
-
-
-def assert_nothing_is_booked(cloud):
-    assert [cloud.host(oid).share["CPU_USAGE"] for oid in (0, 1)] == [0, 0]
-    assert not cloud.known.rows("SELECT * FROM system_attributes WHERE name LIKE 'VNC%'")
-    assert not PLACEMENTS.find(cloud.known)
-    assert not store.OPERATIONS.find(cloud.known)
 
 
 def test_no_volume_is_deleted_before_both_hosts_have_released_the_vm(cloud):

@@ -8,7 +8,7 @@ import pytest
 from oned.config import parse_config
 from oned.model.calls.template_argument import TemplateArgument
 from tests.oned.resources.support.backup_zone import VAULT, Backups
-from tests.oned.resources.vms.lifecycle.test_life_cycle import Cloud
+from tests.oned.resources.support.life_cycle import Cloud
 
 
 @pytest.mark.parametrize(

@@ -19,10 +19,10 @@ from oned.resources.hosts import Host, inventory
 from oned.resources.hosts.model import MONITORED
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
-from tests.oned.resources.reactions import test_fencing
+from tests.oned.resources.support import fencing_zone
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
-from tests.oned.resources.vms.machine.test_vm_hardware import schema
-from tests.oned.resources.vms.operations.test_hotplug import Zone
+from tests.oned.resources.support.domain_schema import schema
+from tests.oned.resources.support.hotplug_zone import Zone
 
 parse = TemplateArgument.parse
 
@@ -280,11 +280,11 @@ def test_requirements_see_the_allowed_devices(zone):
 
 @pytest.mark.parametrize("is_suspended", [False, True])
 def test_a_vm_of_a_fenced_host_gets_other_cpus_unless_it_has_a_checkpoint(known, is_suspended):
-    zone = test_fencing.Zone(known)
+    zone = fencing_zone.Zone(known)
     for oid in (0, 1):
         known.decide(inventory.record, oid, INVENTORY)
         zone.call("vm.allocate", parse(f"CPU=1 MEMORY=64 {CORE}"), True)
-        zone.call("vm.deploy", oid, oid, False, test_fencing.SHARED, "")
+        zone.call("vm.deploy", oid, oid, False, fencing_zone.SHARED, "")
         zone.run()
     if is_suspended:
         zone.call("vm.action", "suspend", 0)

@@ -1,13 +1,10 @@
 """Firmware, devices and tuning in the domain XML, which libvirt's own schema validates."""
 
 from contextlib import closing
-from functools import cache
-from pathlib import Path
 
 import pytest
 from lxml import etree
 
-from lab.goprograms import NotBuilt
 from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
@@ -16,9 +13,9 @@ from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
+from tests.oned.resources.support.domain_schema import schema
 from tests.oned.resources.support.inventory import Inventory
 
-SCHEMA = Path("/usr/share/libvirt/schemas/domain.rng")
 VIRTIO = "IMAGE_ID=0, DEV_PREFIX=vd"
 OVMF = "/usr/share/OVMF/OVMF_CODE_4M.secboot.fd"
 
@@ -102,13 +99,6 @@ REFUSED = {
     raw("<pm/>" * 513): "at most 512 elements",
     'RAW=[TYPE=lxc, DATA="<pm/>"]': "TYPE must be one of kvm",
 }
-
-
-@cache
-def schema() -> etree.RelaxNG:
-    if not SCHEMA.exists():
-        raise NotBuilt("libvirt's schema is missing: python -m lab.hostlab prepare")
-    return etree.RelaxNG(file=str(SCHEMA))
 
 
 def find(zone, vm, path) -> str:

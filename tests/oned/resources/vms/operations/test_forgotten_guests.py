@@ -11,7 +11,7 @@ from oned.resources.datastores import measurements
 from oned.resources.hosts import reports
 from oned.resources.images import Image
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
-from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT, SMALL, SPACE, Cloud
+from tests.oned.resources.support.life_cycle import REPORT, SMALL, SPACE, Cloud
 
 DISK = "DISK=[IMAGE_ID=0]"
 DELETE_DB, OFFLINE = 5, 2

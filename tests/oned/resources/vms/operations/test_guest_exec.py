@@ -7,7 +7,7 @@ from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.vms.guest import guest_commands
 from oned.resources.vms.guest.guest_commands import RUNNING
-from tests.oned.resources.vms.lifecycle.test_life_cycle import Cloud
+from tests.oned.resources.support.life_cycle import Cloud
 
 ENDED = {
     "outcome": "done",

@@ -10,8 +10,7 @@ from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.vms.steps.snapshots import checks
 from tests.oned.resources.support.decisions import ALICE, METHODS
-from tests.oned.resources.vms.lifecycle.test_operations import undone
-from tests.oned.resources.vms.operations.test_hotplug import (
+from tests.oned.resources.support.hotplug_zone import (
     DATA,
     DELETE,
     DELETE_DB,
@@ -21,6 +20,7 @@ from tests.oned.resources.vms.operations.test_hotplug import (
     SUCCESS,
     Zone,
 )
+from tests.oned.resources.support.life_cycle import undone
 
 SYSTEM, PERSISTENT, CDROM, VOLATILE = range(4)
 DATA_IMAGE, NEW_IMAGE = 2, 3

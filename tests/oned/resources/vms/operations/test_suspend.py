@@ -3,7 +3,7 @@
 import pytest
 
 from oned.model.vm_states import State
-from tests.oned.resources.vms.lifecycle.test_life_cycle import Cloud
+from tests.oned.resources.support.life_cycle import Cloud
 
 
 @pytest.fixture

@@ -8,8 +8,13 @@ from oned.model.tables import orders
 from oned.model.vm_states import State
 from oned.resources.vms.guest import monitoring
 from oned.resources.vms.methods import actions
-from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT, SMALL, Cloud
-from tests.oned.resources.vms.lifecycle.test_operations import assert_nothing_is_booked, drain
+from tests.oned.resources.support.life_cycle import (
+    REPORT,
+    SMALL,
+    Cloud,
+    assert_nothing_is_booked,
+    drain,
+)
 
 parse = TemplateArgument.parse
 

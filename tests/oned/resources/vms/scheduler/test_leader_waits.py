@@ -14,8 +14,8 @@ from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ONEADMIN, new_call
+from tests.oned.resources.support.life_cycle import REPORT, Cloud
 from tests.oned.resources.support.scheduling_zone import Zone
-from tests.oned.resources.vms.lifecycle.test_life_cycle import REPORT, Cloud
 
 
 class Changes:

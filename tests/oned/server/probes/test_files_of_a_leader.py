@@ -10,6 +10,9 @@ from oned.clock_and_rng import SYSTEM
 from oned.config import Environment, parse_config
 from oned.net import pki, tls
 from oned.server.probes.keys import Keys
+from tests.oned.api.conftest import database
+
+__all__ = ["database"]  # fixtures
 
 
 @pytest.fixture

@@ -2,6 +2,10 @@
 
 import re
 
+from tests.oned.api.conftest import config, database, server, sources, typed
+
+__all__ = ["config", "database", "server", "sources", "typed"]  # fixtures
+
 
 async def output(typed, line):
     code, out, err = await typed(*line.split())

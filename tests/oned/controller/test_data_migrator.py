@@ -16,6 +16,9 @@ from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.documents import Document
 from oned.template import Template
 from oned.transactions.changes import Changes
+from tests.oned.api.conftest import config, database
+
+__all__ = ["config", "database"]  # fixtures
 
 COUNT = BATCH_ROWS + 8
 

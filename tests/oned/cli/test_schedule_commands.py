@@ -2,6 +2,10 @@
 
 import pytest
 
+from tests.oned.api.conftest import config, database, one, server, sources, typed
+
+__all__ = ["config", "database", "one", "server", "sources", "typed"]  # fixtures
+
 
 @pytest.fixture
 async def actions(one):

@@ -3,6 +3,10 @@
 import json
 import re
 
+from tests.oned.api.conftest import config, database, server, sources, typed
+
+__all__ = ["config", "database", "server", "sources", "typed"]  # fixtures
+
 KVM = ("-i", "kvm", "-v", "kvm", "--no-wait")
 
 

@@ -9,6 +9,9 @@ from oned.errors import Busy
 from oned.model.tables.rows import Key
 from oned.transactions import changes, reservations
 from oned.transactions.row_locks import NO_TICKET, Pending
+from tests.oned.api.conftest import as_user, config, database, one, server, sources
+
+__all__ = ["as_user", "config", "database", "one", "server", "sources"]  # fixtures
 
 ROW, OTHER = Key("t", "oid", 1), Key("t", "oid", 2)
 

@@ -17,6 +17,9 @@ from oned.cli.declare import values, vm_values
 from oned.cli.declare.program import Column
 from oned.cli.programs.onetemplate import user_inputs
 from oned.cli.toolkit.tables import ListOptions, Table
+from tests.oned.api.conftest import config, database, server, sources
+
+__all__ = ["config", "database", "server", "sources"]  # fixtures
 
 ANN = ("--user", "ann", "--password", "secret")
 CONTROLS = "\x7f\x85\x9b\x9d\u202e\u2066"

@@ -12,7 +12,9 @@ from oned.config.settings import XmlRpcSettings
 from oned.model.access.callers import SERVER
 from oned.transactions import throttle
 from oned.transactions.throttle import ACTIVE_SECONDS, BULK, Schedule
-from tests.oned.api.conftest import ONEADMIN, Client
+from tests.oned.api.conftest import ONEADMIN, Client, config, database
+
+__all__ = ["config", "database"]  # fixtures
 
 ALICE, BOB = (replace(SERVER, uid=uid, gid=1, groups=frozenset({1})) for uid in (2, 3))
 RATE = 1000

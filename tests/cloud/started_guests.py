@@ -1,0 +1,32 @@
+"""Starts a guest that answers on its consoles."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from lab.cloudlab.guest import Guest
+
+
+@contextmanager
+def started(guest: Guest, verb: str, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
+    """Run onevm against a follower."""
+    client = guest.zone.client(avoiding=guest.zone.leader()[0])
+    user, _, password = client.session.partition(":")
+    login = ("--endpoint", client.endpoint, "--user", user, f"--password={password}")
+    command = [
+        str(Path(sys.executable).with_name("onevm")),
+        verb,
+        str(guest.vm),
+        *arguments,
+        *login,
+    ]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, bufsize=0, stdin=pipe, stdout=pipe, stderr=pipe) as process:
+        try:
+            yield process
+        finally:
+            process.kill()

@@ -1,0 +1,49 @@
+"""Brings a modelled zone to rest, and watches it."""
+
+from __future__ import annotations
+
+import contextlib
+
+from oned.fitness.impairments import CLOCK
+from oned.model.tables.levels import Level
+from onezone_operator.errors import OperatorError
+from tests.operator.support.world import World
+
+LATE = CLOCK.found("has a clock that is 61 s behind the majority's")
+
+
+async def with_fitness(world: World, *impaired: str) -> World:
+    """Give a zone servers that report their fitness."""
+    world.known_levels = dict.fromkeys(("oned:1", "oned:2"), int(Level.FITNESS))
+    world.findings = {name: [LATE] for name in impaired}
+    await watch(world)
+    return world
+
+
+async def watch(world: World) -> None:
+    """Let more time pass than an impaired leader needs to hand over."""
+    for _ in range(5):
+        world.step()
+        await world.run_pass()
+
+
+PASSES_MAX = 120
+
+
+async def settle(world: World, passes: int = PASSES_MAX) -> int:
+    """Reconcile until the zone is as desired, and return the number of passes."""
+    for count in range(passes):
+        with contextlib.suppress(OperatorError):
+            await world.run_pass()
+        world.step()
+        if world.is_as_desired():
+            return count
+    status = world.zone().status
+    raise AssertionError(f"not settled: {status.plan} {world.members} {status.conditions}")
+
+
+async def grown(replicas: int = 3) -> World:
+    world = World()
+    world.declare(replicas=replicas)
+    await settle(world)
+    return world
