@@ -8,7 +8,8 @@ from oned.config import parse_config
 from oned.controller.drivers import dummy
 from oned.model.federation import scopes
 from oned.model.federation.membership import Epoch, Membership, MemberZone
-from oned.model.tables import attributes
+from oned.model.tables import attributes, counters
+from oned.model.tables.table import DECLARED
 from oned.resources.catalogue import MODELS
 from oned.resources.federation import shared
 from oned.storage import tables
@@ -25,18 +26,23 @@ def known():
     made.close()
 
 
-def test_every_table_relation_and_counter_is_declared_once(known):
-    stored = {
-        *tables.REPLICATED,
-        *(relation for model in MODELS for relation in model.KIND.relations),
-        *(name for (name,) in known.rows("SELECT tablename FROM pool_control")),
-    }
-    whole = {part.table.name for part in shared.PARTS if part.only is None}
-    some = {part.only for part in shared.PARTS if part.table.name == "object_references"}
-    assert {part.table.name for part in shared.PARTS} - whole == PARTLY_SHARED
-    assert sorted([*whole, *some, *shared.LOCAL]) == sorted(stored - PARTLY_SHARED), (
-        "name it in PARTS or LOCAL of oned.resources.federation.shared"
+def test_every_table_declares_whether_it_is_shared():
+    layouts = (*DECLARED.values(), *(model.KIND.rows for model in MODELS), counters.ROWS)
+    declared = {each.name: each.shared for each in layouts if each.name in tables.REPLICATED}
+    undecided = {name for name in tables.REPLICATED if declared.get(name) is None}
+    assert undecided == {"db_versioning"}, "give its Table or Kind shared=True or shared=False"
+    assert {part.table.name for part in shared.PARTS} == set(filter(declared.get, declared)), (
+        "PARTS of oned.resources.federation.shared must have exactly the shared tables"
     )
+
+
+def test_the_shared_tables_are_those_of_the_federations_level(known):
+    whole = {part.table.name for part in shared.PARTS if part.only is None}
+    assert whole == {
+        *("acl", "federation_app_jobs", "federation_members", "group_pool", "marketplace_pool"),
+        *("marketplaceapp_pool", "user_pool", "vdc_grants", "vdc_pool", "zone_pool"),
+    }
+    assert {part.table.name for part in shared.PARTS} - whole == PARTLY_SHARED
     assert whole & {name for (name,) in known.rows("SELECT tablename FROM pool_control")} == set(
         shared.COUNTERS
     )

@@ -49,6 +49,7 @@ KIND = Kind(
     ),
     taken_by="Zone",
     last_id=99,
+    shared=True,
 )
 
 

@@ -50,6 +50,7 @@ class Cluster(PoolObject):
         last_id=99,
         last_counts=True,
         level=Level.HOSTS,
+        shared=False,
     )
 
     hosts: ReferenceSet = field(default_factory=ReferenceSet)

@@ -28,6 +28,7 @@ KIND = Kind(
     root="DOCUMENT",
     elements=(ID, *OWNER, NAME, number("type", column=True), PERMISSIONS, LOCK, TEMPLATE),
     has_sizes=True,
+    shared=False,
 )
 
 

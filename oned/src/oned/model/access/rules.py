@@ -26,7 +26,9 @@ class RuleRow(NamedTuple):
 
 
 TABLE = "acl"
-ROWS = Table(TABLE, RuleRow, level=Level.ACCOUNTS, unique={"acl_rule": RuleRow._fields[1:]})
+ROWS = Table(
+    TABLE, RuleRow, level=Level.ACCOUNTS, unique={"acl_rule": RuleRow._fields[1:]}, shared=True
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,6 +19,7 @@ KIND = Kind(
     same=(("gid", "oid"), ("gname", "name")),
     taken_by="GROUP",
     last_id=99,
+    shared=True,
 )
 
 

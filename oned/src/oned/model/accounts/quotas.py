@@ -323,5 +323,9 @@ def body(oid: int, quotas: Quotas, ending: str = "") -> str:
     return f"<QUOTAS><ID>{oid}</ID>{quotas.to_xml()}{ending}</QUOTAS>"
 
 
-USERS = Holder(Attached("user_quotas", OfUser, level=Level.ACCOUNTS), "DEFAULT_USER_QUOTAS")
-GROUPS = Holder(Attached("group_quotas", OfGroup, level=Level.ACCOUNTS), "DEFAULT_GROUP_QUOTAS")
+USERS = Holder(
+    Attached("user_quotas", OfUser, level=Level.ACCOUNTS, shared=False), "DEFAULT_USER_QUOTAS"
+)
+GROUPS = Holder(
+    Attached("group_quotas", OfGroup, level=Level.ACCOUNTS, shared=False), "DEFAULT_GROUP_QUOTAS"
+)

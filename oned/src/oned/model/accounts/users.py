@@ -82,6 +82,7 @@ KIND = Kind(
     taken_by="USER",
     last_id=1,
     last_counts=True,
+    shared=True,
 )
 
 

@@ -12,7 +12,7 @@ from oned.model.tables.levels import Level
 from oned.template import Template, Vector, types
 from oned.template.schema import Repeated, Schema
 
-RULES = Attached("group_vlans", OfGroup, level=Level.HOSTS)
+RULES = Attached("group_vlans", OfGroup, level=Level.HOSTS, shared=False)
 
 _ROOT = "VLAN_RULES"
 _SCOPES = frozenset({"VLAN_ID", "OUTER_VLAN_ID", "CVLAN", "VLAN_TAGGED_ID", "ANY"})

@@ -39,7 +39,7 @@ class Progress(NamedTuple):
     total: int
 
 
-PROGRESS = Table("data_migrations", Progress, level=Level.OPERATIONS)
+PROGRESS = Table("data_migrations", Progress, level=Level.OPERATIONS, shared=False)
 
 DECLARED: dict[str, DataMigration] = {}
 """Every data migration that was imported; ``oned.resources.catalogue`` imports all."""

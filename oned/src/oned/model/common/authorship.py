@@ -34,7 +34,7 @@ class Author(NamedTuple):
     is_admin: int
 
 
-AUTHORS = Table("text_authors", Author, key=2, level=Level.SAFEGUARDS)
+AUTHORS = Table("text_authors", Author, key=2, level=Level.SAFEGUARDS, shared=True)
 
 
 def is_of_administrators(found: PoolObject) -> bool:

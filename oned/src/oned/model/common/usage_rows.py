@@ -31,7 +31,7 @@ class Used(NamedTuple):
     amount: int
 
 
-USAGE = Table("quota_usage", Used, key=4, level=Level.OPERATIONS)
+USAGE = Table("quota_usage", Used, key=4, level=Level.OPERATIONS, shared=False)
 
 
 def joined(reader: Reader, holder: Holder, oid: int, body: str | None) -> Quotas:

@@ -41,5 +41,5 @@ class Progress(NamedTuple):
 DONE, FAILED = "done", "failed"
 DETAIL_MAX = 2048
 
-JOBS = Table("federation_app_jobs", Job, level=LEVEL)
-PROGRESS = Table("federation_app_progress", Progress, level=LEVEL)
+JOBS = Table("federation_app_jobs", Job, level=LEVEL, shared=True)
+PROGRESS = Table("federation_app_progress", Progress, level=LEVEL, shared=False)

@@ -66,7 +66,7 @@ class Stored(NamedTuple):
     body: str
 
 
-LOG = Table("federation_log", Stored, level=LEVEL)
+LOG = Table("federation_log", Stored, level=LEVEL, shared=False)
 
 _COLUMNS = "SELECT sequence, hash, total FROM federation_log"
 _HEAD = rows.search(LOG.name, f"{_COLUMNS} ORDER BY sequence DESC LIMIT 1")

@@ -50,7 +50,7 @@ class MemberZone(NamedTuple):
     level: int = FEDERATION_LEVEL
 
 
-MEMBERS = Table("federation_members", MemberZone, level=LEVEL)
+MEMBERS = Table("federation_members", MemberZone, level=LEVEL, shared=True)
 
 
 class Invitation(NamedTuple):
@@ -61,7 +61,7 @@ class Invitation(NamedTuple):
     expires: int
 
 
-INVITATIONS = Table("federation_invitations", Invitation, level=LEVEL)
+INVITATIONS = Table("federation_invitations", Invitation, level=LEVEL, shared=False)
 
 
 class Epoch(Struct, frozen=True, kw_only=True):

@@ -25,7 +25,7 @@ class Deleted(NamedTuple):
     oid: int
 
 
-CLEANUPS = Table("federation_cleanups", Deleted, key=2, level=LEVEL)
+CLEANUPS = Table("federation_cleanups", Deleted, key=2, level=LEVEL, shared=False)
 
 
 def rules_naming(rules: Iterable[Rule], zone: Membership, kind: ObjectType, oid: int) -> list[Rule]:

@@ -61,6 +61,7 @@ class Kind:
         stored_in: its table, unless that is named after its root.
         private_in: the table whose column ``oid`` lists its private objects, if it has any.
         configured_as: what its settings in oned.conf begin with, unless that is its root.
+        shared: whether all zones of a federation have the same objects. A test demands a choice.
     """
 
     type: ObjectType
@@ -79,6 +80,7 @@ class Kind:
     stored_in: str = ""
     private_in: str = ""
     configured_as: str = ""
+    shared: bool | None = None
 
     @property
     def word(self) -> str:
@@ -110,7 +112,9 @@ class Kind:
     def rows(self) -> Layout:
         """The layout of its table."""
         columns = ("oid", *_COLUMNS, *self.columns)
-        return Layout(self.table, columns, key=1, lookups=[("name",)], level=self.level)
+        return Layout(
+            self.table, columns, key=1, lookups=[("name",)], level=self.level, shared=self.shared
+        )
 
     @cached_property
     def relations(self) -> dict[str, Element]:

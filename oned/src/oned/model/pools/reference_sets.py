@@ -23,7 +23,7 @@ class Reference(NamedTuple):
     member_id: int
 
 
-REFERENCES = Table("object_references", Reference, key=3, level=Level.OPERATIONS)
+REFERENCES = Table("object_references", Reference, key=3, level=Level.OPERATIONS, shared=True)
 
 _OF_OWNER = "SELECT member_id FROM object_references WHERE relation = ? AND owner_id = ?"
 _ALL = REFERENCES.query(_OF_OWNER, prefix=2)

@@ -17,7 +17,7 @@ class Attribute(NamedTuple):
 
 
 TABLE = "system_attributes"
-ROWS = Table(TABLE, Attribute, level=1)
+ROWS = Table(TABLE, Attribute, level=1, shared=True)
 
 
 def read(reader: Reader, name: str) -> str | None:

@@ -15,7 +15,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 TABLE = "open_orders"
-ROWS = Table(TABLE, Attribute, level=Level.VMS)
+ROWS = Table(TABLE, Attribute, level=Level.VMS, shared=False)
 
 SSH, DUMMY = "ssh", "dummy"
 

@@ -31,7 +31,7 @@ class Series:
 
     def __init__(self, table: str, *, has_counter: bool = False) -> None:
         self.table = table
-        self.rows = Table(table, Piece, level=Level.VMS, has_counter=has_counter)
+        self.rows = Table(table, Piece, level=Level.VMS, has_counter=has_counter, shared=False)
 
     def row(self, oid: int, number: int, body: str) -> Piece:
         return Piece(key(oid, number), body)

@@ -29,12 +29,20 @@ class Layout:
         lookups: other groups of columns by which decisions find rows. A write conflicts with the
             lookups that match its new values, and with those that found its row.
         level: the first zone level that has the table.
+        shared: whether a federation shares any of its rows between zones. A test demands a choice.
     """
 
     def __init__(
-        self, name: str, columns: Names, *, key: int, lookups: Sequence[Names], level: int
+        self,
+        name: str,
+        columns: Names,
+        *,
+        key: int,
+        lookups: Sequence[Names],
+        level: int,
+        shared: bool | None = None,
     ) -> None:
-        self.name, self.columns, self.level = name, columns, level
+        self.name, self.columns, self.level, self.shared = name, columns, level, shared
         self.key, rest = columns[:key], columns[key:]
         self._lookups = tuple(dict.fromkeys((self.key, *lookups)))
         self._select = f"SELECT {', '.join(columns)} FROM {name}"
@@ -132,6 +140,7 @@ class Table(Layout, Generic[R]):
         row: a ``NamedTuple`` of ``int`` and ``str`` columns, those of the primary key first.
             A text in a key or index has at most 128 characters.
         level: the first zone level that has the table.
+        shared: whether a federation shares any of its rows between zones. A test demands a choice.
         key: the number of columns in the primary key.
         indexes: further columns for ``find``.
         unique: the columns of each unique constraint, by its name.
@@ -144,6 +153,7 @@ class Table(Layout, Generic[R]):
         row: type[R],
         *,
         level: int,
+        shared: bool | None = None,
         key: int = 1,
         indexes: tuple[Names, ...] = (),
         unique: Mapping[str, Names] | None = None,
@@ -153,7 +163,7 @@ class Table(Layout, Generic[R]):
         prefixes = [
             each[: end + 1] for each in (columns[:key], *indexes) for end in range(len(each))
         ]
-        super().__init__(name, columns, key=key, lookups=prefixes, level=level)
+        super().__init__(name, columns, key=key, lookups=prefixes, level=level, shared=shared)
         self.row, self.indexes, self.has_counter = row, indexes, has_counter
         self.unique = unique or {}
         self._make: Callable[[Sequence[Value]], R] = cast("Any", row)._make

@@ -32,7 +32,7 @@ class Logouts(NamedTuple):
     body: str = ""
 
 
-LOGOUTS = Table("user_logouts", Logouts, level=Level.OPERATIONS)
+LOGOUTS = Table("user_logouts", Logouts, level=Level.OPERATIONS, shared=False)
 
 
 def register(registry: Registry) -> None:

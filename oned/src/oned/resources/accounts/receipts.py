@@ -40,7 +40,7 @@ class Receipts(NamedTuple):
     body: str = "{}"
 
 
-RECEIPTS = Table("user_receipts", Receipts, level=Level.SAFEGUARDS)
+RECEIPTS = Table("user_receipts", Receipts, level=Level.SAFEGUARDS, shared=False)
 
 
 class AlreadyDone(Exception):

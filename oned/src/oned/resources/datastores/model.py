@@ -65,6 +65,7 @@ class Datastore(Member):
         last_id=99,
         last_counts=True,
         level=Level.VMS,
+        shared=False,
     )
 
     ds_mad: str = NO_DRIVER

@@ -1,4 +1,4 @@
-"""Declares each table shared or local, and finds the shared rows that a change writes."""
+"""Lists the rows that a federation shares, and finds those that a change writes."""
 
 # ruff: noqa: S608  # names of tables and columns are constants
 
@@ -97,28 +97,10 @@ PARTS = (
     Part(attributes.ROWS, services.ATTRIBUTE),
     *(Part(counters.ROWS, name) for name in COUNTERS),
 )
-"""All that is shared, in the order of a snapshot. A change needs a new federation level."""
+"""The tables that are declared ``shared``, in the order of a snapshot.
 
-LOCAL = frozenset(
-    """
-    backupjob_pool cluster_pool datastore_pool document_pool hook_pool host_pool image_pool
-    network_pool secgroup_pool template_pool vm_pool vmgroup_pool vn_template_pool vrouter_pool
-    CLUSTER/DATASTORES CLUSTER/HOSTS CLUSTER/VNETS DATASTORE/IMAGES IMAGE/VMS
-    backup_requesters backupjob_moves backupjob_schedules cluster_plans data_migrations
-    db_versioning federation_app_progress federation_cleanups federation_invitations
-    federation_log federation_lost_writes
-    firewall_errors firewall_generations firewall_ports group_quotas group_vlans guest_commands
-    hook_log hook_queue host_addresses host_bookings host_boots host_fences host_findings
-    host_inventories
-    host_leftovers lease_cursors lease_gaps leases migration_routes network_sweeps network_updates
-    network_versions open_orders operations placements plan_actions quota_usage resched_marks
-    reservations scheduled_actions secgroup_vms shared_leases showback_imported showback_months
-    user_logouts user_quotas user_receipts vlan_claims vm_accounting vm_backups vm_history vm_log
-    vm_short_forms vm_spellings vm_uuids vmgroup_members volume_group_locks vrouter_ports
-    zone_server
-    """.split()  # noqa: SIM905  # a list would take a line for each
-)
-"""The tables, relations and counters of each zone. A test demands a choice for every new one."""
+A change needs a new federation level.
+"""
 
 _BY_TABLE = {
     name: {part.only: part for part in PARTS if part.table.name == name}

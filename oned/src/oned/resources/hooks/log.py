@@ -43,7 +43,7 @@ class Record(NamedTuple):
         )
 
 
-LOG = Table("hook_log", Record, level=Level.OPERATIONS, key=2)
+LOG = Table("hook_log", Record, level=Level.OPERATIONS, key=2, shared=False)
 
 _EXECUTIONS = LOG.query("SELECT execution FROM hook_log WHERE hook = ? ORDER BY 1", prefix=1)
 

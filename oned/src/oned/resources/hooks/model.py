@@ -24,6 +24,7 @@ class Hook(PoolObject):
         elements=(ID, NAME, text("type"), LOCK, TEMPLATE),
         taken_by="Hook",
         level=Level.OPERATIONS,
+        shared=False,
     )
 
     type: str

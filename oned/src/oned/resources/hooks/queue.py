@@ -56,7 +56,14 @@ class Queued(NamedTuple):
     body: str
 
 
-QUEUE = Table("hook_queue", Queued, level=Level.OPERATIONS, indexes=(("hook",),), has_counter=True)
+QUEUE = Table(
+    "hook_queue",
+    Queued,
+    level=Level.OPERATIONS,
+    indexes=(("hook",),),
+    has_counter=True,
+    shared=False,
+)
 
 
 def subscriptions(reader: Reader) -> Subscriptions:

@@ -103,7 +103,7 @@ class _Row(NamedTuple):
     body: str
 
 
-FENCES = Table("host_fences", _Row, level=Level.OPERATIONS)
+FENCES = Table("host_fences", _Row, level=Level.OPERATIONS, shared=False)
 
 
 def parse(body: str) -> Fence:

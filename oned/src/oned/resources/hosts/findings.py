@@ -40,7 +40,7 @@ class _Row(NamedTuple):
     body: str
 
 
-FINDINGS = Table("host_findings", _Row, level=Level.SAFEGUARDS)
+FINDINGS = Table("host_findings", _Row, level=Level.SAFEGUARDS, shared=False)
 
 
 def load(call: Call, oid: int) -> Findings:

@@ -40,8 +40,8 @@ class BookingRow(NamedTuple):
     body: str
 
 
-INVENTORIES = Table("host_inventories", InventoryRow, level=Level.OPERATIONS)
-BOOKINGS = Table("host_bookings", BookingRow, key=2, level=Level.OPERATIONS)
+INVENTORIES = Table("host_inventories", InventoryRow, level=Level.OPERATIONS, shared=False)
+BOOKINGS = Table("host_bookings", BookingRow, key=2, level=Level.OPERATIONS, shared=False)
 
 
 class Cell(msgspec.Struct, frozen=True):

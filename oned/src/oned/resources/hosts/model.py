@@ -83,6 +83,7 @@ class Host(PoolObject):
         ),
         taken_by="HOST",
         level=2,
+        shared=False,
     )
 
     state: int = INIT

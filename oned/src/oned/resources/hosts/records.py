@@ -35,9 +35,9 @@ class Addresses(NamedTuple):
     body: str
 
 
-ADDRESSES = Table("host_addresses", Addresses, level=Level.OPERATIONS)
-LEFTOVERS = Table("host_leftovers", Leftover, key=2, level=Level.OPERATIONS)
-BOOTS = Table("host_boots", Boot, level=Level.OPERATIONS)
+ADDRESSES = Table("host_addresses", Addresses, level=Level.OPERATIONS, shared=False)
+LEFTOVERS = Table("host_leftovers", Leftover, key=2, level=Level.OPERATIONS, shared=False)
+BOOTS = Table("host_boots", Boot, level=Level.OPERATIONS, shared=False)
 
 ADDRESSES_MAX = 256
 

@@ -122,6 +122,7 @@ class Image(PoolObject):
         taken_by="IMAGE",
         per_owner=True,
         level=Level.VMS,
+        shared=False,
     )
 
     type: int = Type.OS

@@ -75,6 +75,7 @@ class Marketplace(PoolObject):
         last_id=99,
         last_counts=True,
         level=Level.OPERATIONS,
+        shared=True,
     )
 
     state: int = ENABLED
@@ -143,6 +144,7 @@ class App(PoolObject):
         taken_by="MARKETPLACEAPP",
         per_owner=True,
         level=Level.OPERATIONS,
+        shared=True,
     )
 
     regtime: int = 0

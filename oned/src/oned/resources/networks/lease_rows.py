@@ -43,9 +43,9 @@ class Cursor(NamedTuple):
     next_index: int
 
 
-LEASES = Table("leases", LeaseRow, key=3, level=Level.OPERATIONS)
-GAPS = Table("lease_gaps", Gap, key=3, level=Level.OPERATIONS)
-CURSORS = Table("lease_cursors", Cursor, key=2, level=Level.OPERATIONS)
+LEASES = Table("leases", LeaseRow, key=3, level=Level.OPERATIONS, shared=False)
+GAPS = Table("lease_gaps", Gap, key=3, level=Level.OPERATIONS, shared=False)
+CURSORS = Table("lease_cursors", Cursor, key=2, level=Level.OPERATIONS, shared=False)
 
 # ruff: noqa: S608  # the statements are made of constants
 _IN_RANGE = "WHERE network_id = ? AND range_id = ?"

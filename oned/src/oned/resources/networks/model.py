@@ -72,7 +72,9 @@ class Reservation(NamedTuple):
     parent_id: int
 
 
-RESERVATIONS = Table("reservations", Reservation, indexes=(("parent_id",),), level=Level.OPERATIONS)
+RESERVATIONS = Table(
+    "reservations", Reservation, indexes=(("parent_id",),), level=Level.OPERATIONS, shared=False
+)
 
 
 def _vlan(name: str) -> Element:
@@ -105,6 +107,7 @@ class Network(Member):
         private_in=RESERVATIONS.name,
         stored_in="network_pool",
         level=Level.VMS,
+        shared=False,
     )
 
     bridge: str = ""

@@ -20,7 +20,7 @@ class Port(NamedTuple):
     vm: int
 
 
-PORTS = Table("vrouter_ports", Port, key=4, level=Level.OPERATIONS)
+PORTS = Table("vrouter_ports", Port, key=4, level=Level.OPERATIONS, shared=False)
 
 
 def routers(call: Call, network_id: int) -> set[int]:

@@ -21,7 +21,7 @@ class SharedLease(NamedTuple):
     nics: int
 
 
-ROWS = Table("shared_leases", SharedLease, key=4, level=Level.OPERATIONS)
+ROWS = Table("shared_leases", SharedLease, key=4, level=Level.OPERATIONS, shared=False)
 
 
 def take(draft: Draft, network_id: int, lease: Lease, holder: int) -> bool:

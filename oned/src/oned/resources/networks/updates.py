@@ -49,9 +49,9 @@ class Mark(NamedTuple):
     status: str
 
 
-VERSIONS = Table("network_versions", Version, level=Level.OPERATIONS)
-SWEEPS = Table("network_sweeps", Sweep, level=Level.OPERATIONS)
-MARKS = Table("network_updates", Mark, key=2, level=Level.OPERATIONS)
+VERSIONS = Table("network_versions", Version, level=Level.OPERATIONS, shared=False)
+SWEEPS = Table("network_sweeps", Sweep, level=Level.OPERATIONS, shared=False)
+MARKS = Table("network_updates", Mark, key=2, level=Level.OPERATIONS, shared=False)
 
 
 def version(call: Call, oid: int) -> int:

@@ -29,7 +29,9 @@ class Claim(NamedTuple):
     vlan_id: int
 
 
-CLAIMS = Table("vlan_claims", Claim, key=2, indexes=(("vlan_id",),), level=Level.OPERATIONS)
+CLAIMS = Table(
+    "vlan_claims", Claim, key=2, indexes=(("vlan_id",),), level=Level.OPERATIONS, shared=False
+)
 CLAIMS_MAX = 1024
 
 _SCOPES = {**{name: name for name in (*drivers.IDS, "VLAN_TAGGED_ID")}, "CVLANS": "CVLAN"}

@@ -37,7 +37,7 @@ class _Row(NamedTuple):
     body: str
 
 
-LOCKS = Table("volume_group_locks", _Row, level=Level.SAFEGUARDS)
+LOCKS = Table("volume_group_locks", _Row, level=Level.SAFEGUARDS, shared=False)
 
 
 def holders(call: Call, group: str) -> list[Holder]:

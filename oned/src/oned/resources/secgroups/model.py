@@ -38,6 +38,7 @@ class SecurityGroup(PoolObject):
         called="security group",
         stored_in="secgroup_pool",
         level=Level.OPERATIONS,
+        shared=False,
     )
 
     @classmethod
@@ -86,9 +87,9 @@ class LoadError(NamedTuple):
 
 
 _LEVEL = Level.OPERATIONS
-MEMBERS = Table("secgroup_vms", Member, key=2, indexes=(("group_id",),), level=_LEVEL)
-PORTS = Table("firewall_ports", Ports, key=2, indexes=(("host_id",),), level=_LEVEL)
+MEMBERS = Table("secgroup_vms", Member, key=2, indexes=(("group_id",),), level=_LEVEL, shared=False)
+PORTS = Table("firewall_ports", Ports, key=2, indexes=(("host_id",),), level=_LEVEL, shared=False)
 GENERATIONS = Table(
-    "firewall_generations", Generation, key=2, indexes=(("group_id",),), level=_LEVEL
+    "firewall_generations", Generation, key=2, indexes=(("group_id",),), level=_LEVEL, shared=False
 )
-ERRORS = Table("firewall_errors", LoadError, level=_LEVEL)
+ERRORS = Table("firewall_errors", LoadError, level=_LEVEL, shared=False)

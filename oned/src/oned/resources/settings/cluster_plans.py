@@ -87,8 +87,8 @@ class Action(NamedTuple):
         return xml.record("ACTION", what | where)
 
 
-PLANS = Table("cluster_plans", Plan, level=Level.OPERATIONS)
-ACTIONS = Table("plan_actions", Action, key=2, level=Level.OPERATIONS)
+PLANS = Table("cluster_plans", Plan, level=Level.OPERATIONS, shared=False)
+ACTIONS = Table("plan_actions", Action, key=2, level=Level.OPERATIONS, shared=False)
 
 
 def show(call: Call, oid: int, body: str) -> str:

@@ -35,6 +35,7 @@ KIND = Kind(
     stored_in="vn_template_pool",
     configured_as=Network.KIND.setting_prefix,
     level=Level.OPERATIONS,
+    shared=False,
 )
 
 _CLUSTER_IDS = types.ListOf(types.Integer(), ",", most=256)

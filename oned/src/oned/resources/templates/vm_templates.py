@@ -60,6 +60,7 @@ KIND = Kind(
     stored_in="template_pool",
     configured_as="VM",
     level=Level.VMS,
+    shared=False,
 )
 
 DRY_RUN_EXTRA_MAX = 64 * 1024

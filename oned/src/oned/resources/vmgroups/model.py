@@ -40,6 +40,7 @@ class VmGroup(PoolObject):
         stored_in="vmgroup_pool",
         has_sizes=True,
         level=Level.OPERATIONS,
+        shared=False,
     )
 
     roles: list[Role] = field(default_factory=list)
@@ -62,4 +63,4 @@ class Member(NamedTuple):
         return self.host_id if self.target_id == NOWHERE else self.target_id
 
 
-MEMBERS = Table("vmgroup_members", Member, key=2, level=Level.OPERATIONS)
+MEMBERS = Table("vmgroup_members", Member, key=2, level=Level.OPERATIONS, shared=False)

@@ -129,6 +129,7 @@ class Vm(PoolObject):
         ),
         called="virtual machine",
         level=Level.VMS,
+        shared=False,
     )
 
     state: int = 0

@@ -44,7 +44,7 @@ class Grant(NamedTuple):
         return self.vdc_id, self.member_type, self.zone_id, self.member_id
 
 
-GRANTS = Table("vdc_grants", Grant, key=6, level=Level.OPERATIONS)
+GRANTS = Table("vdc_grants", Grant, key=6, level=Level.OPERATIONS, shared=True)
 
 
 def _rights(config: Config, kind: ObjectType) -> dict[ObjectType, str]:

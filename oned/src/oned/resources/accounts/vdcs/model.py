@@ -52,6 +52,7 @@ class Vdc(PoolObject):
         called="VDC",
         last_id=99,
         level=Level.OPERATIONS,
+        shared=True,
     )
 
     groups: ReferenceSet = field(default_factory=ReferenceSet)

@@ -51,7 +51,7 @@ class Month(NamedTuple):
     only_running: int
 
 
-CALCULATED = Table("showback_months", Month, level=LEDGER.level)
+CALCULATED = Table("showback_months", Month, level=LEDGER.level, shared=False)
 
 
 class ImportedBill(NamedTuple):
@@ -64,7 +64,7 @@ class ImportedBill(NamedTuple):
     body: str
 
 
-IMPORTED = Table("showback_imported", ImportedBill, key=2, level=LEDGER.level)
+IMPORTED = Table("showback_imported", ImportedBill, key=2, level=LEDGER.level, shared=False)
 
 _FIRST_END = rows.loose(LEDGER.name, "SELECT min(etime) FROM vm_accounting WHERE etime > 0")
 _IMPORTED_MONTHS = rows.loose(IMPORTED.name, "SELECT DISTINCT month FROM showback_imported")

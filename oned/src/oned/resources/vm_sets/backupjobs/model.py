@@ -49,6 +49,7 @@ class BackupJob(PoolObject):
         has_sizes=True,
         called="backup job",
         level=Level.OPERATIONS,
+        shared=False,
     )
 
     priority: int = DEFAULT_PRIORITY

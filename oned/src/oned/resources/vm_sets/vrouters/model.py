@@ -39,6 +39,7 @@ class VirtualRouter(PoolObject):
         stored_in="vrouter_pool",
         has_sizes=True,
         level=Level.OPERATIONS,
+        shared=False,
     )
 
     vms: set[int] = field(default_factory=set)

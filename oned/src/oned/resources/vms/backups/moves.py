@@ -25,7 +25,7 @@ class Move(NamedTuple):
     job: int
 
 
-MOVES = Table("backupjob_moves", Move, level=Level.SAFEGUARDS)
+MOVES = Table("backupjob_moves", Move, level=Level.SAFEGUARDS, shared=False)
 
 
 @dataclass

@@ -47,7 +47,7 @@ class Backup(NamedTuple):
         return self._replace(image=-1, host=-1, label="", reserved_mb=0)
 
 
-BACKUPS = Table("vm_backups", Backup, level=Level.OPERATIONS, has_counter=True)
+BACKUPS = Table("vm_backups", Backup, level=Level.OPERATIONS, has_counter=True, shared=False)
 
 
 class Requester(NamedTuple):
@@ -58,7 +58,7 @@ class Requester(NamedTuple):
     egid: int
 
 
-REQUESTERS = Table("backup_requesters", Requester, level=Level.SAFEGUARDS)
+REQUESTERS = Table("backup_requesters", Requester, level=Level.SAFEGUARDS, shared=False)
 
 
 def set_requester(draft: Draft, vm: int, caller: Caller) -> None:

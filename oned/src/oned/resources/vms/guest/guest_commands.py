@@ -39,7 +39,7 @@ class RunningCommand(NamedTuple):
     pid: int
 
 
-RUNNING = Table("guest_commands", RunningCommand, level=Level.OPERATIONS)
+RUNNING = Table("guest_commands", RunningCommand, level=Level.OPERATIONS, shared=False)
 
 
 class Poll(NamedTuple):

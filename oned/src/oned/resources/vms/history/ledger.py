@@ -62,6 +62,7 @@ LEDGER = Table(
     Account,
     level=Level.OPERATIONS,
     indexes=(("scale", "stime"), ("uid", "scale", "stime")),
+    shared=False,
 )
 
 

@@ -86,7 +86,9 @@ class Placement(NamedTuple):
         )
 
 
-PLACEMENTS = Table("placements", Placement, key=2, level=Level.OPERATIONS, has_counter=True)
+PLACEMENTS = Table(
+    "placements", Placement, key=2, level=Level.OPERATIONS, has_counter=True, shared=False
+)
 
 
 def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[Placement]) -> None:

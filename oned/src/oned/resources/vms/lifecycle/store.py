@@ -15,7 +15,9 @@ from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
 from oned.resources.vms.model import Vm
 
-OPERATIONS = Table("operations", OpenOperation, level=Level.OPERATIONS, has_counter=True)
+OPERATIONS = Table(
+    "operations", OpenOperation, level=Level.OPERATIONS, has_counter=True, shared=False
+)
 
 
 def load(draft: Draft, vm: Vm) -> Run:

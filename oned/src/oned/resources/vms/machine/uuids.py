@@ -27,7 +27,7 @@ class VmUuid(NamedTuple):
     uuid: str
 
 
-UUIDS = Table("vm_uuids", VmUuid, indexes=(("uuid",),), level=Level.SAFEGUARDS)
+UUIDS = Table("vm_uuids", VmUuid, indexes=(("uuid",),), level=Level.SAFEGUARDS, shared=False)
 
 
 def claim(draft: Draft, vm: Vm, uuid: str) -> None:

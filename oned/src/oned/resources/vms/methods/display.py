@@ -40,8 +40,8 @@ class Spelling(NamedTuple):
     shown_xml: str
 
 
-SHORT_FORMS = Table("vm_short_forms", ShortForm, level=Level.OPERATIONS)
-SPELLINGS = Table("vm_spellings", Spelling, level=Level.OPERATIONS)
+SHORT_FORMS = Table("vm_short_forms", ShortForm, level=Level.OPERATIONS, shared=False)
+SPELLINGS = Table("vm_spellings", Spelling, level=Level.OPERATIONS, shared=False)
 
 _HEAD_TAGS = (
     *("ID", "UID", "GID", "UNAME", "GNAME", "NAME", "LAST_POLL", "STATE", "LCM_STATE"),

@@ -91,9 +91,16 @@ class ScheduledAction(NamedTuple):
 
 
 SCHEDULES = Table(
-    "scheduled_actions", ScheduledAction, key=2, level=Level.OPERATIONS, has_counter=True
+    "scheduled_actions",
+    ScheduledAction,
+    key=2,
+    level=Level.OPERATIONS,
+    has_counter=True,
+    shared=False,
 )
-JOB_SCHEDULES = Table("backupjob_schedules", ScheduledAction, key=2, level=Level.OPERATIONS)
+JOB_SCHEDULES = Table(
+    "backupjob_schedules", ScheduledAction, key=2, level=Level.OPERATIONS, shared=False
+)
 """Those of backup jobs: ``vm`` is the job. Their ids come from the counter of ``SCHEDULES``."""
 
 

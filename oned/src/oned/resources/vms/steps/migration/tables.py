@@ -24,5 +24,7 @@ class Route(NamedTuple):
     new_cluster: int
 
 
-MARKS = Table("resched_marks", Mark, level=Level.OPERATIONS)
-ROUTES = Table("migration_routes", Route, indexes=(("new_cluster",),), level=Level.OPERATIONS)
+MARKS = Table("resched_marks", Mark, level=Level.OPERATIONS, shared=False)
+ROUTES = Table(
+    "migration_routes", Route, indexes=(("new_cluster",),), level=Level.OPERATIONS, shared=False
+)
