@@ -380,16 +380,25 @@ LINT = Part("lint", command="-m tools.lint", background=True)
 
 GROUPS = {"quick": QUICK, "system": SYSTEM, "slow": SLOW}
 PARTS = {part.name: part for part in (*QUICK, LINT, *SYSTEM, *SLOW)}
+_PREFIXES = sorted(
+    (
+        (len(prefix), part.name, *prefix.partition("*")[::2])
+        for part in PARTS.values()
+        for prefix in part.tests
+    ),
+    reverse=True,
+)
+
+
+def may_have(part: Part, file: str) -> bool:
+    """Whether a file can hold tests of a part, whatever their names and markers."""
+    owners = {part_of(f"{file}::", markers) for markers in ((), ("integration",))}
+    return part.name in owners or any(test.startswith(f"{file}::") for test in part.tests)
 
 
 def part_of(test_id: str, markers: Collection[str]) -> str:
     """Return the name of the part that runs a test."""
-    matches = [
-        (len(prefix), part.name)
-        for part in PARTS.values()
-        for prefix in part.tests
-        if test_id.startswith(prefix.partition("*")[0]) and prefix.partition("*")[2] in test_id
-    ]
-    if matches:
-        return max(matches)[1]
+    for _, name, start, later in _PREFIXES:
+        if test_id.startswith(start) and later in test_id:
+            return name
     return "processes" if "integration" in markers else "unit"

@@ -10,6 +10,7 @@ import os
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 import structlog
@@ -48,6 +49,25 @@ def programs_of_another_commit(
         history.extract(commit, folder, "oned/src", "operator/src", "charts")
         os.environ["PYTHONPATH"] = f"{folder}/oned/src:{folder}/operator/src"
         os.environ["ONEZONE_TESTED_CHART"] = f"{folder}/charts/onezone-operator"
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Iterator[None]:
+    """Keep the garbage collector away from thousands of tests and their modules."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Do not import the files of other parts."""
+    if config.option.part and collection_path.match("test_*.py"):
+        file = str(collection_path.relative_to(config.rootpath))
+        return not parts.may_have(parts.PARTS[config.option.part], file) or None
+    return None
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -106,7 +126,6 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Leave the machine's network, which only the tests on a cluster need."""
-    gc.freeze()  # Else each full collection visits thousands of tests and their modules.
     if session.items and not any(item.get_closest_marker("e2e") for item in session.items):
         isolation.leave_network()
 

@@ -105,7 +105,9 @@ def test_a_file_stays_while_another_image_has_it_as_source(zone, directory):
 def test_a_shared_source_is_found_without_reading_other_images(zone):
     sql, values = files._SAME_SOURCE("", 0)
     ((*_, plan),) = zone.rows(f"EXPLAIN QUERY PLAN {sql}", values)
-    assert plan.startswith("SEARCH image_pool USING INDEX image_pool_found")
+    assert plan.replace("COVERING ", "").startswith(
+        "SEARCH image_pool USING INDEX image_pool_found"
+    )
 
 
 def test_only_administrators_skip_the_capacity_check(zone):
