@@ -1,6 +1,7 @@
 """A new leader's loops with many hosts, on a simulated clock. Their decisions run on ``Known``."""
 
 import asyncio
+from collections import Counter
 from contextlib import closing
 from itertools import pairwise
 from types import SimpleNamespace
@@ -12,8 +13,10 @@ from oned.controller.drivers import dummy
 from oned.controller.drivers.interface import Silent
 from oned.controller.firewalls import Firewalls
 from oned.controller.tasks import Tasks
+from oned.errors import Busy
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import DUMMY, SSH, Target
-from oned.resources.hosts import inventory
+from oned.resources.hosts import inventory, reports
 from oned.resources.hosts.model import Host
 from oned.resources.reactions.fencing import phases
 from oned.resources.secgroups import enforcement
@@ -22,6 +25,7 @@ from oned.resources.vms.scheduler.offers import Offers
 from proof.sim.clock import Clock
 from proof.sim.loop import Agenda, Loop
 from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
+from tests.oned.resources.support.life_cycle import REPORT
 
 HOSTS = 40
 COMMIT_SECONDS = 0.002
@@ -33,10 +37,11 @@ class Leader:
     def __init__(self, known):
         self.known, self.agenda, self.errors = known, Agenda(), []
         self.loop = Loop(self.agenda, Clock(), failed=self.errors.append)
+        self.versions = Counter()
         self.services = SimpleNamespace(
             config=known.config,
             observed=known.observed,
-            database=SimpleNamespace(reader=known),
+            database=SimpleNamespace(reader=known, table_version=self.versions.__getitem__),
             sources=SimpleNamespace(now=self.loop.time),
             now=lambda: known.now,
             zone_disabled=False,
@@ -71,6 +76,7 @@ class Leader:
             for each in (watcher, fencer):
                 self.loop.call_soon(each.follow_host, oid, Host.load(self.known, oid))
         fencer.is_loaded = True
+        return watcher
 
     def use(self, oid):
         async def connect():
@@ -124,6 +130,63 @@ def test_an_inventory_is_compared_again_only_if_it_or_the_level_has_changed(lead
     assert compared_within(30) == HOSTS
     monkeypatch.setattr(dummy, "INVENTORY", {**dummy.INVENTORY, "devices": []})
     assert compared_within(30) == HOSTS
+
+
+def recorded_in_an_interval(leader):
+    leader.decisions.clear()
+    leader.wait(30)
+    return [given[0] for it, given, _ in leader.decisions if it is reports.record]
+
+
+def test_a_report_is_decided_again_only_if_a_row_that_it_rests_on_has_changed(leader):
+    leader.add_hosts("dummy")
+    watcher = leader.monitor()
+    leader.wait(15)
+    assert recorded_in_an_interval(leader) == []
+    leader.known(ONEADMIN, "one.host.update", 7, TemplateArgument.parse("A=1"), 0)
+    leader.loop.call_soon(watcher.follow_host, 7, Host.load(leader.known, 7))
+    assert recorded_in_an_interval(leader) == [7]
+    assert Host.load(leader.known, 7).template.get("ARCH") == "x86_64"
+    for table in reports.SOURCES:
+        leader.versions[table] += 1
+        assert len(recorded_in_an_interval(leader)) == HOSTS
+    leader.services.level += 1
+    assert len(recorded_in_an_interval(leader)) == HOSTS
+
+
+def test_a_report_whose_entry_was_refused_is_decided_again(leader, monkeypatch):
+    def refuse(_statements):
+        raise Busy("the queue is full")
+
+    leader.add_hosts("dummy")
+    leader.monitor()
+    leader.wait(15)
+    monkeypatch.setattr(dummy, "_CPU", 1600)
+    with monkeypatch.context() as patch:
+        patch.setattr(leader.known, "write", refuse)
+        leader.wait(20)
+    assert Host.load(leader.known, 0).share["TOTAL_CPU"] == 800
+    leader.wait(30)
+    assert Host.load(leader.known, 0).share["TOTAL_CPU"] == 1600
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        *({"total_cpu": 1}, {"total_memory_kb": 1}, {"attributes": {"ARCH": "aarch64"}}),
+        *({"domains": {"one-9": "id"}}, {"directories": ["0/9"]}),
+        *({"warnings": ["w"]}, {"problems": ["p"]}, {"used_cpu": 1, "used_memory_kb": 1}),
+        *({"space": {**REPORT["space"], "free_mb": REPORT["space"]["free_mb"] + 1}},),
+        *({"space": {**REPORT["space"], "free_mb": 1}},),
+    ],
+)
+def test_the_essence_of_a_report_differs_exactly_if_the_host_would(leader, change):
+    leader.known(ONEADMIN, "one.host.allocate", "node0", "kvm", "kvm", -1)
+    leader.known.decide(reports.record, 0, REPORT)
+    host = Host.load(leader.known, 0)
+    leader.known.decide(reports.record, 0, REPORT | change)
+    is_same = reports.essence(host, REPORT | change) == reports.essence(host, REPORT)
+    assert is_same == (Host.load(leader.known, 0) == host)
 
 
 def test_a_host_that_is_needed_leaves_the_queue_and_gets_one_login(leader):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from dataclasses import dataclass
 from functools import partial
 
 from oned.agent.protocol import Report
@@ -42,6 +43,14 @@ SYSTEM_SECONDS = 30.0
 """The longest pause for a shared system datastore, whose volumes grow without any call."""
 
 
+@dataclass(slots=True)
+class _Watched:
+    """One version of a host's row, and the facts of the last report that it is known to show."""
+
+    host: Host
+    shown: object = None
+
+
 class Monitor:
     """Monitors hosts and datastores during one term."""
 
@@ -56,7 +65,7 @@ class Monitor:
         self._config = changes.services.config
         self._reports = changes.services.observed.hosts
         self._samples = changes.services.observed.samples
-        self._watched: dict[int, tuple[str, str]] = {}
+        self._watched: dict[int, _Watched] = {}
         self._ids: dict[str, int] = {}
         self._measured: dict[int, object] = {}
         self._turns: Counter[int] = Counter()
@@ -71,17 +80,19 @@ class Monitor:
 
     def follow_host(self, oid: int, host: Host | None) -> None:
         """Handle a changed or deleted host. A host in INIT is asked for a report immediately."""
-        former = self._watched.get(oid)
-        if host and former == (host.name, host.vm_mad) and host.state not in (INIT, OFFLINE):
+        former = self._watched[oid].host if oid in self._watched else None
+        is_same = host and former and (former.name, former.vm_mad) == (host.name, host.vm_mad)
+        if host and is_same and host.state not in (INIT, OFFLINE):
+            self._watched[oid] = _Watched(host)
             return
         if former:
-            del self._watched[oid], self._ids[former[0]]
+            del self._watched[oid], self._ids[former.name]
             self._reports.pop(oid, None)
             self._without_halts.discard(oid)
             for task in ("host", "lost"):
                 self._tasks.cancel((task, oid))
         if host and host.state != OFFLINE:
-            self._watched[oid], self._ids[host.name] = (host.name, host.vm_mad), oid
+            self._watched[oid], self._ids[host.name] = _Watched(host), oid
             self._tasks.start(("host", oid), partial(self._watch, host))
         else:
             self._end_refresh(oid)
@@ -125,7 +136,7 @@ class Monitor:
                 self._tasks.start(("settle", row.oid), partial(self._settle, row.oid, oid))
             # One task per second. With a single key, later orders would keep postponing it.
             key = "compare", oid, self._changes.services.now()
-            self._tasks.start(key, partial(self._compare, oid, SETTLE_SECONDS))
+            self._tasks.start(key, partial(self._compare_later, oid))
 
     async def _watch(self, host: Host) -> None:
         oid, target = host.oid, host.target
@@ -166,15 +177,25 @@ class Monitor:
                 self._tasks.cancel(("lost", host.oid))
                 await self._notice_reboot(host.oid, report)
                 self._reports[host.oid] = self._changes.services.now(), report
-                self._samples.publish(self._changes.read(sampling.take, host.oid, report))
+                current = self._watched[host.oid].host
+                self._samples.publish(self._changes.read(sampling.take, current, report))
                 if is_new and (found := report.get("inventory")):
                     await self._changes.decide(inventory.record, host.oid, found)
                 await self._zombies.follow(host.oid, target, report)
-                await self._changes.decide(reports.record, host.oid, report)
+                await self._record(self._watched[host.oid], report)
                 self._end_refresh(host.oid)
                 if is_new and (addresses := report.get("addresses")):
                     await self._changes.decide(records.record_addresses, host.oid, addresses)
-                await self._compare(host.oid, 0)
+                await self._compare(host.oid)
+
+    async def _record(self, watched: _Watched, report: Report) -> None:
+        """Store a report, unless neither it nor the rows have changed since the last one."""
+        services = self._changes.services
+        versions = map(services.database.table_version, reports.SOURCES)
+        facts = reports.essence(watched.host, report), services.level, *versions
+        if facts != watched.shown:
+            await self._changes.decide(reports.record, watched.host.oid, report)
+            watched.shown = facts  # If the row has changed meanwhile, it has a new ``_Watched``.
 
     async def _notice_reboot(self, oid: int, report: Report) -> None:
         """Start the guests of a host that has rebooted, before they are found powered off."""
@@ -196,11 +217,14 @@ class Monitor:
             for vm_id in self._changes.read(monitoring.suspects, oid, None):
                 await self._changes.decide(monitoring.compare, vm_id, oid, None)
 
-    async def _compare(self, oid: int, after_seconds: float) -> None:
-        await asyncio.sleep(after_seconds)
+    async def _compare_later(self, oid: int) -> None:
+        await asyncio.sleep(SETTLE_SECONDS)
+        await self._compare(oid)
+
+    async def _compare(self, oid: int) -> None:
         if oid in self._reports:
-            _, report = self._reports[oid]
-            for vm_id in self._changes.read(monitoring.suspects, oid, report):
+            (_, report), vms = self._reports[oid], self._watched[oid].host.vms
+            for vm_id in self._changes.read(monitoring.differing, vms, report):
                 await self._changes.decide(monitoring.compare, vm_id, oid, report)
             await self._compare_halts(oid, report)
 

@@ -12,6 +12,7 @@ from oned.controller.drivers.dummy import DummyConnection
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.hosts import inventory, reports
+from oned.resources.hosts.model import Host
 from oned.resources.usage import sampling
 from tests.oned.resources.support.backup_zone import Backups
 from tests.oned.resources.support.decisions import ALICE
@@ -84,7 +85,7 @@ async def test_a_hosts_sample_has_each_of_its_nodes_and_sizes_of_huge_pages(zone
     async with aclosing(stream):
         report = await anext(stream)
     zone.decide(inventory.record, 0, report["inventory"])
-    zone.observed.samples.publish(zone.decide(sampling.take, 0, report))
+    zone.observed.samples.publish(zone.decide(sampling.take, Host.load(zone, 0), report))
     for path in ("NODE_ID", "HUGEPAGE/SIZE"):
         known = zone.shown(f"HOST_SHARE/NUMA_NODES/NODE/{path}", "host")
         assert zone.shown(f"MONITORING/NUMA_NODE/{path}", "host") == known != []

@@ -12,6 +12,7 @@ from oned.agent.linux import meter
 from oned.config import parse_config
 from oned.errors import StorageError
 from oned.model.samples import HOST, HostSample
+from oned.resources.hosts.model import Host
 from oned.resources.usage import sampling
 from oned.storage.sample_file import SampleFile, position_before
 from tests.oned.resources.support.accounting import accounted, after, listed
@@ -51,7 +52,7 @@ def report(cloud, cpu_seconds, *, is_home=True):
     known, domains = cloud.known, meter.parse(DOMSTATS.format(cpu_seconds))
     known.now += 100
     usage = {"received": 7, "sent": 8, "clock_ms": known.now * 1000, "age_seconds": 0}
-    host = cloud.vm().record.hid ^ (not is_home)
+    host = Host.load(known, cloud.vm().record.hid ^ (not is_home))
     taken = known.decide(sampling.take, host, {**REPORT, "usage": {**usage, "domains": domains}})
     known.observed.samples.publish(taken)
     return taken

@@ -24,13 +24,26 @@ ATTRIBUTES_MAX = 64
 _ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|FENCE_|PCI_|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
 """The names of the attributes that a host may report."""
 
+SOURCES = (Cluster.KIND.table, findings.FINDINGS.name, fences.FENCES.name)
+"""The tables that ``record`` reads, besides the host's row."""
+
+
+def essence(host: Host, report: Report) -> tuple[object, ...]:
+    """Return what ``record`` takes from a report. The load, which always differs, is not stored."""
+    return (
+        *(report["total_cpu"], report["total_memory_kb"]),
+        report["space"] if _has_other_space(host, report) else None,
+        *(tuple(report["attributes"].items()), frozenset(report["domains"] or ())),
+        *(tuple(report["directories"]), tuple(report["warnings"]), tuple(report["problems"])),
+    )
+
 
 def record(call: Call, oid: int, report: Report) -> None:
     """Store the capacity, attributes and problems of a report."""
     host = call.load(Host, oid)
     before, space = host.body(), report["space"]
     host.share.update(TOTAL_CPU=report["total_cpu"], TOTAL_MEM=report["total_memory_kb"])
-    if abs(space["free_mb"] - host.share["FREE_DISK"]) > DISK_CHANGE * space["free_mb"]:
+    if _has_other_space(host, report):
         host.share.update(
             FREE_DISK=space["free_mb"], MAX_DISK=space["total_mb"], USED_DISK=space["used_mb"]
         )
@@ -72,6 +85,11 @@ def with_sample(call: Call, oid: int, body: str) -> str:
     if found is None and oid in observed.hosts:
         found = sample(oid, *observed.hosts[oid])
     return found.to_xml().join(body.rsplit("<MONITORING/>", 1)) if found else body
+
+
+def _has_other_space(host: Host, report: Report) -> bool:
+    free_mb = report["space"]["free_mb"]
+    return abs(free_mb - host.share["FREE_DISK"]) > DISK_CHANGE * free_mb
 
 
 def _list_strays(host: Host, report: Report) -> None:

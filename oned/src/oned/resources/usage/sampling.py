@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from itertools import islice
 
 from oned.agent.protocol import Report
@@ -10,7 +9,8 @@ from oned.agent.protocol.usage import DomainUsage
 from oned.model.calls.call import Call
 from oned.model.samples import Sample, VmSample
 from oned.model.vm_states import ACTIVE
-from oned.resources.hosts import outlines, reports
+from oned.resources.hosts import reports
+from oned.resources.hosts.model import Host
 from oned.resources.vms.lifecycle.placements import Role
 
 DISKS_MAX = 64
@@ -25,15 +25,14 @@ FROM vm_pool INDEXED BY vm_pool_access LEFT JOIN placements ON vm = oid AND role
 WHERE oid IN (SELECT value FROM json_each(?)) AND state = ? AND coalesce(host_id = ?, 1)"""
 
 
-def take(call: Call, host_id: int, report: Report) -> list[Sample]:
+def take(call: Call, host: Host, report: Report) -> list[Sample]:
     """Return the samples of a host and of the VMs whose home it is. It reads no VM's body."""
-    host = outlines.load(call.reader, host_id)
-    if host is None or (usage := report.get("usage")) is None:
+    if (usage := report.get("usage")) is None:
         return []
-    is_dummy = host.vm_mad == "dummy"
+    host_id, is_dummy = host.oid, host.vm_mad == "dummy"
     clock_ms = call.now * 1000 if is_dummy else usage["clock_ms"]
     samples: list[Sample] = [reports.sample(host_id, call.now, report)]
-    wanted = Role.HOME.value, json.dumps(host.vms), ACTIVE, host_id
+    wanted = Role.HOME.value, str(sorted(host.vms)), ACTIVE, host_id
     for row in call.reader.rows(_GUESTS, wanted):
         oid, cpu, memory_kb = (int(each or 0) for each in row)
         last = call.reader.observed.samples.vms.get(oid)

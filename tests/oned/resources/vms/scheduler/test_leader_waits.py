@@ -134,7 +134,7 @@ async def test_a_halt_is_not_believed_right_after_an_order(known, tasks, monkeyp
     for seconds in (3600, 0):
         monkeypatch.setattr(monitor, "SETTLE_SECONDS", seconds)
         watcher.order_closed(order)
-        await watcher._compare(0, 0)
+        await watcher._compare(0)
         await turn()
         errors.append(cloud.vm().template.get("ERROR").partition("MONITOR: ")[2])
     assert errors == ["", "The domain is paused"]

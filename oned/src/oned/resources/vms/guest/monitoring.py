@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import json
+from collections.abc import Iterable
 
 from oned.agent.protocol import Report
 from oned.model.calls.call import Call
@@ -24,12 +24,16 @@ _STATES = (
 
 
 def suspects(call: Call, host_id: int, report: Report | None) -> list[int]:
-    """The VMs to ``compare``. This reads no VM's body, since it runs for each report."""
+    """The VMs to ``compare``."""
     host = outlines.load(call.reader, host_id)
-    vms = json.dumps(host.vms if host else [])
+    return differing(call, host.vms if host else (), report)
+
+
+def differing(call: Call, vms: Iterable[int], report: Report | None) -> list[int]:
+    """The ``suspects`` among a host's VMs. It reads no body, since it runs for each report."""
     return [
         int(oid or 0)
-        for oid, *state in call.reader.rows(_STATES, (vms,))
+        for oid, *state in call.reader.rows(_STATES, (str(sorted(vms)),))
         if _differs(State(tuple(state)), report, f"one-{oid}", None)
     ]
 
