@@ -193,7 +193,8 @@ def main() -> None:
     table = Table("Federation", ("", "measured", "reference", "ratio", "target"), note)
     for each in figures:
         target = f"{'≥' if each.is_minimum else '≤'} {each.target:g}"
-        table.add(*each[:3], f"{each.ratio:.2f}", target + ", **missed**" * (not each.is_met))
+        verdict = target if each.is_met else f"{target}, **missed**"
+        table.add(*each[:3], f"{each.ratio:.2f}", verdict)
     print(text := f"{described}\n\n{table}\n")
     if asked.write_table:
         save(BENCHMARKS / "federation.md", text)

@@ -104,7 +104,7 @@ def measure(zone: Oned, hosts: int) -> Table:
             raise BenchmarkError(f"{name} saved only {new - old} samples")
         # By the samples saved, so that a server that falls behind does not look cheaper.
         seconds = (new - old) / vms * INTERVAL_SECONDS
-        percent = 100 * (used[name] + decoding * (name == leader)) / seconds
+        percent = 100 * (used[name] + (decoding if name == leader else 0)) / seconds
         memory = peak_mb(pids[name])
         table.add(
             "leader" if name == leader else "follower",

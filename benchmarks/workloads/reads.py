@@ -46,7 +46,7 @@ def tables(measured: dict[System, dict[str, Cost | str]], absent: dict[System, s
                 f"{cost.leader_cpu + cost.others_cpu:.3f}",
                 f"{cost.generator_cpu:.3f}",
             )
-            key = f"reads {system.name}{' follower' * ('follower' in kind)}"
+            key = f"reads {system.name}{' follower' if 'follower' in kind else ''}"
             results.values[key] = max(results.values.get(key, 0.0), cost.outcome.rate)
     for system, reason in lacking(absent, measured):
         table.add(system.name, "", reason)

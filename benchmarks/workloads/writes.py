@@ -31,7 +31,7 @@ def tables(
     ours = next((costs for system, costs in measured.items() if system.name == "oned"), {})
     for clients in plan.clients:
         table = Table(
-            f"{TITLE}, {clients} client{'s' * (clients > 1)}",
+            f"{TITLE}, {clients} client{'s' if clients > 1 else ''}",
             (
                 "system",
                 "writes/s",

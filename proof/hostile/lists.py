@@ -90,7 +90,7 @@ class Result:
 
     @property
     def name(self) -> str:
-        return f"{self.readers} client{'s' * (self.readers > 1)} with lists of 100 MB"
+        return f"{self.readers} client{'s' if self.readers > 1 else ''} with lists of 100 MB"
 
     def __str__(self) -> str:
         return (

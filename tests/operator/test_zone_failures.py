@@ -26,10 +26,12 @@ RELEASED = {
     " have been carried out, or may be later; check whether it took effect before you retry": (
         ZoneOutcomeUnknown
     ),
+    "Internal error, see the log of this server": ZoneOutcomeUnknown,
     "User couldn't be authenticated, aborting call.": ZoneRefused,
     "Error getting user [7].": ZoneRefused,
     # In 0.4
-    f"{CANNOT}this server was removed from its zone. Use another server": ZoneRefused,
+    f"{CANNOT}this server was removed from its zone. Use another server": ZoneBusy,
+    "Nothing was changed: this call needs the master of the federation, zone 0": ZoneBusy,
     "Nothing was changed: the master's role is moving, try again": ZoneBusy,
     "Nothing was changed: too many calls wait for the master zone, try again": ZoneBusy,
     "Nothing was changed: the zone is being activated, try again": ZoneBusy,

@@ -134,7 +134,9 @@ class Hypervisor:
         for name in [name for name, it in links.items() if it.kind == "tap" and name not in taps]:
             del links[name]
         for name, bridge in taps.items():
-            links.setdefault(name, Interface("tap", bridge * (bridge in links), 1500, is_up=True))
+            links.setdefault(
+                name, Interface("tap", bridge if bridge in links else "", 1500, is_up=True)
+            )
         for name in ("eth0", "eth1", "eth2"):
             links.setdefault(name, Interface("", "", 9000, is_up=True))
         return links

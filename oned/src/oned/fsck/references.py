@@ -149,7 +149,8 @@ def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Ite
         rests_on = (member.unchanged, owner.existing if exists else owner.unchanged)
         fixes: list[Fix] = [Delete(REFERENCES, row)] if pair in rows else []
         if pair not in expected:
-            fixes += [SetMember(*owner, path, member.oid, is_listed=False)] * (pair in inline)
+            if pair in inline:
+                fixes.append(SetMember(*owner, path, member.oid, is_listed=False))
             text = f"{owner} lists {member} in {path}, which does not name it"
         elif exists:
             listing = SetMember(*owner, path, member.oid, is_listed=True)

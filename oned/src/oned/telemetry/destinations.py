@@ -80,7 +80,7 @@ class Descriptor:
 
     def write(self, text: str, /) -> None:
         """Write a record, on a new line if the last one was cut off."""
-        rest = b"\n" * self._is_cut + text.encode(errors="backslashreplace")
+        rest = (b"\n" if self._is_cut else b"") + text.encode(errors="backslashreplace")
         while rest:
             count = os.write(self._file.fileno(), rest)
             self._is_cut, rest = not rest[:count].endswith(b"\n"), rest[count:]

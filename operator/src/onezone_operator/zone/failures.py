@@ -19,8 +19,9 @@ _KINDS: dict[str, type[ZoneFailure]] = {
 
 _METHOD = re.compile(r"^\[[\w.]+\] ")
 _WORDING: tuple[tuple[str, type[ZoneFailure]], ...] = (
-    (r"^Outcome unknown", ZoneOutcomeUnknown),
-    (r"^Cannot process request, (zone disabled|this server was removed)", ZoneRefused),
+    (r"^Outcome unknown|^Internal error, see the log", ZoneOutcomeUnknown),
+    (r"^Cannot process request, zone disabled", ZoneRefused),
+    (r"^Nothing was changed: this call needs the master of the federation", ZoneBusy),
     (r"^Cannot process request|[,.;] [Tt]ry again( later| in a moment)?$", ZoneBusy),
 )
 """The texts of releases 0.1 to 0.4, which send no header. The first match counts."""

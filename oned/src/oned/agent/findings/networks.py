@@ -32,7 +32,8 @@ class Interfaces(NamedTuple):
 
 def named(ids: Sequence[int]) -> str:
     listed, more = ", ".join(map(str, ids[:_NAMED_MAX])), len(ids) - _NAMED_MAX
-    return f"Network{'s' * (len(ids) > 1)} {listed}" + f" and {more} more" * (more > 0)
+    text = f"Networks {listed}" if len(ids) > 1 else f"Network {listed}"
+    return f"{text} and {more} more" if more > 0 else text
 
 
 def existing_bridge(need: NetworkNeed, found: Interfaces) -> Iterator[str]:

@@ -137,9 +137,9 @@ def _services() -> Iterator[_Flow]:
         fragment = f"ip_frag=first,ct_state=+trk-inv,ct_nw_proto={number}"
         bits = "0..7" if "icmp" in own else "0..15"
         for match, field in ((whole, own), (fragment, tracked)):
-            actions = _set(_SERVICE, number << 16) + f",move:{field}->{_SERVICE}[{bits}]" * bool(
-                own
-            )
+            actions = _set(_SERVICE, number << 16)
+            if own:
+                actions += f",move:{field}->{_SERVICE}[{bits}]"
             yield from ((_SERVICES, 0, f"{it},{match}", actions) for it in families)
 
 
@@ -187,7 +187,8 @@ def _group(ruleset: Ruleset, oid: str, conjunctions: Iterator[int]) -> Iterator[
     for (is_inbound, network, bounds), rules in by_remote.items():
         own = f"{_GROUP}={int(oid)},{_WAY}={_IN if is_inbound else _OUT}"
         services = [match for rule in rules for match in _service_matches(rule)]
-        ranges = ruleset["networks"][network] if network else [list(bounds)] * bool(bounds)
+        given = [list(bounds)] if bounds else []
+        ranges = ruleset["networks"][network] if network else given
         remotes = [it for each in ranges for it in _remotes(each, "src" if is_inbound else "dst")]
         if not network and not bounds:
             yield from ((_RULES, 1, f"{own},{it}", allow) for it in services)

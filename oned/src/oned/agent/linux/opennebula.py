@@ -34,7 +34,10 @@ class _Leftovers:
 
     async def rebase(self, path: str, backing: str, lock: Lock, *, is_same: bool = False) -> None:
         options = ["-f", "qcow2", "-b", backing]
-        options += ["-F", "qcow2"] * bool(backing) + ["-u"] * is_same
+        if backing:
+            options += ["-F", "qcow2"]
+        if is_same:
+            options.append("-u")
         # Killing qemu-img would leak clusters. It changes the header last.
         await programs.run("qemu-img", "rebase", *options, path, lock=lock, outlives_agent=True)
 

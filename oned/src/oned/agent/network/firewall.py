@@ -57,7 +57,8 @@ async def enforce(system: System, leader: LeaderToken, query: Enforce) -> Result
         zones = _zones(ruleset, old["zones"] if old else _zones_in_use(system, query))
         new = _Record(token=leader.token, serial=query["serial"], ruleset=ruleset, zones=zones)
         needed = set(map(_filter_name, ruleset["ports"].values()))
-        former = old.get("filters", [_LINUX]) if old else [_LINUX] * (not needed)
+        default = [] if needed else [_LINUX]
+        former = old.get("filters", [_LINUX]) if old else default
         new["filters"] = sorted({*needed, *former})
         if new != old:
             await _write(system, new)

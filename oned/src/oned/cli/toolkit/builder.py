@@ -66,7 +66,7 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
     resource = Resource(program.noun)
     table = Table(program.columns)
 
-    extended = [_EXTENDED] * bool(program.extended_pool)
+    extended = [_EXTENDED] if program.extended_pool else []
     takes = inputs.takes(*program.pool_parameters, *program.filters, *extended)
 
     def command(
@@ -147,7 +147,8 @@ def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
     ) -> None:
         number = program.own if identity is None else session.identify(resource, identity)
         parameters = inputs.values(session, program.info_parameters, typed)
-        parameters += [True] * (_DECRYPT.name in typed)
+        if _DECRYPT.name in typed:
+            parameters.append(True)
         found = session.document(f"{resource.prefix}.info", int(number or 0), *parameters)
         prepare(session, [found])
         from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (as above)
@@ -166,7 +167,8 @@ def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
     also = "" if is_needed else ", or your own"
     flags = [_DECRYPT, *program.info_parameters]
     flags += [each.flag for each in program.sections if each.flag]
-    flags += [_ALL] * any(each.hidden for each in program.sections)
+    if any(each.hidden for each in program.sections):
+        flags.append(_ALL)
     function = takes(inputs.takes(*flags)(document_options(command)))
     _register(group, "show", program.describe(f"Show {{one}}{also}."), function)
 

@@ -92,7 +92,7 @@ def _print_content(section: Section, subject: _Element, rows: list[_Element]) ->
             echo(f"{name:<{section.width}}: {indented.ljust(section.padding)}")
     # Without a title, the table's header serves as one, even if there are no rows.
     if section.columns and (rows or not section.title):
-        echo("\n" * bool(section.facts) + Table(section.columns).render(rows))
+        echo(("\n" if section.facts else "") + Table(section.columns).render(rows))
     if section.template:
         echo(shown_as_template(subject, section.template, section.hidden))
     if section.text:

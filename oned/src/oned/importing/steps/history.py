@@ -37,7 +37,7 @@ _PLAIN_RECORD = re.compile(
     "<HISTORY>"
     + "".join(
         rf"(?:<{tag}>(?P<cdata_{tag}><!\[CDATA\[)?(?P<{tag}>[\w.:-]*)(?(cdata_{tag})\]\]>)</{tag}>)"
-        + "?" * (tag in _SINCE_7)
+        + ("?" if tag in _SINCE_7 else "")
         for _, tag, _ in _FIELDS
     )
     + "(?:<VM>|</HISTORY>)"

@@ -219,7 +219,8 @@ def _remover(call: Call, app: App, market: Marketplace) -> Target | None:
 
 
 def _order(draft: Draft, app: App, target: Target, work: Work, purpose: str) -> None:
-    seconds = min(_TIMEOUT_SECONDS + app.size * (purpose == PUBLISH), _TIMEOUT_MAX_SECONDS)
+    extra_seconds = app.size if purpose == PUBLISH else 0
+    seconds = min(_TIMEOUT_SECONDS + extra_seconds, _TIMEOUT_MAX_SECONDS)
     new = ordering.build(
         draft, app, target, work, created=app.regtime, timeout_seconds=seconds, purpose=purpose
     )

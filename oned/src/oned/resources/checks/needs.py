@@ -81,7 +81,9 @@ def of_datastore(datastore: Datastore | None) -> OfDatastore | None:
     if place and datastore.is_system:
         place["vms"] = []
     has_files = datastore.is_system or (backend.shares_volumes and backend.has_image_files)
-    need = DatastoreNeed(id=datastore.oid, directory=path * has_files, place=place, programs=[])
+    need = DatastoreNeed(
+        id=datastore.oid, directory=path if has_files else "", place=place, programs=[]
+    )
     return OfDatastore(
         datastore.cluster_ids,
         on_hypervisors=need if has_files or place else None,

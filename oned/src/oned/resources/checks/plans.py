@@ -133,8 +133,9 @@ class Planner:
         twin = next((self.hosts[it].name for it in twins if it != oid), "")
         needs_device = shared.needs_devices and bool(peers)
         basis = _digest(shared.digest, subjects, host.name, host.device, bool(twin), needs_device)
-        skipped = [f"migration to {others} more hosts of its cluster"] * bool(others)
-        skipped += [f"{shared.links_left_out} more networks"] * bool(shared.links_left_out)
+        skipped = [f"migration to {others} more hosts of its cluster"] if others else []
+        if shared.links_left_out:
+            skipped.append(f"{shared.links_left_out} more networks")
         subjects["networks"] = shared.links
         return Plan(host.name, subjects, host, peers, twin, needs_device, tuple(skipped), basis)
 

@@ -151,7 +151,8 @@ def _options(datastore: Datastore) -> list[str]:
         return list(_RSYNC_ARGS.read(datastore.template.get("RSYNC_ARGS"), ()))
     backend = "s3" if buckets.is_s3(datastore) else "sftp"
     is_path = backend == "s3" and checks.is_yes(datastore.template, "RESTIC_S3_FORCE_PATH_STYLE")
-    return ["--option=s3.bucket-lookup=path"] * is_path + [
+    lookup = ["--option=s3.bucket-lookup=path"] if is_path else []
+    return lookup + [
         f"{option.format(backend)}{value}"
         for name, (kind, options) in _RESTIC_OPTIONS.items()
         if (value := kind.read(datastore.template.get(name), -1)) != -1

@@ -110,9 +110,10 @@ def review(draft: Draft, wanted: _Wanted, *, is_last: bool) -> None:
     if not is_former_slave(call.reader):
         return
     if found := list(islice(_misowned(call.reader, wanted), _NAMED_MAX + 1)):
+        more = " and more" if len(found) > _NAMED_MAX else ""
         raise action_error(
             "The copy waits, because the master has other users or groups for these IDs, or will"
-            f" have: {', '.join(found[:_NAMED_MAX])}{' and more' * (len(found) > _NAMED_MAX)}."
+            f" have: {', '.join(found[:_NAMED_MAX])}{more}."
             " Give these objects to oneadmin with chown, or remove VMs that are DONE with"
             " 'onedb purge-done'"
         )

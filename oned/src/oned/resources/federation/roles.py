@@ -244,7 +244,7 @@ def _own_rules(call: Call) -> Iterator[str]:
 
 
 def _cut(lines: list[str], word: str) -> list[str]:
-    return lines[:_LISTED_MAX] + [f"further {word}s"] * (len(lines) > _LISTED_MAX)
+    return [*lines[:_LISTED_MAX], f"further {word}s"] if len(lines) > _LISTED_MAX else lines
 
 
 def check_joinable(call: Call) -> None:

@@ -114,7 +114,8 @@ def read(var: Path) -> Scripts:
                     continue
                 if len(entry.content) <= room:
                     found.add(path, entry)
-                    room -= len(entry.content) * (path in found.entries)
+                    if path in found.entries:
+                        room -= len(entry.content)
                 elif not _BACKUP.search(path):
                     found.leave_out(path, f"a join copies {JOIN_BYTES >> 20} MiB of scripts")
     except FileNotFoundError:

@@ -59,7 +59,9 @@ def findings(group: str, facts: Facts | None, *, is_optional: bool) -> Iterator[
         )
     if facts.automatic:
         more = len(facts.automatic) - _NAMED_MAX
-        named = ", ".join(facts.automatic[:_NAMED_MAX]) + f" and {more} more" * (more > 0)
+        named = ", ".join(facts.automatic[:_NAMED_MAX])
+        if more > 0:
+            named += f" and {more} more"
         yield (
             f"Each boot activates {named} of {group}, even if another host uses them."
             f" Run on one host, while no VM or image changes:"

@@ -85,7 +85,10 @@ async def release(lvs: Lvs, group: Group, found: Found, volumes: Iterable[Lv]) -
         leaving = [it for it in active if it in own]
         is_last = len(leaving) == len(active)
         await _remove_stand_ins(lvs, leaving)
-        if names := [it.name for it in leaving] + [held.name] * is_last:
+        names = [it.name for it in leaving]
+        if is_last:
+            names.append(held.name)
+        if names:
             await group.deactivate(names)
         if is_last:
             await group.retag(held.name, [], [tags.HOST + group.host])

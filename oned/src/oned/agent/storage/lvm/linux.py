@@ -172,7 +172,9 @@ class Group:
             await programs.run("sync", self.device(name), lock=self._lock)
 
     async def write(self, name: str, path: str, disk_format: str, *, is_zero: bool) -> None:
-        options = ["-n", "-t", "none", "-O", "raw", *["--target-is-zero"] * is_zero]
+        options = ["-n", "-t", "none", "-O", "raw"]
+        if is_zero:
+            options.append("--target-is-zero")
         if path.startswith("/dev/"):  # Writes through a stand-in leave its page cache outdated.
             options += ["-T", "none"]
         await self._convert("-f", disk_format, *options, path, self.device(name))

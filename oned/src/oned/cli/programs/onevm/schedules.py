@@ -23,7 +23,7 @@ def _date(action: _Element, tag: str = "TIME") -> str:
 
 def _id(action: _Element) -> str:
     is_imminent = number(action, "DONE") <= 0 < number(action, "WARNING") < time.time()
-    return "*" * is_imminent + text("ID")(action)
+    return ("*" if is_imminent else "") + text("ID")(action)
 
 
 def _repeat(action: _Element) -> str:

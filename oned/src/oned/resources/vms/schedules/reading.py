@@ -29,7 +29,8 @@ def read(
     given = checks.given(SCHEMA.canonical(vector))
 
     def time(name: str, default: int) -> int:
-        return int(given.get(name, default)) + created * given.get(name, "").startswith("+")
+        start = created if given.get(name, "").startswith("+") else 0
+        return start + int(given.get(name, default))
 
     action, period = given.get("ACTION", old.action), int(given.get("REPEAT", old.period))
     end_type = int(given.get("END_TYPE", old.end_type))

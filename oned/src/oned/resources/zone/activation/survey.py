@@ -158,7 +158,7 @@ class _Survey:
         parts: defaultdict[str, str] = defaultdict(str)
         filtered = set(enforcement.hosts(self._call.reader))
         for oid, name in self._hosts.items():
-            parts[name] += _PYTHON + _DOMAINS + _NFT * (oid in filtered) + vm_files.SCRIPT
+            parts[name] += _PYTHON + _DOMAINS + (_NFT if oid in filtered else "") + vm_files.SCRIPT
             if not self._front_ends:  # Each host has a copy of the drivers.
                 parts[name] += _drivers(_ON_HOSTS)
         places: defaultdict[tuple[str, int], list[int]] = defaultdict(list)

@@ -114,7 +114,9 @@ def _strays(host: str, found: Listing, volumes: Sequence[OldVolume]) -> Iterator
 def _discard(pool: str, members: Sequence[str], *, has_device: bool) -> str:
     """Not with lvchange: a pool writes its outdated metadata when it is deactivated."""
     base = mapped_name(pool)
-    devices = [*map(mapped_name, members), *[base] * has_device]
+    devices = list(map(mapped_name, members))
+    if has_device:
+        devices.append(base)
     devices += [base + it for it in ("-tpool", "_tdata", "_tmeta")]
     wipe = f"sudo dmsetup wipe_table --force --nolockfs {base}_tmeta"
     return f"{wipe} && sudo dmsetup remove --retry {' '.join(devices)}"
