@@ -10,8 +10,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import math
-import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
@@ -22,6 +20,7 @@ from oned.agent.backoff import Backoff
 from oned.errors import ConfigError, HookError
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.leader_hooks.floating import FloatingAddresses
+from oned.leader_hooks.health import HookHealth
 from oned.leader_hooks.kubernetes import KubernetesHook
 from oned.leader_hooks.process import execute, why_not_executable
 from oned.leader_hooks.rehearsal import Rehearses
@@ -49,15 +48,6 @@ RESIDENT_SECONDS = 5.0
 
 CLOSE_SECONDS = 10.0
 """How long shutdown waits for the follower hook, which releases the floating IP."""
-
-FAILURES = 2
-"""A leader hook that fails this often in a row keeps failing."""
-
-WORKS_SECONDS = 1.5
-"""A resident leader hook that has run for this long has stopped failing."""
-
-REMEMBER_SECONDS = 600.0
-"""How long a leader hook's failure counts after the role has ended, if no cause can be seen."""
 
 ALIASES = {"raft/vip.sh": "vip"}
 """OpenNebula's scripts that a resident hook replaces if the file is not installed."""
@@ -183,10 +173,7 @@ class HookRunner:
         self._newer = asyncio.Event()
         self._closing = asyncio.Event()
         self._worker: asyncio.Task[None] | None = None
-        self._failures, self._error = 0, ""
-        self._works_at = math.inf
-        self._failure, self._failed_at = "", 0.0
-        self._circumstances: tuple[str, int | None] | None = None
+        self._health = HookHealth()
 
     @property
     def addresses(self) -> tuple[Floating, ...] | None:
@@ -205,36 +192,20 @@ class HookRunner:
         return self._closing.is_set() or (self._is_held and not self.writes_route)
 
     async def obstacle(self, *, afresh: bool = False) -> str:
-        """Say why the leader hook fails or would fail, as a phrase about this server, or "".
-
-        A failure without a visible cause is remembered, or a former leader would look fit at once.
-        """
+        """Say why the leader hook fails or would fail, as a phrase about this server, or ""."""
         hook = self._hooks.get(Side.LEADER)
         if hook is None or self.is_suspended:
             return ""
         cause = await hook.rehearse(afresh=afresh)
         leads = self._latest is not None and self._latest.side is Side.LEADER
-        before = self._circumstances
-        self._circumstances = (cause, hook.changed_ns if isinstance(hook, _Executable) else None)
+        changed_ns = hook.changed_ns if isinstance(hook, _Executable) else None
+        if self._health.note_rehearsal(cause, changed_ns) and leads and not self._closing.is_set():
+            self._newer.set()
         if cause:
             return cause
-        if before not in (None, self._circumstances):  # something has been repaired
-            if leads and self._failures and not self._closing.is_set():
-                self._newer.set()
-            self._failures, self._failure = 0, ""
-        if not leads:
-            is_recent = self._failure and time.monotonic() - self._failed_at < REMEMBER_SECONDS
-            return f"{self._failure}, when it last led" if is_recent else ""
-        self._failure, self._failed_at = self._failing(hook), time.monotonic()
-        return self._failure
-
-    def _failing(self, hook: _Runnable) -> str:
-        """Say how this leader's hook fails now, or ""."""
-        if isinstance(hook, _ResidentHook) and time.monotonic() > self._works_at:
-            self._failures = 0  # it does not end when it succeeds
-        if self._failures >= FAILURES:
-            return f"has a leader hook that keeps failing: {self._error}"
-        return self._floating.failure()
+        if leads:
+            return self._health.judge_leader(self._floating.failure())
+        return self._health.judge_follower()
 
     def became_leader(self, term: int) -> None:
         """Run the leader hook. Call this once the server leads in ``term`` and serves requests."""
@@ -348,13 +319,11 @@ class HookRunner:
 
     async def _retry_until_done(self, hook: _Runnable, occasion: Occasion) -> None:
         """Retry a hook until it succeeds or its role is over."""
-        self._failures = 0
+        self._health.begin_role()
         for pause in self._retry:
-            self._works_at = time.monotonic() + WORKS_SECONDS
-            outcome = await self._attempt(hook, occasion)
-            self._works_at = math.inf
-            is_failure = outcome == "failed" and occasion.side is Side.LEADER
-            self._failures = self._failures + 1 if is_failure else 0
+            self._health.begin_attempt(is_resident=isinstance(hook, _ResidentHook))
+            outcome, error = await self._attempt(hook, occasion)
+            self._health.end_attempt(error if occasion.side is Side.LEADER else None)
             self._report(occasion.side.value, outcome)
             if outcome != "failed" or self._closing.is_set():
                 return
@@ -363,7 +332,8 @@ class HookRunner:
                     await _first(self._newer.wait(), self._closing.wait())
                     return
 
-    async def _attempt(self, hook: _Runnable, occasion: Occasion) -> str:
+    async def _attempt(self, hook: _Runnable, occasion: Occasion) -> tuple[str, str | None]:
+        """Run a hook once. Return the outcome, and the error if it has failed."""
         run = asyncio.create_task(hook.run(occasion), name=f"hook {occasion.side}")
         newer = asyncio.create_task(self._newer.wait())
         try:
@@ -374,17 +344,16 @@ class HookRunner:
             newer.cancel()
             await _cancel(run)
         if not run.done() or run.cancelled():
-            return "replaced"
+            return "replaced", None
         error = run.exception()
         if error is None:
-            return "success"
+            return "success", None
         log = _log.bind(role=occasion.side.value, term=occasion.term)
-        self._error = str(error) if isinstance(error, HookError) else type(error).__name__
         if isinstance(error, HookError):
             log.error("hook failed", error=str(error))
-        else:
-            log.error("hook failed by a fault of its own", exc_info=error)
-        return "failed"
+            return "failed", str(error)
+        log.error("hook failed by a fault of its own", exc_info=error)
+        return "failed", type(error).__name__
 
 
 def _is_own_route(hook: _Runnable | None) -> bool:
