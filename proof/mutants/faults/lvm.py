@@ -50,7 +50,7 @@ MUTANTS = (
     Mutant(
         "new-volume-not-zeroed",
         "A new thick volume shows no earlier data.",
-        (Edit(_ALLOCATION, "await lvs.group.zero(name, 0, volume.size_mb)", "pass"),),
+        (Edit(_ALLOCATION, "await handle.group.zero(name, 0, volume.size_mb)", "pass"),),
         runs="create:lvm-thick",
     ),
     Mutant(
@@ -79,7 +79,13 @@ MUTANTS = (
     Mutant(
         "unfinished-volume-stays",
         "The next attempt removes an unfinished copy.",
-        (Edit(_ALLOCATION, "in lvs.partials(found) if not", "in lvs.partials(found)[:0] if not"),),
+        (
+            Edit(
+                _ALLOCATION,
+                "in handle.partials(found) if not",
+                "in handle.partials(found)[:0] if not",
+            ),
+        ),
         runs="create:lvm-thick/agent-killed",
     ),
 )

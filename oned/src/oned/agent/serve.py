@@ -119,7 +119,7 @@ class Server:
         return {"outcome": "done"}
 
     def _send(self, reply: wire.Reply) -> None:
-        """Never waits: an order goes on although nobody reads."""
+        """Send without blocking, so that an order continues even if the leader does not read."""
         if self._replies.is_closing():
             return
         self._replies.write(wire.encode(reply))

@@ -19,6 +19,8 @@ NAMES = {
     "oned.agent.protocol:Ceph": "oned.agent.protocol.disk_types.ceph:Ceph",
     "oned.agent.protocol:vm_of_volume": "oned.agent.protocol.disk_types.ceph:vm_of_volume",
     "oned.agent.storage.ceph.linux:export": "oned.compat.storage:export",
+    "oned.agent.storage.lvm.handle:Lvs": "oned.agent.storage.lvm.handle:VolumeHandle",
+    "oned.agent.storage.lvm.holding:alone": "oned.agent.storage.lvm.holding:host_lock",
     "oned.agent.storage:BACKENDS": "oned.compat.storage:STORES",
     "oned.agent.storage:PooledStore": "oned.agent.storage:VmStorage",
     "oned.agent.storage:image_content": "oned.compat.storage:image_content",

@@ -70,7 +70,7 @@ def _groups(user: Object) -> set[int]:
 
 
 def _is_locked(app: Object) -> bool:
-    """Its file may be being deleted."""
+    """Whether an app is LOCKED, in which case its file may be undergoing deletion."""
     return app.text("STATE") == "2"
 
 

@@ -18,7 +18,7 @@ def memory_mb(vm: Object) -> int:
 
 
 def disk_mb(disk: Items) -> int:
-    """With its snapshots."""
+    """Return a disk's size, including its snapshots."""
     return disk.number("SIZE") + disk.number("DISK_SNAPSHOT_TOTAL_SIZE", 0)
 
 

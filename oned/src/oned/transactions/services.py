@@ -101,7 +101,7 @@ class TransactionServices:
 
     @property
     def zone_id(self) -> int:
-        """It changes when the zone joins a federation."""
+        """The zone's ID, which changes when it joins a federation."""
         return self._membership.value.zone_id
 
     @property

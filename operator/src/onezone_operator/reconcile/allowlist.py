@@ -121,7 +121,7 @@ def _uses(spec: OneZoneSpec, default_image: str, namespace: str) -> Iterator[Use
 
 
 def _ssh_uses(zone: OneZone, observed: ObservedZone) -> Iterator[Use]:
-    """No field names this Secret, but a OneZone called ``git`` would mount ``git-ssh``."""
+    """Yield the use of the SSH Secret, which no field names: a zone ``git`` mounts ``git-ssh``."""
     name = naming.ssh_secret_name(zone.name)
     live = observed.objects.get(("Secret", name))
     if live is not None and is_foreign(zone, live):

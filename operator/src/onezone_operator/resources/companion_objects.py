@@ -29,7 +29,7 @@ SCRATCH = {"logs": "/var/log/one", "uploads": "/var/tmp", "tmp": "/tmp"}  # noqa
 
 
 def build_companion(zone: OneZone, companion: Companion, link: Link) -> tuple[Manifest, ...]:
-    """Its objects. The workload is last: its pods need the others."""
+    """Build a companion's objects. The workload is last, because its pods need the others."""
     spec = companion.spec(zone)
     assert spec is not None
     settings = companion.render(spec.settings | companion.own_settings(zone, link))

@@ -209,7 +209,7 @@ async def _adopt_system_snapshots(attempt: Attempt, work: AdoptVm, uuid: str | N
 
 
 async def _remove_old_rules(attempt: Attempt, machine: Machine) -> None:
-    """They would go on filtering by the security groups as they were."""
+    """Remove OpenNebula's firewall rules, which would keep enforcing outdated security groups."""
     for nic in machine.get("nics", ()):
         if nic.get("is_filtered") and "tags" not in nic:  # Open vSwitch's filter does it itself.
             await attempt.check()

@@ -70,7 +70,7 @@ async def unplug(attempt: Attempt, work: Hotplug) -> Result:
 
 
 async def find(attempt: Attempt, work: Hotplug) -> Result:
-    """Also completes the network's part of a plug or an unplug that was interrupted."""
+    """Report whether a device is attached, and finish the networking of an interrupted hotplug."""
     present = await _devices(attempt, work["machine"])
     is_attached = await _find(attempt, present, work) is not None
     await (network.after if is_attached else network.clean)(attempt, work["nics"])

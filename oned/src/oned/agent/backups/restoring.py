@@ -17,7 +17,7 @@ from oned.agent.storage.interface import Fetched, Replacement
 
 
 async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:
-    """No disk changes for good before the new content of all of them is complete."""
+    """Restore a VM's disks. None is replaced until the new content of all is complete."""
     system, machine = attempt.system, work["machine"]
     if await machines.is_running(system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be restored")

@@ -35,7 +35,7 @@ class Mounts:
         self._reads: dict[tuple[str, str], tuple[asyncio.Future[Any], float]] = {}
 
     async def space(self, directory: str) -> Space:
-        """Also tests whether the mount answers: no cache serves statfs(2)."""
+        """Measure the space. This also tests the mount, because statfs(2) is never cached."""
         return await self.read(self.system.space, directory, SPACE_SECONDS)
 
     async def require_shared(self, directory: str) -> None:

@@ -37,7 +37,7 @@ def named(ids: Sequence[int]) -> str:
 
 
 def existing_bridge(need: NetworkNeed, found: Interfaces) -> Iterator[str]:
-    """For a driver that leaves the bridge to the administrator."""
+    """Yield the problems of a bridge that the administrator has to create."""
     if found.bridge is None:
         yield f"bridge {need['bridge']} is missing. Create it in the host's own configuration"
     elif found.bridge.kind == "bridge" and not found.bridge.is_up:
@@ -48,7 +48,7 @@ def existing_bridge(need: NetworkNeed, found: Interfaces) -> Iterator[str]:
 
 
 def managed_bridge(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> Iterator[str]:
-    """For a driver that creates what is missing."""
+    """Yield the problems of a bridge that the driver creates if it is missing."""
     name, uplink = need["bridge"], need["uplink"]
     if found.bridge and (found.bridge.kind == "bridge") == is_switch:
         kind = "an Open vSwitch bridge" if is_switch else "a Linux bridge"

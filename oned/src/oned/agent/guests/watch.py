@@ -15,7 +15,7 @@ class DomainWatch:
         self._due: float | None = clock()
 
     async def may_have_changed(self) -> bool:
-        """Since the last call that said so; true at the first call."""
+        """Whether there may be a change since this last returned true. At first, it is true."""
         version = await self._system.domains_version()
         if version != self._version:
             # The version may be a moment ahead of libvirt's list: look now, and once more.

@@ -65,7 +65,7 @@ class Domains:
         return (await self._statistics(options, ""))[0]
 
     async def _statistics(self, options: tuple[str, ...], wanted: str) -> tuple[str, set[str]]:
-        """Also return the names of the domains that were left out."""
+        """Run ``domstats``. Return its output, and the names of the domains that it omits."""
         command = ("domstats", "--nowait", *options)
         if not ((hanging := await self._hanging()) or self._blocked):
             return await libvirt.query(*command), set()

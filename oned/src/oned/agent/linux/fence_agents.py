@@ -49,7 +49,7 @@ def find(agent: str) -> str:
 async def _run(
     agent: str, options: dict[str, str], action: str, seconds: int, lock: Lock | None
 ) -> None:
-    """With a lock, the program outlives the agent."""
+    """Run a fence agent. If a lock is given, the program outlives this process."""
     # Agents strip one pair of quotes, which keeps a value's own quotes and blanks.
     lines = [f'{name}="{value}"\n' for name, value in options.items() if value]
     try:

@@ -142,7 +142,7 @@ async def real_user_path(path: str) -> str:
 
 
 async def space(directory: str) -> Space:
-    """Also refreshes the directory, for the order that begins with this call."""
+    """Refresh a directory for the order that begins with this call, and measure its space."""
     await in_thread(_refresh, directory)
     return await in_thread(_space, directory)
 

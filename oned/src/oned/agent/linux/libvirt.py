@@ -145,5 +145,5 @@ def _unavailable(error: Exception) -> Unavailable:
 
 
 def _reason(error: Exception) -> str:
-    """Without virsh's first line, which only repeats the command."""
+    """Return virsh's error without its first line, which only repeats the command."""
     return re.sub(r"^error: ([Ff]ailed to .*? error: )?", "", str(error))

@@ -73,7 +73,7 @@ class Probes:
         return report
 
     def _busy_fraction(self) -> float:
-        """Since the last report; in the first one, since the host started."""
+        """Return the CPU's busy share since the last report, or at first since boot."""
         with open("/proc/stat") as file:
             ticks = [int(field) for field in file.readline().split()[1:9]]
         total, idle = sum(ticks), ticks[3] + ticks[4]
@@ -141,7 +141,10 @@ def _places(datastores: str) -> list[str]:
 
 
 def _cgroups() -> dict[str, str]:
-    """No version without the CPU controller: libvirt would refuse a domain with CPU shares."""
+    """Report the cgroups version, but only if the CPU controller is available.
+
+    Without that controller, libvirt refuses a domain with CPU shares.
+    """
     with suppress(OSError), open("/sys/fs/cgroup/cgroup.controllers") as controllers:
         return {"CGROUPS_VERSION": "2"} if "cpu" in controllers.read().split() else {}
     return {"CGROUPS_VERSION": "1"} if glob("/sys/fs/cgroup/cpu*/cpu.shares") else {}

@@ -66,7 +66,7 @@ def _which(program: str) -> str | None:
 
 
 def find(program: str, package: str = "") -> str:
-    """Its path; or an error that says how to install it."""
+    """Return a program's path, or raise an error that says how to install it."""
     if (path := _which(program)) is None:
         command = install_command(*_PACKAGES.get(program, (package or program,) * 2))
         raise Failed(f"{program} is not installed. Run on the host: {command}")

@@ -87,7 +87,7 @@ class _Flows:
         await self._change([*lines, *(f"add cookie={cookie},{it}" for it in flows)], lock)
 
     async def _remove_opennebulas(self, numbers: set[int], lock: Lock) -> None:
-        """They would go on allowing only the addresses that the NIC had then."""
+        """Remove OpenNebula's flows for these ports: they allow only a NIC's former addresses."""
         found = await self._ofctl(lock, "dump-flows", "table=0,cookie=0/-1") if numbers else ""
         lines = []
         for number in sorted(numbers.intersection(map(int, _OF_OPENNEBULA.findall(found)))):

@@ -64,7 +64,7 @@ class LinuxBridge:
 
 
 class OpenVSwitch(LinuxBridge):
-    """Its database outlasts a reboot, so a port may have no interface."""
+    """An Open vSwitch bridge. Its database survives a reboot, so a port may lack its interface."""
 
     IS_SWITCH = True
     FILTER = "ovs-ofctl"

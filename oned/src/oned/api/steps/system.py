@@ -67,7 +67,7 @@ class _Multicall:
         await send([xmlrpc.RESULTS_END])
 
     def close(self) -> None:
-        """Nothing is held between two calls."""
+        """Do nothing: no resource is held between calls."""
 
     async def _run(self, call: bytes | Fault) -> Response:
         if isinstance(call, Fault):

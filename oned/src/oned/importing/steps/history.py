@@ -8,7 +8,7 @@ from dataclasses import fields
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from oned.importing import bodies, plain
+from oned.importing import bodies, fast_templates
 from oned.importing.bodies import Element
 from oned.importing.workspace import Workspace
 from oned.model.calls.draft import Draft
@@ -33,7 +33,7 @@ _COUNTERS = ("NETRX", "NETTX")
 _KEPT = frozenset({*ledger.KEPT, "LABELS"})
 
 # The forms that OpenNebula writes. Any other is left to the XML parser.
-_PLAIN_RECORD = re.compile(
+_FAST_RECORD = re.compile(
     "<HISTORY>"
     + "".join(
         rf"(?:<{tag}>(?P<cdata_{tag}><!\[CDATA\[)?(?P<{tag}>[\w.:-]*)(?(cdata_{tag})\]\]>)</{tag}>)"
@@ -42,8 +42,8 @@ _PLAIN_RECORD = re.compile(
     )
     + "(?:<VM>|</HISTORY>)"
 )
-_PLAIN_FIELD = re.compile(rf"<({'|'.join(_OF_VM)})>([^<]*)</")
-_PLAIN_COUNTER = re.compile(rf"<({'|'.join(_COUNTERS)})>(?:<!\[CDATA\[)?([^<\]]*)")
+_FAST_FIELD = re.compile(rf"<({'|'.join(_OF_VM)})>([^<]*)</")
+_FAST_COUNTER = re.compile(rf"<({'|'.join(_COUNTERS)})>(?:<!\[CDATA\[)?([^<\]]*)")
 
 
 class _Stay(NamedTuple):
@@ -99,7 +99,7 @@ def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]])
 
 def _head(oid: int, seq: int, body: str) -> HistoryRecord:
     """Parse a record without its VM, which comes last and is far larger."""
-    if found := _PLAIN_RECORD.match(body):
+    if found := _FAST_RECORD.match(body):
         record = _built(found.groupdict())
     else:
         record = _built(bodies.fields(bodies.parse(body, "HISTORY")))
@@ -111,7 +111,7 @@ def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
     record = stay.record
     if not record.etime:
         record.close(max(until, record.stime, 1))
-    copy = _plain_copy(stay.body) or _parsed_copy(stay.body)
+    copy = _fast_copy(stay.body) or _parsed_copy(stay.body)
     if copy is None:
         return ledger.closed(vm, record, "")
     given = copy.fields
@@ -130,13 +130,13 @@ def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
     return ledger.closed(then, record, traffic)
 
 
-def _plain_copy(body: str) -> _Copy | None:
-    parts = plain.split(body, _KEPT)
+def _fast_copy(body: str) -> _Copy | None:
+    parts = fast_templates.split(body, _KEPT)
     own, has_sample, sample = parts.head.partition("<MONITORING") if parts else ("", "", "")
     _, has_vm, own = own.partition("<VM>")
     if not (parts and has_vm and has_sample) or "&" in own or "<!" in own:
         return None
-    fields, counters = dict(_PLAIN_FIELD.findall(own)), dict(_PLAIN_COUNTER.findall(sample))
+    fields, counters = dict(_FAST_FIELD.findall(own)), dict(_FAST_COUNTER.findall(sample))
     return _Copy(fields, counters, parts.spec, parts.template)
 
 

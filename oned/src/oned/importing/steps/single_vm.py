@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import starmap, zip_longest
 from typing import NamedTuple
 
-from oned.importing import bodies, plain
+from oned.importing import bodies, fast_templates
 from oned.importing.steps import history, placements, schedules, vm_attributes
 from oned.importing.steps.backups import Backups
 from oned.importing.steps.leases import Leases
@@ -115,7 +115,7 @@ class VmConverter:
 
 
 def _read(body: str) -> Vm:
-    parts = plain.split(body)
+    parts = fast_templates.split(body)
     element = bodies.parse(parts.head + parts.tail if parts else body, Vm.KIND.root)
     record = history.detach_last(element)
     vm = bodies.build(Vm, element)

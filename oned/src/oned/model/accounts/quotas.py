@@ -244,7 +244,7 @@ class Quotas:
         return "".join([self._section_xml(section) for section in SECTIONS])
 
     def usage_xml(self) -> str:
-        """What is stored after the sections."""
+        """Render the usage records, which are stored after the quota sections."""
         used = [
             xml.record("USED", {"item": item, "key": key, "metric": metric, "amount": amount})
             for (item, key, metric), amount in sorted(self.used.items())

@@ -112,7 +112,10 @@ def host_paths(template: Template) -> Values:
 
 
 def user_inputs(call: Call, template: Template) -> Values:
-    """Those that set a privileged attribute: clients answer with the rights of their user."""
+    """Return the USER_INPUTS that set a privileged attribute.
+
+    Clients fill them in with the rights of their own user.
+    """
     names = {*acting.NAMES, *restrictions.paths(call, "VM")}
     return {
         (f"USER_INPUTS/{name}", definition)

@@ -99,7 +99,7 @@ class Credentials(Struct, frozen=True):
 
 
 class Membership(Struct, frozen=True, kw_only=True):
-    """Who this zone is. Every decision depends on it, so it changes rarely.
+    """This zone's identity in a federation. Every decision reads it, so it changes rarely.
 
     Attributes:
         epoch: the newest that it knows; None if it stands alone.

@@ -37,7 +37,7 @@ class Series:
         return Piece(key(oid, number), body)
 
     def read(self, reader: Reader, oid: int) -> str:
-        """Those of a VM, the oldest first."""
+        """Return a VM's pieces of XML, oldest first."""
         found = reader.rows(
             f"SELECT body FROM {self.table} WHERE oid >= ? AND oid < ?"  # noqa: S608  # a constant
             " ORDER BY oid DESC LIMIT ?",

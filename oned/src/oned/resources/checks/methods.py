@@ -28,7 +28,7 @@ class Request(TypedDict):
 
 
 class Outcome(TypedDict):
-    """Its ``details``. The findings about a host of the zone are in its template instead."""
+    """The ``details`` of a check. For a host of the zone, the findings are in its template."""
 
     errors: list[str]
     warnings: list[str]

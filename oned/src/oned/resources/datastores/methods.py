@@ -39,7 +39,7 @@ _ORDER_LIKE = rows.search(
 
 
 def _in_use(call: Call, datastore: Datastore) -> str | None:
-    """What has files in a datastore; None if nothing has."""
+    """Say which images or VM keep a datastore in use; None if it is empty."""
     if datastore.images:
         return f"Datastore {datastore.oid} is not empty."
     if datastore.is_system:

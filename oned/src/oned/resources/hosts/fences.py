@@ -86,7 +86,7 @@ class Fence(Struct):
 
     @property
     def isolating_jobs(self) -> list[Job]:
-        """Those that have yet to power the host off, or to blocklist it."""
+        """Return the jobs that have yet to power the host off, or to blocklist it."""
         return [it for it in self.jobs if it.action in (POWER_OFF, BLOCK) and not it.is_done]
 
     @property

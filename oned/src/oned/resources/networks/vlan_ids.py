@@ -80,7 +80,7 @@ def _untagging(call: Call) -> Failure:
 def _choose(
     call: Call, network: Network, name: str, present: str, *, is_automatic: bool
 ) -> tuple[str, bool]:
-    """As in OpenNebula, the template has only an ID that was given."""
+    """Choose a VLAN ID. As in OpenNebula, an automatic one is not put into the template."""
     template, flag = network.template, f"AUTOMATIC_{name}"
     given = drivers.ID.canonical(template.get(name))
     wants_automatic = checks.is_yes(template, flag, default=is_automatic)

@@ -20,7 +20,7 @@ LOADED, WITHHELD = 1, 2
 
 @dataclass(slots=True, kw_only=True)
 class SecurityGroup(PoolObject):
-    """Its lists of VMs are filled in when it is shown."""
+    """A security group. Its lists of VMs are filled in when it is shown."""
 
     KIND: ClassVar[Kind] = Kind(
         type=ObjectType.SECGROUP,

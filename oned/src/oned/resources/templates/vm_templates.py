@@ -358,7 +358,7 @@ def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, ho
 
 
 def _image_ids(call: Call, found: VmTemplate) -> list[int]:
-    """Those that exist, each once."""
+    """Return the IDs of a template's images that exist, without duplicates."""
     oids = set()
     for disk in filter(disks.has_image, found.template.vectors("DISK")):
         with suppress(Failure):

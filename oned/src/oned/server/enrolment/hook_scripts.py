@@ -44,7 +44,7 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 class Scripts(msgspec.Struct):
-    """What is copied.
+    """The hook scripts that a joining server gets.
 
     Attributes:
         entries: by their path below the folder, each after its parent.

@@ -90,7 +90,7 @@ class Companion(ABC):
 
     @abstractmethod
     def restarts_with(self, link: Link) -> object:
-        """Facts that it does not notice by itself. It is restarted when they change."""
+        """Return the facts whose change requires a restart of the companion."""
 
     def find_problem(self, zone: OneZone, link: Link) -> str:  # noqa: ARG002
         """Why it cannot use ``api_url``, and what to do; empty if it can."""

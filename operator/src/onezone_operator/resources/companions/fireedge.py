@@ -89,7 +89,7 @@ class FireEdge(Companion):
         return {"replicas": zone.spec.fire_edge.replicas}
 
     def restarts_with(self, link: Link) -> object:
-        """It reads the list of zones only once."""
+        """Restart when the zones change: FireEdge reads their list only once."""
         return sorted((oid, endpoint) for oid, (_, endpoint) in link.zones.items())
 
     def pod(self, zone: OneZone, link: Link) -> Json:

@@ -48,7 +48,7 @@ class OneFlow(Companion):
         }
 
     def restarts_with(self, link: Link) -> object:
-        """It repeats no call that failed in a failover, but resumes its work when it starts."""
+        """Restart after a failover: OneFlow retries no failed call, but resumes work at startup."""
         return link.term
 
 

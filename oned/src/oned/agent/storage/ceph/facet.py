@@ -52,7 +52,7 @@ class Cluster(Protocol):
         """Create a snapshot, unless it exists."""
 
     async def remove_snapshot(self, snapshot: str) -> None:
-        """Its clones keep their data."""
+        """Remove a snapshot. Its clones keep their data."""
 
     async def children(self, snapshot: str) -> list[str]:
         """The clones that depend on a snapshot."""

@@ -76,7 +76,10 @@ class Cluster:
         return [it for it in found if it not in mirrors]
 
     async def _mirror_daemons(self, pool: str) -> set[str]:
-        """They watch every mirrored image. Unlike guests, they also watch this object."""
+        """Return the addresses of the pool's mirror daemons, which watch every mirrored image.
+
+        Unlike guests, they also watch the object ``rbd_mirroring``.
+        """
         try:
             output = await self._run("rados", f"--pool={pool}", "listwatchers", "rbd_mirroring")
         except ProgramFailed:  # The pool is not mirrored.

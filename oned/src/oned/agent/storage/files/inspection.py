@@ -51,7 +51,7 @@ async def require_link(system: System, path: str) -> None:
 
 
 async def require_savable(system: System, path: str, disk_format: str, image: Location) -> None:
-    """A disk replaces its persistent image only if it has all its data, and nobody needs that."""
+    """Raise ``Failed`` unless a disk can safely replace its persistent image."""
     await require_own(system, path)
     if disk_format == "qcow2":
         if backing := (await system.facet(DISK_FILES).describe(path, disk_format)).backing:

@@ -21,7 +21,7 @@ from oned.agent.storage.interface import ORPHANS_MAX, Backend, Store
 from oned.agent.storage.lvm import activation, adoption, allocation, diagnosis, images
 from oned.agent.storage.lvm.content import LvmContent
 from oned.agent.storage.lvm.facet import LVM
-from oned.agent.storage.lvm.lvs import ASIDE, Lvs
+from oned.agent.storage.lvm.handle import ASIDE, VolumeHandle
 from oned.agent.storage.lvm.volume import LvmVolume
 
 
@@ -64,29 +64,29 @@ class LvmBackend(Backend):
         return Stamp(number=crc32(uuid.encode()) + 1, is_mounted=True) if uuid else None
 
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
-        await adoption.image(Lvs(attempt, work["image"]))
+        await adoption.image(VolumeHandle(attempt, work["image"]))
 
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> LvmContent:  # noqa: ARG002
-        lvs = Lvs(attempt, image)
-        lvs.require_no_other_owner(activation.require(lvs, await lvs.read()))
-        return LvmContent(lvs, None, f"{attempt.system.home}/{lvs.name}", stays=False)
+        handle = VolumeHandle(attempt, image)
+        handle.require_no_other_owner(activation.require(handle, await handle.read()))
+        return LvmContent(handle, None, f"{attempt.system.home}/{handle.name}", stays=False)
 
     @asynccontextmanager
     async def reading(self, attempt: Attempt, image: Location) -> AsyncIterator[None]:
-        async with activation.reading(Lvs(attempt, image)):
+        async with activation.reading(VolumeHandle(attempt, image)):
             yield
 
     async def release_image(self, attempt: Attempt, image: Location) -> None:
-        await images.release(Lvs(attempt, image))
+        await images.release(VolumeHandle(attempt, image))
 
     async def abandon_image(self, attempt: Attempt, image: Location) -> None:
-        await images.reclaim(lvs := Lvs(attempt, image))
-        await allocation.remove_partials(lvs)
-        await images.release(lvs)
+        await images.reclaim(handle := VolumeHandle(attempt, image))
+        await allocation.remove_partials(handle)
+        await images.release(handle)
 
     async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
-        lvs = Lvs(attempt, image)
-        await lvs.group.read(lvs.name, path, "raw")
+        handle = VolumeHandle(attempt, image)
+        await handle.group.read(handle.name, path, "raw")
 
 
 BACKEND = LvmBackend()

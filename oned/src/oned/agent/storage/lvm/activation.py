@@ -8,108 +8,112 @@ from contextlib import asynccontextmanager, suppress
 from oned.agent.errors import AgentError, Failed, Superseded
 from oned.agent.storage.lvm import holding, tags
 from oned.agent.storage.lvm.facet import Group, Lv
-from oned.agent.storage.lvm.lvs import Found, Lvs
+from oned.agent.storage.lvm.handle import Found, VolumeHandle
 
 
-def require(lvs: Lvs, found: Found) -> Lv:
-    if (volume := lvs.current(found)) is None:
-        raise Failed(f"{lvs.path} is missing or belongs to another VM. Check with: lvs {lvs.path}")
+def require(handle: VolumeHandle, found: Found) -> Lv:
+    if (volume := handle.current(found)) is None:
+        raise Failed(
+            f"{handle.path} is missing or belongs to another VM. Check with: handle {handle.path}"
+        )
     return volume
 
 
-async def activate(lvs: Lvs, found: Found) -> Lv:
+async def activate(handle: VolumeHandle, found: Found) -> Lv:
     """Become the holder, record the epoch, and return the active volume."""
-    volume = require(lvs, found)
-    is_recorded = not lvs.epoch_tag or lvs.epoch_tag in volume.tags
-    is_ready = is_recorded and volume.name == lvs.name and holding.is_held(lvs, found, volume)
+    volume = require(handle, found)
+    is_recorded = not handle.epoch_tag or handle.epoch_tag in volume.tags
+    is_ready = is_recorded and volume.name == handle.name and holding.is_held(handle, found, volume)
     if not (is_ready and volume.is_active):
-        holding.require_available(lvs, found, volume)
-        async with lvs.locked() as (group, fresh):
-            volume = await take(lvs, group, fresh)
-    return await finish_growth(lvs, volume)
+        holding.require_available(handle, found, volume)
+        async with handle.locked() as (group, fresh):
+            volume = await take(handle, group, fresh)
+    return await finish_growth(handle, volume)
 
 
-async def take(lvs: Lvs, group: Group, found: Found) -> Lv:
+async def take(handle: VolumeHandle, group: Group, found: Found) -> Lv:
     """As ``activate``, under the group's lock. A thick volume may still need ``finish_growth``."""
-    volume = require(lvs, found)
-    holding.require_available(lvs, found, volume)
-    if lvs.epoch_tag and lvs.epoch_tag not in volume.tags:
-        await group.retag(volume.name, [lvs.epoch_tag], tags.named(volume, tags.EPOCH))
-    await holding.hold(lvs, group, found, volume)
+    volume = require(handle, found)
+    holding.require_available(handle, found, volume)
+    if handle.epoch_tag and handle.epoch_tag not in volume.tags:
+        await group.retag(volume.name, [handle.epoch_tag], tags.named(volume, tags.EPOCH))
+    await holding.hold(handle, group, found, volume)
     volume = found[volume.name]
-    if volume.name == lvs.next:
-        if former := found.get(lvs.name):
-            await holding.hold(lvs, group, found, former)
-            await group.remove(lvs.name)
-        await group.rename(lvs.next, lvs.name)
+    if volume.name == handle.next:
+        if former := found.get(handle.name):
+            await holding.hold(handle, group, found, former)
+            await group.remove(handle.name)
+        await group.rename(handle.next, handle.name)
     if not volume.is_active:
-        await group.activate(lvs.name)
-    return volume._replace(name=lvs.name, is_active=True)
+        await group.activate(handle.name)
+    return volume._replace(name=handle.name, is_active=True)
 
 
-async def finish_growth(lvs: Lvs, volume: Lv) -> Lv:
+async def finish_growth(handle: VolumeHandle, volume: Lv) -> Lv:
     """Zero the new part of an active thick volume, before any guest or copy sees it."""
     if clean := tags.value(volume, tags.ZEROED):
-        await lvs.attempt.say(f"Zeroing the new part of {lvs.path}")
-        await lvs.attempt.check()
-        await lvs.attempt.interruptible(lvs.group.zero(lvs.name, int(clean), volume.size_mb))
-        async with lvs.locked() as (group, _):
-            await group.retag(lvs.name, [], [tag := tags.ZEROED + clean])
+        await handle.attempt.say(f"Zeroing the new part of {handle.path}")
+        await handle.attempt.check()
+        await handle.attempt.interruptible(
+            handle.group.zero(handle.name, int(clean), volume.size_mb)
+        )
+        async with handle.locked() as (group, _):
+            await group.retag(handle.name, [], [tag := tags.ZEROED + clean])
         return volume._replace(tags=volume.tags - {tag})
     return volume
 
 
-async def deactivate(lvs: Lvs, found: Found | None = None) -> None:
+async def deactivate(handle: VolumeHandle, found: Found | None = None) -> None:
     """Give the volume up, unless a later placement on this host has it. It may be deleted."""
-    found = await lvs.group.volumes() if found is None else found
-    if await lvs.group.has_stand_in(lvs.name) and not _is_kept(lvs, found):
-        await lvs.group.remove_stand_in(lvs.name)
-    for name in filter(None, (lvs.name, lvs.pool)):
-        if name not in found and lvs.next not in found:
-            await lvs.group.discard(name)
-    for volume in _related(lvs, found):
-        if not holding.is_held(lvs, found, volume):
-            await holding.discard(lvs, found, holding.unit(found, volume))
-    if holds_any(lvs, found):
-        async with lvs.locked(checks_epoch=False) as (group, fresh):
-            if not lvs.is_outdated(fresh):
-                await holding.release(lvs, group, fresh, _related(lvs, fresh))
+    found = await handle.group.volumes() if found is None else found
+    if await handle.group.has_stand_in(handle.name) and not _is_kept(handle, found):
+        await handle.group.remove_stand_in(handle.name)
+    for name in filter(None, (handle.name, handle.pool)):
+        if name not in found and handle.next not in found:
+            await handle.group.discard(name)
+    for volume in _related(handle, found):
+        if not holding.is_held(handle, found, volume):
+            await holding.discard(handle, found, holding.unit(found, volume))
+    if holds_any(handle, found):
+        async with handle.locked(checks_epoch=False) as (group, fresh):
+            if not handle.is_outdated(fresh):
+                await holding.release(handle, group, fresh, _related(handle, fresh))
 
 
-def holds_any(lvs: Lvs, found: Found) -> bool:
-    return any(holding.is_held(lvs, found, it) for it in _related(lvs, found))
+def holds_any(handle: VolumeHandle, found: Found) -> bool:
+    return any(holding.is_held(handle, found, it) for it in _related(handle, found))
 
 
 @asynccontextmanager
-async def briefly(lvs: Lvs) -> AsyncIterator[Lv]:
+async def briefly(handle: VolumeHandle) -> AsyncIterator[Lv]:
     """Have a volume active for one order: an image, or the disk of a VM without a host."""
-    async with _finally(lambda: deactivate(lvs)):
-        yield await activate(lvs, await lvs.read())
+    async with _finally(lambda: deactivate(handle)):
+        yield await activate(handle, await handle.read())
 
 
 @asynccontextmanager
-async def reading(lvs: Lvs) -> AsyncIterator[Lv]:
+async def reading(handle: VolumeHandle) -> AsyncIterator[Lv]:
     """As ``briefly``, for an image that is only read. Other hosts may read a thick one too."""
-    async with holding.alone(lvs, "copy"):
-        volume = require(lvs, await lvs.read())
-        async with _shared(lvs, volume) if volume.kind == "thick" else briefly(lvs):
+    async with holding.host_lock(handle, "copy"):
+        volume = require(handle, await handle.read())
+        async with _shared(handle, volume) if volume.kind == "thick" else briefly(handle):
             yield volume
 
 
 @asynccontextmanager
-async def _shared(lvs: Lvs, volume: Lv) -> AsyncIterator[None]:
-    attempt, key = lvs.attempt, f"was active {lvs.path}"
+async def _shared(handle: VolumeHandle, volume: Lv) -> AsyncIterator[None]:
+    attempt, key = handle.attempt, f"was active {handle.path}"
 
     async def restore() -> None:
         if not attempt.noted(key):
             with suppress(Failed):  # A guest has got it as a CD-ROM since.
-                await lvs.group.deactivate([lvs.name])
+                await handle.group.deactivate([handle.name])
 
     if attempt.noted(key) is None:
         await attempt.note(key, volume.is_active)
     async with _finally(restore):
         if not volume.is_active:
-            await lvs.group.activate(lvs.name)
+            await handle.group.activate(handle.name)
         yield
 
 
@@ -125,12 +129,14 @@ async def _finally(clean_up: Callable[[], Awaitable[None]]) -> AsyncIterator[Non
     await clean_up()
 
 
-def _is_kept(lvs: Lvs, found: Found) -> bool:
-    volume = lvs.current(found)
-    return volume is not None and lvs.is_outdated(found) and holding.is_held(lvs, found, volume)
+def _is_kept(handle: VolumeHandle, found: Found) -> bool:
+    volume = handle.current(found)
+    return (
+        volume is not None and handle.is_outdated(found) and holding.is_held(handle, found, volume)
+    )
 
 
-def _related(lvs: Lvs, found: Found) -> list[Lv]:
-    """With the pool: an interrupted order may have left that without a volume."""
-    pool = [found[lvs.pool]] if lvs.pool in found else []
-    return [*lvs.partials(found), *lvs.family(found), *pool]
+def _related(handle: VolumeHandle, found: Found) -> list[Lv]:
+    """Return the related volumes and their pool, which an interrupted order may have left empty."""
+    pool = [found[handle.pool]] if handle.pool in found else []
+    return [*handle.partials(found), *handle.family(found), *pool]

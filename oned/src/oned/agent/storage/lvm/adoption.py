@@ -9,47 +9,47 @@ from oned.agent.protocol import Machine
 from oned.agent.protocol.disk_types.lvm import old_snapshot_names
 from oned.agent.storage.lvm import activation, allocation, holding, tags
 from oned.agent.storage.lvm.facet import Group, Lv
-from oned.agent.storage.lvm.lvs import Found, Lvs
+from oned.agent.storage.lvm.handle import Found, VolumeHandle
 
 _ACTIVATE_AT_BOOT = ".host"
 """A cron job of OpenNebula activates the volumes of each directory with this file."""
 
 
-async def disk(lvs: Lvs, machine: Machine, link: str, *, is_shared: bool) -> None:
+async def disk(handle: VolumeHandle, machine: Machine, link: str, *, is_shared: bool) -> None:
     """Adopt a VM's volume, and become its holder unless the VM is stored.
 
     With ``is_shared`` it is a CD-ROM's image, which has an order of its own.
     """
-    system, is_placed = lvs.attempt.system, not machine.get("is_stored")
-    volume = _require(lvs, await lvs.read())
+    system, is_placed = handle.attempt.system, not machine.get("is_stored")
+    volume = _require(handle, await handle.read())
     if is_placed:
-        await _check_use(lvs, machine, link, volume)
-        await lvs.attempt.check()
+        await _check_use(handle, machine, link, volume)
+        await handle.attempt.check()
         await system.remove(f"{machine['directory']}/{_ACTIVATE_AT_BOOT}")
     if not (is_shared and volume.kind == "thick"):
-        await _mark(lvs, volume, holds=is_placed)
+        await _mark(handle, volume, holds=is_placed)
 
 
-async def image(lvs: Lvs) -> None:
+async def image(handle: VolumeHandle) -> None:
     """Adopt an image that no VM writes to."""
-    await _mark(lvs, _require(lvs, await lvs.read()), holds=False)
+    await _mark(handle, _require(handle, await handle.read()), holds=False)
 
 
-def _require(lvs: Lvs, found: Found) -> Lv:
-    if (volume := found.get(lvs.name)) is None or volume.kind == "pool":
-        raise Failed(f"{lvs.path} is missing. Check with: lvs {lvs.group_name}")
-    if not lvs.is_owned(volume) and (owners := tags.named(volume, tags.OWNER)):
+def _require(handle: VolumeHandle, found: Found) -> Lv:
+    if (volume := found.get(handle.name)) is None or volume.kind == "pool":
+        raise Failed(f"{handle.path} is missing. Check with: handle {handle.group_name}")
+    if not handle.is_owned(volume) and (owners := tags.named(volume, tags.OWNER)):
         raise Failed(
-            f"{lvs.path} belongs to another zone. If that no longer uses it, remove its tags that"
-            f" begin with onezone, as in: lvchange --deltag {owners[0]} {lvs.path}"
+            f"{handle.path} belongs to another zone. If that no longer uses it, remove its tags"
+            f" that begin with onezone, as in: lvchange --deltag {owners[0]} {handle.path}"
         )
-    holding.require_available(lvs, found, volume)
+    holding.require_available(handle, found, volume)
     return volume
 
 
-async def _check_use(lvs: Lvs, machine: Machine, link: str, volume: Lv) -> None:
+async def _check_use(handle: VolumeHandle, machine: Machine, link: str, volume: Lv) -> None:
     """The name comes from the database. The link and the guest must agree with it."""
-    system, device = lvs.attempt.system, lvs.group.device(lvs.name)
+    system, device = handle.attempt.system, handle.group.device(handle.name)
     if link.rpartition("/")[2] in await system.names(machine["directory"]):
         if (real := await system.real_path(link)) != await system.real_path(device):
             raise Failed(
@@ -62,31 +62,33 @@ async def _check_use(lvs: Lvs, machine: Machine, link: str, volume: Lv) -> None:
         )
 
 
-async def _mark(lvs: Lvs, volume: Lv, *, holds: bool) -> None:
-    if not volume.tags.issuperset(lvs.new_tags):
-        async with lvs.locked() as (group, found):
-            volume = _require(lvs, found)
-            if holds and not holding.is_held(lvs, found, volume):
+async def _mark(handle: VolumeHandle, volume: Lv, *, holds: bool) -> None:
+    if not volume.tags.issuperset(handle.new_tags):
+        async with handle.locked() as (group, found):
+            volume = _require(handle, found)
+            if holds and not holding.is_held(handle, found, volume):
                 # Not with ``hold``, which would take the active devices for outdated ones.
                 held, tag = holding.unit(found, volume), tags.HOST + group.host
                 await group.retag(held.name, [tag], [])
                 found[held.name] = held._replace(tags=held.tags | {tag})
-            for name in filter(None, (volume.pool, lvs.name)):  # 7.0.0 lets pools activate too
+            for name in filter(None, (volume.pool, handle.name)):  # 7.0.0 lets pools activate too
                 await group.skip_activation(name)
-            await _sort_snapshots(lvs, group, found)
-            await group.retag(lvs.name, lvs.new_tags, [])  # last, since it means that all is done
+            await _sort_snapshots(handle, group, found)
+            await group.retag(
+                handle.name, handle.new_tags, []
+            )  # last, since it means that all is done
     if volume.pool and not holds:
-        await activation.deactivate(lvs)
+        await activation.deactivate(handle)
 
 
-async def _sort_snapshots(lvs: Lvs, group: Group, found: Found) -> None:
+async def _sort_snapshots(handle: VolumeHandle, group: Group, found: Found) -> None:
     """Rename those of version 7.0, and delete those of backups: no backup continues from them."""
     for each in list(found.values()):
-        if not each.name.startswith(lvs.name) or each.kind != "thin":
+        if not each.name.startswith(handle.name) or each.kind != "thin":
             continue
-        suffix = each.name[len(lvs.name) :]
+        suffix = each.name[len(handle.name) :]
         if re.fullmatch(r"_one_backup(_[0-9]+)?", suffix):
-            await allocation.remove(lvs, group, found, [each])
+            await allocation.remove(handle, group, found, [each])
         elif match := re.fullmatch(r"_s([0-9]+)", suffix):
-            if (name := old_snapshot_names(lvs.name, int(match[1]))[0]) not in found:
+            if (name := old_snapshot_names(handle.name, int(match[1]))[0]) not in found:
                 await group.rename(each.name, name)

@@ -8,35 +8,37 @@ from oned.agent.facets.backups import DiskFile
 from oned.agent.storage.files.backups import TrackedFile
 from oned.agent.storage.lvm import activation, allocation, holding, images
 from oned.agent.storage.lvm.facet import Lv
-from oned.agent.storage.lvm.lvs import Lvs
+from oned.agent.storage.lvm.handle import VolumeHandle
 
 
-def track(lvs: Lvs, uuid: str, device: str) -> TrackedFile:
+def track(handle: VolumeHandle, uuid: str, device: str) -> TrackedFile:
     """An active volume is copied like a raw file."""
-    file = DiskFile(lvs.group.device(lvs.name), "raw", uuid if device else "", device)
-    return TrackedFile(lvs.attempt, file)
+    file = DiskFile(handle.group.device(handle.name), "raw", uuid if device else "", device)
+    return TrackedFile(handle.attempt, file)
 
 
 class LvmReplacement:
     """Fills a second volume, which then takes the disk's name."""
 
-    def __init__(self, lvs: Lvs, volume: Lv) -> None:
-        self._lvs, self._volume, self._partial = lvs, volume, ""
+    def __init__(self, handle: VolumeHandle, volume: Lv) -> None:
+        self._handle, self._volume, self._partial = handle, volume, ""
 
     async def begin(self) -> None:
-        self._partial = await allocation.begin(self._lvs, self._volume.size_mb, self._volume.pool)
+        self._partial = await allocation.begin(
+            self._handle, self._volume.size_mb, self._volume.pool
+        )
 
     async def write(self, chain: list[str]) -> str:
-        write = partial(images.overwrite, self._lvs, chain=chain)
-        await allocation.fill(self._lvs, self._partial, write)
+        write = partial(images.overwrite, self._handle, chain=chain)
+        await allocation.fill(self._handle, self._partial, write)
         return self._partial
 
     async def commit(self, written: str) -> None:
-        lvs = self._lvs
-        if written in await holding.require_unused(lvs, await lvs.read()):
-            async with lvs.locked() as (group, _):
-                await group.rename(written, lvs.next)
-                await activation.take(lvs, group, await lvs.read())
+        handle = self._handle
+        if written in await holding.require_unused(handle, await handle.read()):
+            async with handle.locked() as (group, _):
+                await group.rename(written, handle.next)
+                await activation.take(handle, group, await handle.read())
 
     async def settle(self) -> None:
-        await allocation.remove_partials(self._lvs)
+        await allocation.remove_partials(self._handle)

@@ -13,62 +13,64 @@ from oned.agent.storage import disks
 from oned.agent.storage.guest import Guest
 from oned.agent.storage.lvm import activation, allocation, holding, images, sources
 from oned.agent.storage.lvm.facet import Lv
-from oned.agent.storage.lvm.lvs import ASIDE, EXPORT, Lvs
+from oned.agent.storage.lvm.handle import ASIDE, EXPORT, VolumeHandle
 
 
 class LvmContent:
     """``scratch`` begins the names of its temporary files. With ``stays``, it is left active."""
 
-    def __init__(self, lvs: Lvs, guest: Guest | None, scratch: str, *, stays: bool) -> None:
-        self._lvs, self._attempt = lvs, lvs.attempt
+    def __init__(
+        self, handle: VolumeHandle, guest: Guest | None, scratch: str, *, stays: bool
+    ) -> None:
+        self._handle, self._attempt = handle, handle.attempt
         self._guest, self._scratch, self._stays = guest, scratch, stays
 
     async def size_mb(self) -> int:
-        return activation.require(self._lvs, await self._lvs.recent()).size_mb
+        return activation.require(self._handle, await self._handle.recent()).size_mb
 
     async def grow(self, size_mb: int) -> None:
         async with self._active() as volume:
-            await self._announce(await allocation.grow(self._lvs, volume, size_mb))
+            await self._announce(await allocation.grow(self._handle, volume, size_mb))
 
     async def snapshots(self) -> list[int]:
-        return self._lvs.snapshots(await self._lvs.recent())
+        return self._handle.snapshots(await self._handle.recent())
 
     async def create_snapshot(self, number: int) -> None:
-        lvs, attempt, name = self._lvs, self._attempt, self._lvs.snapshot(number)
+        handle, attempt, name = self._handle, self._attempt, self._handle.snapshot(number)
         async with self._active() as volume:
             if not volume.pool:
-                raise Failed(f"{lvs.path} is not thin, so it cannot have snapshots")
+                raise Failed(f"{handle.path} is not thin, so it cannot have snapshots")
             # A restored zone gives out IDs again.
             if not attempt.noted("vacated"):
-                if (left := (await lvs.recent()).get(name)) and lvs.is_known(left):
+                if (left := (await handle.recent()).get(name)) and handle.is_known(left):
                     await self._remove(name)
                 elif left:
-                    async with lvs.locked() as (group, _):
+                    async with handle.locked() as (group, _):
                         await group.rename(name, f"{name}{ASIDE}{attempt.unique_name()}")
                 await attempt.note("vacated", True)
             await self._capture(volume, name)
 
     async def revert(self, number: int) -> None:
-        lvs, name = self._lvs, self._lvs.snapshot(number)
-        if name not in await holding.require_unused(lvs, await lvs.recent()):
-            raise Failed(f"{lvs.path} has no snapshot {number}")
-        async with self._active() as volume, lvs.locked() as (group, found):
+        handle, name = self._handle, self._handle.snapshot(number)
+        if name not in await holding.require_unused(handle, await handle.recent()):
+            raise Failed(f"{handle.path} has no snapshot {number}")
+        async with self._active() as volume, handle.locked() as (group, found):
             growth = max(found[name].size_mb - volume.size_mb, 0)
-            await allocation.reserve(lvs, group, found, volume.pool, growth)
-            marks = volume.tags if lvs.epoch is None else {*volume.tags, lvs.epoch_tag}
-            await group.create_snapshot(lvs.next, name, "", marks)
-            await activation.take(lvs, group, await lvs.read())
+            await allocation.reserve(handle, group, found, volume.pool, growth)
+            marks = volume.tags if handle.epoch is None else {*volume.tags, handle.epoch_tag}
+            await group.create_snapshot(handle.next, name, "", marks)
+            await activation.take(handle, group, await handle.read())
 
     async def delete_snapshot(self, number: int) -> None:
         async with self._active():
-            await self._remove(self._lvs.snapshot(number))
+            await self._remove(self._handle.snapshot(number))
 
     async def export(self, image: Location, snapshot: int | None) -> None:
         system = self._attempt.system
         async with self._active() as volume:
             await self._clean_up()
             if not disk_types.is_file(image):
-                await images.reclaim(target := Lvs(self._attempt, image))
+                await images.reclaim(target := VolumeHandle(self._attempt, image))
                 if not await allocation.is_published(target):
                     await self._to_volume(volume, snapshot, target)
                 await images.seal(target)
@@ -81,9 +83,11 @@ class LvmContent:
 
     async def save(self, image: Location, disk_format: str) -> None:
         """Replace the file of a persistent image with a disk that no guest has open."""
-        await holding.require_unused(self._lvs, await self._lvs.recent())
+        await holding.require_unused(self._handle, await self._handle.recent())
         async with self._active():
-            await sources.to_file(self._lvs, self._lvs.name, image, disk_format, self._scratch)
+            await sources.to_file(
+                self._handle, self._handle.name, image, disk_format, self._scratch
+            )
 
     async def settle(self) -> None:
         async with self._active() as volume:
@@ -93,24 +97,24 @@ class LvmContent:
     @asynccontextmanager
     async def _active(self) -> AsyncIterator[Lv]:
         if self._stays:
-            yield await activation.activate(self._lvs, await self._lvs.recent())
+            yield await activation.activate(self._handle, await self._handle.recent())
         else:
-            async with activation.briefly(self._lvs) as volume:
+            async with activation.briefly(self._handle) as volume:
                 yield volume
 
     async def _announce(self, volume: Lv) -> None:
         """Tell a guest the volume's size."""
-        if await self._lvs.group.has_stand_in(volume.name):
-            await self._lvs.group.connect_stand_in(volume.name, volume.size_mb)
+        if await self._handle.group.has_stand_in(volume.name):
+            await self._handle.group.connect_stand_in(volume.name, volume.size_mb)
         if self._guest:
             await self._guest.resize(volume.size_mb)
 
-    async def _to_volume(self, volume: Lv, snapshot: int | None, target: Lvs) -> None:
+    async def _to_volume(self, volume: Lv, snapshot: int | None, target: VolumeHandle) -> None:
         if self._guest and not volume.pool:
             await sources.from_file(target, await self._mirror(volume), "raw", volume.size_mb)
         else:
             source = await self._stable(volume, snapshot)
-            await sources.copy_volume(target, self._lvs, source.name, source.size_mb)
+            await sources.copy_volume(target, self._handle, source.name, source.size_mb)
 
     async def _to_file(self, volume: Lv, snapshot: int | None, image: Location) -> None:
         attempt = self._attempt
@@ -123,7 +127,7 @@ class LvmContent:
             await disks.publish(attempt, image, write)
         else:
             source = await self._stable(volume, snapshot)
-            await sources.to_file(self._lvs, source.name, image, "raw", self._scratch)
+            await sources.to_file(self._handle, source.name, image, "raw", self._scratch)
 
     async def _mirror(self, volume: Lv) -> str:
         """Have QEMU copy a thick disk to a file on this host."""
@@ -135,42 +139,42 @@ class LvmContent:
 
     async def _stable(self, volume: Lv, snapshot: int | None) -> Lv:
         """Return an active volume with the wanted content, to which no guest writes."""
-        lvs = self._lvs
+        handle = self._handle
         if snapshot is None and self._guest is None:
             return volume
-        name = lvs.name + EXPORT if snapshot is None else lvs.snapshot(snapshot)
+        name = handle.name + EXPORT if snapshot is None else handle.snapshot(snapshot)
         if snapshot is None:
             await self._capture(volume, name)
-        async with lvs.locked() as (group, found):
+        async with handle.locked() as (group, found):
             if name not in found:
-                raise Failed(f"{lvs.path} has no snapshot {snapshot}")
+                raise Failed(f"{handle.path} has no snapshot {snapshot}")
             await group.activate(name)
             return found[name]
 
     async def _capture(self, volume: Lv, name: str) -> None:
         """Create a snapshot, unless it exists. The guest is frozen only once it is our turn."""
-        lvs = self._lvs
-        async with lvs.locked() as (group, found), AsyncExitStack() as stack:
+        handle = self._handle
+        async with handle.locked() as (group, found), AsyncExitStack() as stack:
             if name not in found:
-                await allocation.reserve(lvs, group, found, volume.pool, volume.size_mb)
+                await allocation.reserve(handle, group, found, volume.pool, volume.size_mb)
                 if self._guest:
                     await stack.enter_async_context(self._guest.quiesced())
-                await group.create_snapshot(name, lvs.name, "", lvs.new_tags)
+                await group.create_snapshot(name, handle.name, "", handle.new_tags)
 
     async def _remove(self, name: str) -> None:
-        if name in await self._lvs.recent():
-            async with self._lvs.locked() as (group, found):
-                await allocation.remove(self._lvs, group, found, [found[name]])
+        if name in await self._handle.recent():
+            async with self._handle.locked() as (group, found):
+                await allocation.remove(self._handle, group, found, [found[name]])
 
     async def _clean_up(self) -> None:
         """Remove the temporary snapshot and files, and deactivate the snapshots that were read."""
-        lvs = self._lvs
+        handle = self._handle
         await disks.remove_partial(self._attempt.system, disks.local(self._scratch))
-        found = await lvs.recent()
-        read = [it for it in map(lvs.snapshot, lvs.snapshots(found)) if found[it].is_active]
-        if read or lvs.name + EXPORT in found:
-            async with lvs.locked() as (group, found):
+        found = await handle.recent()
+        read = [it for it in map(handle.snapshot, handle.snapshots(found)) if found[it].is_active]
+        if read or handle.name + EXPORT in found:
+            async with handle.locked() as (group, found):
                 if read:
                     await group.deactivate(read)
-                if export := found.get(lvs.name + EXPORT):
-                    await allocation.remove(lvs, group, found, [export])
+                if export := found.get(handle.name + EXPORT):
+                    await allocation.remove(handle, group, found, [export])

@@ -74,7 +74,7 @@ class Group(Protocol):
     async def retag(self, name: str, add: Collection[str], remove: Collection[str]) -> None: ...
 
     async def make_read_only(self, name: str) -> None:
-        """For a volume that is writable."""
+        """Make a volume read-only. It must be writable now."""
 
     async def skip_activation(self, name: str) -> None:
         """Keep hosts from activating a volume or pool of OpenNebula when they boot."""

@@ -26,8 +26,11 @@ ASIDE = ".aside-"
 Found = dict[str, Lv]
 
 
-class Lvs:
-    """With an ``epoch``, the volume is a VM's disk, and a later placement rejects this order."""
+class VolumeHandle:
+    """An order's access to one logical volume, which need not exist.
+
+    With an ``epoch``, the volume is a VM's disk, and a later placement rejects this order.
+    """
 
     def __init__(self, attempt: Attempt, location: Location, epoch: int | None = None) -> None:
         self.attempt, self.path, self.epoch = attempt, location["path"], epoch

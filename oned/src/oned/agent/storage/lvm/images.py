@@ -15,11 +15,11 @@ from oned.agent.storage import disks
 from oned.agent.storage.files import images
 from oned.agent.storage.interface import Fetch
 from oned.agent.storage.lvm import activation, allocation, holding, sources, tags
-from oned.agent.storage.lvm.lvs import Lvs
+from oned.agent.storage.lvm.handle import VolumeHandle
 
 
 async def import_file(attempt: Attempt, work: Work) -> Result:
-    image, path = Lvs(attempt, work["volume"]), work["path"]
+    image, path = VolumeHandle(attempt, work["volume"]), work["path"]
     try:
         if not await allocation.is_published(image):
             if not attempt.noted("image"):  # Without it, a staged file's format is unknown.
@@ -34,20 +34,20 @@ async def import_file(attempt: Attempt, work: Work) -> Result:
 
 
 async def create(attempt: Attempt, work: Work) -> Result:
-    image, disk = Lvs(attempt, work["volume"]), work["disk"]
+    image, disk = VolumeHandle(attempt, work["volume"]), work["disk"]
     if not await allocation.is_published(image):
         if disk["source"]:
-            await sources.from_image(image, Lvs(attempt, disk["source"]), disk["size_mb"])
+            await sources.from_image(image, VolumeHandle(attempt, disk["source"]), disk["size_mb"])
         else:
             await sources.staged(image, disk, work["path"])
     elif disk["source"]:
-        async with activation.reading(Lvs(attempt, disk["source"])):
+        async with activation.reading(VolumeHandle(attempt, disk["source"])):
             pass  # An interrupted attempt may have left it active.
     return await seal(image)
 
 
 async def restore(attempt: Attempt, work: Work, fetch: Fetch) -> None:
-    image, chain = Lvs(attempt, work["volume"]), list[str]()
+    image, chain = VolumeHandle(attempt, work["volume"]), list[str]()
 
     async def write(name: str) -> None:
         await overwrite(image, name, chain or (await fetch()).chain)
@@ -61,16 +61,16 @@ async def restore(attempt: Attempt, work: Work, fetch: Fetch) -> None:
     await seal(image)
 
 
-async def overwrite(lvs: Lvs, name: str, chain: list[str]) -> None:
+async def overwrite(handle: VolumeHandle, name: str, chain: list[str]) -> None:
     """Write a chain of backups to an active volume."""
-    attempt, device = lvs.attempt, lvs.group.device(name)
+    attempt, device = handle.attempt, handle.group.device(name)
     await attempt.system.facet(BACKUPS).overwrite(chain, disks.local(device), "raw", attempt.lock)
 
 
 async def remove(attempt: Attempt, work: Work) -> Result:
-    image = Lvs(attempt, work["volume"])
+    image = VolumeHandle(attempt, work["volume"])
     if original := work.get("original"):
-        await release(Lvs(attempt, original))
+        await release(VolumeHandle(attempt, original))
     await allocation.delete(image)
     for left in image.partials(found := await image.read()):
         host = tags.value(holding.unit(found, left), tags.HOST)
@@ -81,19 +81,19 @@ async def remove(attempt: Attempt, work: Work) -> Result:
     return await images.remove(attempt, Remove(action="remove", path=work["path"]))
 
 
-async def release(image: Lvs) -> None:
+async def release(image: VolumeHandle) -> None:
     """A cancelled order cannot get the group's lock, so it leaves this to the next one."""
     if activation.holds_any(image, await image.read()):
-        async with holding.alone(image, "copy"):
+        async with holding.host_lock(image, "copy"):
             await activation.deactivate(image)
 
 
-async def reclaim(image: Lvs) -> None:
+async def reclaim(image: VolumeHandle) -> None:
     """Take the target of a VM's export. Another host can have it only if that was fenced since."""
     await holding.evict(image, lambda it: not image.is_owned(it))
 
 
-async def seal(image: Lvs) -> Result:
+async def seal(image: VolumeHandle) -> Result:
     """Give up a new image. A thick one never changes again, so all hosts may read it at once."""
     found = await image.read()
     volume = activation.require(image, found)

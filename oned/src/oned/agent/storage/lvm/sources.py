@@ -8,58 +8,62 @@ from posixpath import dirname
 from oned.agent.protocol import Disk, Location
 from oned.agent.storage import disks
 from oned.agent.storage.lvm import activation, allocation
-from oned.agent.storage.lvm.lvs import Lvs
+from oned.agent.storage.lvm.handle import VolumeHandle
 
 
-async def copy_volume(lvs: Lvs, source: Lvs, name: str, size_mb: int) -> None:
+async def copy_volume(handle: VolumeHandle, source: VolumeHandle, name: str, size_mb: int) -> None:
     """Create the missing volume from an active one."""
-    await allocation.publish(lvs, size_mb, partial(_write, lvs, source.group.device(name), "raw"))
+    await allocation.publish(
+        handle, size_mb, partial(_write, handle, source.group.device(name), "raw")
+    )
 
 
-async def from_image(lvs: Lvs, image: Lvs, size_mb: int) -> None:
+async def from_image(handle: VolumeHandle, image: VolumeHandle, size_mb: int) -> None:
     """Create the missing volume as an independent copy of an image."""
     async with activation.reading(image) as volume:
-        await copy_volume(lvs, image, image.name, max(size_mb, volume.size_mb))
+        await copy_volume(handle, image, image.name, max(size_mb, volume.size_mb))
 
 
-async def from_file(lvs: Lvs, path: str, disk_format: str, size_mb: int) -> None:
-    await allocation.publish(lvs, size_mb, partial(_write, lvs, path, disk_format))
+async def from_file(handle: VolumeHandle, path: str, disk_format: str, size_mb: int) -> None:
+    await allocation.publish(handle, size_mb, partial(_write, handle, path, disk_format))
 
 
-async def staged(lvs: Lvs, disk: Disk, scratch: str) -> None:
+async def staged(handle: VolumeHandle, disk: Disk, scratch: str) -> None:
     """Create the missing volume from a file on a storage host, with a file system, or empty.
 
     What must be a file on this host first gets a name that begins with ``scratch``.
     """
-    system, lock, source = lvs.attempt.system, lvs.attempt.lock, disk["source"]
+    system, lock, source = handle.attempt.system, handle.attempt.lock, disk["source"]
     path, disk_format = f"{scratch}.part-staged", disk.get("source_format", "raw")
 
     async def write(name: str) -> None:
         await system.make_directory(dirname(scratch))
         await system.remove(path)
         if source:
-            await lvs.attempt.say(f"Copying {disks.display(source)}")
+            await handle.attempt.say(f"Copying {disks.display(source)}")
             await system.copy(source, disks.local(path), lock)
         else:
             await system.create_disk(path, "raw", disk["size_mb"], disk["filesystem"], lock)
-        await _write(lvs, path, disk_format, name)
+        await _write(handle, path, disk_format, name)
 
     try:
         is_empty = not (source or disk["filesystem"])
-        await allocation.publish(lvs, disk["size_mb"], None if is_empty else write)
+        await allocation.publish(handle, disk["size_mb"], None if is_empty else write)
     finally:
         await disks.remove_partial(system, disks.local(scratch))
 
 
-async def to_file(lvs: Lvs, name: str, target: Location, disk_format: str, scratch: str) -> None:
+async def to_file(
+    handle: VolumeHandle, name: str, target: Location, disk_format: str, scratch: str
+) -> None:
     """Create or replace a file, which may be on a storage host, with an active volume."""
-    attempt, system, path = lvs.attempt, lvs.attempt.system, f"{scratch}.part-staged"
+    attempt, system, path = handle.attempt, handle.attempt.system, f"{scratch}.part-staged"
 
     async def write(temporary: str) -> None:
-        await attempt.say(f"Copying {lvs.path} to {disks.display(target)}")
+        await attempt.say(f"Copying {handle.path} to {disks.display(target)}")
         await system.make_directory(dirname(scratch))
         await system.remove(path)
-        await lvs.group.read(name, path, disk_format)
+        await handle.group.read(name, path, disk_format)
         copy = Location(host=target["host"], path=temporary)
         await system.copy(disks.local(path), copy, attempt.lock)
 
@@ -69,5 +73,5 @@ async def to_file(lvs: Lvs, name: str, target: Location, disk_format: str, scrat
         await disks.remove_partial(system, disks.local(scratch))
 
 
-async def _write(lvs: Lvs, path: str, disk_format: str, name: str) -> None:
-    await lvs.group.write(name, path, disk_format, is_zero=True)
+async def _write(handle: VolumeHandle, path: str, disk_format: str, name: str) -> None:
+    await handle.group.write(name, path, disk_format, is_zero=True)

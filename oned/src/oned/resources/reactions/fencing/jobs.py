@@ -39,7 +39,7 @@ def aim(draft: Draft, fence: Fence, job: Job, action: str) -> None:
 
 
 def hold(draft: Draft, fence: Fence, objection: str) -> None:
-    """Show why fencing does not go on, and take back an order to power the host off."""
+    """Record why fencing is on hold, and withdraw any order to power the host off."""
     for job in fence.jobs:
         if objection and job in fence.isolating_jobs:
             job.error = _HELD + objection

@@ -29,7 +29,7 @@ SCHEMA = Schema(
 
 @dataclass(slots=True, kw_only=True)
 class VirtualRouter(PoolObject):
-    """Its NICs are in its template."""
+    """A virtual router. Its NICs are in its template."""
 
     KIND: ClassVar[Kind] = Kind(
         type=ObjectType.VROUTER,

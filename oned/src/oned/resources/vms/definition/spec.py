@@ -193,7 +193,7 @@ def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
 
 
 def _common_clusters(vm: Vm) -> list[int]:
-    """Those of a new VM; none when any will do."""
+    """Return the clusters that have all resources of a new VM; none if any cluster will do."""
     common: set[int] = set()
     for name, holder in (
         (file_images.VECTOR, "Datastore"),

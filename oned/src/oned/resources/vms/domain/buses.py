@@ -86,7 +86,10 @@ def _add_drives(
 
 
 def _add_controllers(devices: Node, vm: Vm, layout: Layout) -> None:
-    """Also declares what libvirt would add itself, or that would move into a detached slot."""
+    """Declare the controllers, including those that libvirt would add by itself.
+
+    Undeclared ones could move into the slot of a detached device.
+    """
     if bus_addresses.has_scsi(layout):
         devices.append(device_xml.build_scsi_controller(vm, layout))
     if ports := bus_addresses.root_ports(vm, layout):

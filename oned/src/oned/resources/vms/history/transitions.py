@@ -12,7 +12,7 @@ from oned.resources.vms.model import HistoryRecord, Vm
 
 
 def open_record(draft: Draft, vm: Vm, record: HistoryRecord) -> None:
-    """Close the VM's history record, if it has one, and go on with this one."""
+    """Close the VM's current history record, if any, and open this one."""
     if former := vm.record:
         former.close(draft.call.now)
         row = series.HISTORY.row(vm.oid, former.seq, former.to_xml())

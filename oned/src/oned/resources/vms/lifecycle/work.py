@@ -69,7 +69,7 @@ def prepare(call: Call, vm: Vm) -> Prepare:
 
 
 def take_over(call: Call, vm: Vm, port: int = 0, former_epoch: int = 0) -> TakeOver:
-    """For a VM on shared storage whose former host is fenced."""
+    """Build the work that takes over a VM on shared storage from its fenced host."""
     is_shared = call.view(Datastore, vm.current_history.ds_id).backend.shares_directories
     cdroms = filter(disks.is_cdrom, volumes.files(vm.spec.vectors("DISK")))
     copies = None if is_shared else [volumes.reference(call, disk) for disk in cdroms]

@@ -111,7 +111,7 @@ class Adopt(Operation):
         return self.begin(run) if hardware.is_legacy(run.vm) else self.take_over
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """No verdict skips the step: no other operation could work."""
+        """Retry, on success or failure alike: no other operation works without this step."""
         del success
         return self.retry(run)
 

@@ -73,7 +73,7 @@ class _Copy(Operation):
         )
 
     def staging(self, run: Run) -> str:
-        """It is beside the VM's directory, which may move or go before the copy is stored."""
+        """Return the staging directory. It is outside the VM's, which may move or be deleted."""
         directory = work.machine(run.call, run.vm)["directory"]
         return f"{dirname(directory)}/.backup-{run.vm.oid}-{self.label}"
 

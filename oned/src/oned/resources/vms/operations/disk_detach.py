@@ -110,7 +110,7 @@ class DetachDisk(Operation):
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """No verdict skips the unplug or the save."""
+        """Recover without skipping the unplug or the save, even if told of success."""
         if run.step in {"replug", "delete"}:
             return super().recover(run, success=success)
         if not success:

@@ -153,7 +153,7 @@ class Migrate(Move):
         return self.leave(run) if run.has(Role.TARGET) else self.ending
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """No verdict skips a step before the handover: the disks would be lost."""
+        """Recover without skipping a step before the handover, which would lose the disks."""
         if run.step in ("restore", "boot"):
             return self.inspect
         if not success and run.step in ("save", "stop"):

@@ -156,7 +156,7 @@ class _Return(Operation):
         return storage.is_shared(run) or not (self.has_checkpoint or run.step == "fetch")
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """No verdict skips the copy. Until it is complete, a failure frees the host again."""
+        """Recover without skipping the copy. Until it is complete, a failure frees the host."""
         if run.step in ("start", "inspect"):
             return self.inspect
         return ABORT if run.step == "fetch" and not success else self.retry(run)

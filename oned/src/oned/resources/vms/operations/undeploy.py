@@ -126,7 +126,7 @@ class _Leave(Operation):
         return False
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """No verdict skips the copy: the disks would be lost."""
+        """Recover without skipping the copy, which would lose the disks."""
         if run.step == "delete":
             return COMMIT
         return self.retry(run) if success else self.inspect

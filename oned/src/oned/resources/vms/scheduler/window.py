@@ -6,7 +6,7 @@ from oned.config.cloud import SchedulerSettings
 
 
 class Window:
-    """It opens with its first VM, and closes after a time or with enough VMs."""
+    """Holds pending VMs back, to schedule them together after a time or once there are enough."""
 
     def __init__(self, settings: SchedulerSettings) -> None:
         self._seconds, self._most = settings.window_seconds, settings.window_vms

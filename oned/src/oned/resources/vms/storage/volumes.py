@@ -223,7 +223,7 @@ def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
 
 
 def _is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
-    """Also for a DISK that is not bound yet."""
+    """Whether a disk is stored on its VM's host. The DISK need not be bound yet."""
     if "IMAGE_ID" in disk:
         return not (datastore.backend.shares_directories or backends.of_disk(disk).shares_volumes)
     return not datastore.backend.shares_volumes

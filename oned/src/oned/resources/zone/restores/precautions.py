@@ -162,7 +162,7 @@ def _is_harmless(draft: Draft, oid: int) -> bool:
 
 
 def _skip_overdue(draft: Draft, found: Findings) -> None:
-    """They have run already, or their users have withdrawn them."""
+    """Skip overdue scheduled actions: they may have run or been withdrawn since the backup."""
     now = draft.call.now
     overdue = [it for it in SCHEDULES.find(draft.call.reader) if it.is_pending and it.time <= now]
     for action in overdue:

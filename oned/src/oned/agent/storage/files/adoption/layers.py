@@ -209,7 +209,7 @@ class Chain:
         return (await self._qemu.describe(layer, "qcow2")).backing
 
     async def _tidy(self, top: str, layers: dict[int, str]) -> None:
-        """Afterwards, only the top layer is out of place."""
+        """Put every layer but the top one in its place, and clear away leftovers."""
         in_use = basename(await self._former_name())
         for name in await self._system.names(self._directory):
             path = f"{self._directory}/{name}"
@@ -251,7 +251,7 @@ class Chain:
         return await links.own_name(self._system, path)
 
     async def _rename(self, path: str, target: str) -> None:
-        """It replaces only a link. A file that is in the way is set aside."""
+        """Rename a file. A link at the target is replaced, and a file there is set aside."""
         if await self._own_name(path) != await self._own_name(target):
             if await self._system.exists(target) and not await self._is_link(target):
                 await self._set_aside(target)

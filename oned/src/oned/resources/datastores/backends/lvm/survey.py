@@ -112,7 +112,10 @@ def _strays(host: str, found: Listing, volumes: Sequence[OldVolume]) -> Iterator
 
 
 def _discard(pool: str, members: Sequence[str], *, has_device: bool) -> str:
-    """Not with lvchange: a pool writes its outdated metadata when it is deactivated."""
+    """Build the command that drops a pool's devices.
+
+    It avoids lvchange, because a pool writes its outdated metadata when it is deactivated.
+    """
     base = mapped_name(pool)
     devices = list(map(mapped_name, members))
     if has_device:
