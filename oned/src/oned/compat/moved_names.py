@@ -134,6 +134,7 @@ NAMES = {
     "oned.resources.datastores.model:MOUNTED": "oned.compat.retired:MOUNTED",
     "oned.resources.datastores.space:measured": "oned.compat.retired:measured",
     "oned.resources.datastores:measured": "oned.compat.retired:measured",
+    "oned.resources.federation.shared:LOCAL": "oned.compat.federation:LOCAL",
     "oned.resources.images.attributes:check_read_only": (
         "oned.resources.images.attributes:stays_writable"
     ),
