@@ -15,7 +15,8 @@ _HEAD = """\
 `oned` has all {theirs} methods of OpenNebula's API, and {ours} more that end in "{mark}".
 Those for raw SQL, and those between servers or zones, only say why they are refused
 ([Compatibility](compatibility.md)). The first parameter is always the session, `user:password`.
-Parameters in brackets are optional, with their default.
+Parameters in brackets are optional, with their default. A failed call says in a header whether to
+repeat it: see [Failures](failures.md).
 
 - **right**: what a caller outside the group oneadmin needs, by permissions or
   [ACL rules](../explanation/users-and-rights.md).

@@ -86,6 +86,7 @@ async def test_connections_at_work_do_not_make_way(small, database):
     answer = await reader.read()
     assert answer.startswith(b"HTTP/1.1 503 ")
     assert b"X-One-Not-Run: 1" in answer
+    assert b"X-One-Failure: transient" in answer
     writer.close()
     reading.set()
     assert [status for status, _ in await asyncio.gather(*under_way)] == [200, 200]

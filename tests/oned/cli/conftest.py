@@ -24,6 +24,7 @@ class FrontEnd:
         self.answers = {}
         self.calls = []
         self.raw = None
+        self.headers = {}
         front_end = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -33,6 +34,8 @@ class FrontEnd:
                 self.send_response(200 if answer else 503)
                 self.send_header("Content-Type", "text/xml")
                 self.send_header("Content-Length", str(len(answer)))
+                for name, value in front_end.headers.items():
+                    self.send_header(name, value)
                 self.end_headers()
                 self.wfile.write(answer)
 

@@ -59,7 +59,10 @@ def expect_refused_joins(master: Zone, slave: Zone) -> None:
         ((str(replace(token, fingerprint="0" * 64)), password), "a foreign certificate"),
         ((str(token), "wrong"), "oneadmin has another password in the master"),
     ):
-        assert said in refusal(slave, "federation.join", *given)
+        with pytest.raises(ApiError, match=said) as caught:
+            slave.call("federation.join", *given)
+        assert caught.value.kind == "refused"
+        assert (caught.value.attribute == "password") == (given[1] == "wrong")
     assert [zone.status(zone.leader())["log_index"] for zone in (master, slave)] == before
 
     user = slave.call("user.allocate", "own", "secret", "")

@@ -7,6 +7,7 @@ is told that the outcome is unknown.
 from __future__ import annotations
 
 import asyncio
+import re
 import ssl
 import xmlrpc.client
 from collections.abc import AsyncIterator, Callable
@@ -20,7 +21,6 @@ import aiohttp
 from oned.api.attempts import Attempt, Connector
 from oned.model.calls import replies
 from oned.model.calls.failures import Code, Failure, FailureKind, lost, transient
-from oned.model.calls.older_servers import kind_by_wording
 from oned.model.calls.values import with_warnings
 from oned.template import warnings
 
@@ -66,6 +66,9 @@ IDLE_SECONDS = 5.0
 """Shorter than the server's keep-alive timeout, so that a reused connection is still open."""
 
 _OK = 200
+_FAILED = re.compile(
+    rb"<methodResponse>(?:<fault>|<params><param><value><array><data><value><boolean>0)"
+)
 _HEAD_BYTES = 160
 """A response shows within so many bytes whether the call failed."""
 
@@ -207,20 +210,21 @@ class Forwarder:
 def _with_headers(body: bytes, response: aiohttp.ClientResponse) -> bytes:
     """Return the leader's answer, with what its headers say."""
     headers = response.headers
-    kind = replies.read_kind(headers.get(replies.KIND_HEADER)) or _unstated_kind(body)
-    if kind is None:
-        return with_warnings(body, warnings.from_headers(headers.getall(warnings.HEADER, ())))
-    return replies.failed(body, kind, replies.read_attribute(headers.get(replies.ATTRIBUTE_HEADER)))
+    if kind := replies.read_kind(headers.get(replies.KIND_HEADER)):
+        attribute = replies.read_attribute(headers.get(replies.ATTRIBUTE_HEADER))
+        return replies.failed(body, kind, attribute)
+    if _FAILED.search(body, 0, _HEAD_BYTES):
+        return _with_unstated_kind(body)
+    return with_warnings(body, warnings.from_headers(headers.getall(warnings.HEADER, ())))
 
 
-def _unstated_kind(body: bytes) -> FailureKind | None:
-    """Return the kind of an older leader's failure, or None for a success."""
-    if body.find(b"<methodResponse><fault>", 0, _HEAD_BYTES) >= 0:
-        return FailureKind.REFUSED
-    if body.find(b"<param><value><array><data><value><boolean>0<", 0, _HEAD_BYTES) < 0:
-        return None
+def _with_unstated_kind(body: bytes) -> bytes:
+    """Return an older leader's failure, with the kind that its text implies."""
     try:
         _, text, code, *_ = cast("Any", xmlrpc.client.loads(body)[0][0])
+    except xmlrpc.client.Fault:
+        return replies.failed(body, FailureKind.REFUSED)
     except (ExpatError, xmlrpc.client.Error, ValueError):
-        return FailureKind.UNKNOWN
-    return kind_by_wording(code, text)
+        return replies.failed(body, FailureKind.UNKNOWN)
+    failure = replies.received(code, text)
+    return replies.failed(body, failure.kind, failure.attribute)

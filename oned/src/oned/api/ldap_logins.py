@@ -25,7 +25,9 @@ from oned.errors import ProposalError, StorageError
 from oned.model.access.callers import SERVER
 from oned.model.accounts import users
 from oned.model.calls import failures
-from oned.model.calls.failures import Failure, transient
+from oned.model.calls.failures import Code, Failure, FailureKind, transient
+from oned.model.calls.older_servers import kind_by_wording
+from oned.model.calls.replies import FailedReply, failure_headers
 from oned.model.tables.levels import Level
 from oned.resources.accounts import directory_users
 from oned.resources.accounts.directory_users import Account, Entry
@@ -88,10 +90,12 @@ class DirectoryLogins:
             await self.prepare(session, address, for_follower=True)
             caller = self._services.caller(session, address)  # This counts a wrong password.
         except Failure as failure:
-            return web.Response(text=failure.text)
+            return _failed(failure.text, failure.kind)
         except (StorageError, TooManyGuesses) as error:
-            return web.Response(text=str(error))
-        return web.Response(text="" if caller else failures.UNAUTHENTICATED)
+            return _failed(str(error), FailureKind.TRANSIENT)
+        if caller is None:
+            return _failed(failures.UNAUTHENTICATED, FailureKind.REFUSED)
+        return web.Response(text="")
 
     async def _synchronize(self, session: str, account: Account, *, may_forward: bool) -> None:
         database = self._services.database
@@ -104,7 +108,14 @@ class DirectoryLogins:
             return
         if may_forward:
             if reason := await self._leader.post(PATH, session.encode(), _NO_USER, is_slow=True):
-                raise transient(reason.decode())
+                code, text = Code.INTERNAL, reason.decode()
+                raise Failure(
+                    code,
+                    text,
+                    kind=reason.kind
+                    if isinstance(reason, FailedReply)
+                    else kind_by_wording(code, text),
+                )
             await self._services.freshness.confirm()
         if not directory_users.is_current(database.reader, account):
             raise transient("Cannot process request, your account is being updated, try again")
@@ -132,6 +143,10 @@ class DirectoryLogins:
         if isinstance(found, Failure):
             raise found
         return found
+
+
+def _failed(text: str, kind: FailureKind) -> web.Response:
+    return web.Response(text=text, headers=failure_headers(kind))
 
 
 def _verify(path: Path, session: str) -> Entry | Failure | None:

@@ -27,6 +27,7 @@ from xml.parsers.expat import ExpatError
 from oned import textfiles
 from oned.cli.credentials import POD_AUTHORITIES, pod_endpoint
 from oned.errors import OnedError
+from oned.model.calls.failures import FailureKind
 from oned.printable import printable
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
@@ -61,15 +62,25 @@ _NOT_IN_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
 
 class ClientError(OnedError):
-    """The call got no answer, or an invalid one."""
+    """The call got no answer, or an invalid one. ``kind`` says whether to repeat it."""
+
+    kind = FailureKind.REFUSED
+
+    def __init__(self, *args: object, kind: FailureKind | None = None) -> None:
+        super().__init__(*args)
+        self.kind = kind or self.kind
 
 
 class UnreachableError(ClientError):
     """No connection was made: nothing was sent."""
 
+    kind = FailureKind.TRANSIENT
+
 
 class NoAnswerError(ClientError):
     """The connection broke or stayed silent: the request may have been carried out."""
+
+    kind = FailureKind.UNKNOWN
 
 
 class UnknownMethodError(ClientError):
@@ -77,17 +88,21 @@ class UnknownMethodError(ClientError):
 
 
 class ApiError(ClientError):
-    """The front-end refused.
+    """The front-end answered that the call failed.
 
     Attributes:
         message: its message, such as ``[one.zone.info] Error getting zone [7].``
         code: OpenNebula's error code, 0x400 for example.
+        attribute: the template's attribute or the parameter that it is about, if any.
     """
 
-    def __init__(self, message: str, code: int) -> None:
-        super().__init__(message)
+    def __init__(
+        self, message: str, code: int, *, kind: FailureKind | None = None, attribute: str = ""
+    ) -> None:
+        super().__init__(message, kind=kind)
         self.message = message
         self.code = code
+        self.attribute = attribute
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,7 +150,7 @@ class Client:
             ApiError: the front-end refused.
             ClientError: the answer was late or invalid.
         """
-        body = self._post(_request(method, self.session, *parameters))
+        body, headers = self._post(_request(method, self.session, *parameters))
         try:
             answer: Any = xmlrpc.client.loads(body)[0][0]
         except xmlrpc.client.Fault as fault:
@@ -143,13 +158,20 @@ class Client:
                 raise UnknownMethodError(f"[{method}] {fault.faultString}{_TOO_OLD}") from None
             raise ClientError(f"[{method}] {fault.faultString}") from None
         except (ExpatError, ValueError, TypeError, KeyError, IndexError, xmlrpc.client.Error):
-            raise ClientError(f"{self.endpoint} did not answer in XML-RPC") from None
+            raise ClientError(
+                f"{self.endpoint} did not answer in XML-RPC", kind=FailureKind.UNKNOWN
+            ) from None
         if not isinstance(answer, list) or len(answer) < 2 or not isinstance(answer[0], bool):  # noqa: PLR2004
-            raise ClientError(f"{self.endpoint} did not answer as OpenNebula does")
+            raise ClientError(
+                f"{self.endpoint} did not answer as OpenNebula does", kind=FailureKind.UNKNOWN
+            )
         if answer[0]:
             return answer[1]
         code = answer[2] if len(answer) > 2 and isinstance(answer[2], int) else 0  # noqa: PLR2004
-        raise ApiError(str(answer[1]), code)
+        from oned.model.calls import replies  # noqa: PLC0415 (rarely needed)
+
+        failure = replies.received_over_http(code, str(answer[1]), headers.get)
+        raise ApiError(failure.text, code, kind=failure.kind, attribute=failure.attribute)
 
     def wait_until_reachable(self, seconds: float) -> None:
         """Wait up to ``seconds`` for the port to accept a connection.
@@ -186,7 +208,10 @@ class Client:
         ) as response:
             if response.status != http.client.OK:
                 said = response.read(_ERROR_BYTES).decode(errors="replace").strip()
-                raise ClientError(f"{self.endpoint} gives no backup: {said or response.reason}")
+                raise ClientError(
+                    f"{self.endpoint} gives no backup: {said or response.reason}",
+                    kind=kind_of_status(response, said),
+                )
             with path.open("wb") as file:
                 while block := response.read(_BLOCK):
                     try:
@@ -198,20 +223,25 @@ class Client:
             headers = response.headers
         expected = (headers.get("Content-Length", ""), headers.get("X-One-Checksum", ""))
         if expected != (str(size), digest.hexdigest()):
-            raise ClientError(f"The backup of {self.endpoint} did not arrive whole: try again")
+            raise ClientError(
+                f"The backup of {self.endpoint} did not arrive whole: try again",
+                kind=FailureKind.TRANSIENT,
+            )
         return FetchedBackup(headers.get("X-One-Index", ""), digest.hexdigest(), size)
 
-    def _post(self, request: bytes) -> bytes:
+    def _post(self, request: bytes) -> tuple[bytes, http.client.HTTPMessage]:
         with self.answer("POST", None, request, {"Content-Type": "text/xml"}) as response:
             status, reason = response.status, response.reason
             body = response.read(MAXIMUM_ANSWER + 1)
             if notes := response.headers.get_all("Warning"):
                 _print_warnings(notes)
         if status != http.client.OK:
-            raise ClientError(f"{self.endpoint} answered {status} {reason}")
+            raise ClientError(
+                f"{self.endpoint} answered {status} {reason}", kind=kind_of_status(response)
+            )
         if len(body) > MAXIMUM_ANSWER:
             raise ClientError(f"{self.endpoint} answered with more than {MAXIMUM_ANSWER} bytes")
-        return body
+        return body, response.headers
 
     @contextmanager
     def answer(
@@ -234,7 +264,10 @@ class Client:
             try:
                 connection.connect()
             except ssl.SSLError as error:
-                raise ClientError(f"No TLS with {self.endpoint}: {_reason(error)}") from error
+                is_cut_off = isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError)
+                kind = FailureKind.TRANSIENT if is_cut_off else FailureKind.REFUSED
+                text = f"No TLS with {self.endpoint}: {_reason(error)}"
+                raise ClientError(text, kind=kind) from error
             except OSError as error:
                 raise UnreachableError(f"Cannot reach {self.endpoint}: {_reason(error)}") from error
             try:
@@ -248,7 +281,8 @@ class Client:
                 raise NoAnswerError(f"{self.endpoint} did not answer: {_reason(error)}") from error
             except http.client.HTTPException as error:
                 raise ClientError(
-                    f"{self.endpoint} did not answer in HTTP: {type(error).__name__}"
+                    f"{self.endpoint} did not answer in HTTP: {type(error).__name__}",
+                    kind=FailureKind.UNKNOWN,
                 ) from error
 
     def _connection(self) -> tuple[http.client.HTTPConnection, str]:
@@ -269,6 +303,19 @@ class Client:
             )
             return secure, path
         return http.client.HTTPConnection(host, port, timeout=self.timeout_seconds), path
+
+
+def kind_of_status(response: http.client.HTTPResponse, text: str = "") -> FailureKind:
+    """Return the kind of an HTTP error with this body, whether a server or a proxy sent it."""
+    from oned.model.calls import older_servers, replies  # noqa: PLC0415 (rarely needed)
+
+    if stated := replies.read_kind(response.headers.get(replies.KIND_HEADER)):
+        return stated
+    implied = replies.kind_by_status(response.status)
+    if implied is FailureKind.REFUSED or older_servers.is_lasting(text):
+        return FailureKind.REFUSED
+    # A proxy may have passed the request on.
+    return FailureKind.TRANSIENT if "X-One-Not-Run" in response.headers else FailureKind.UNKNOWN
 
 
 def _print_warnings(headers: list[str]) -> None:

@@ -131,6 +131,7 @@ class Links:
             outcome="failed",
             message=f"too many calls wait for {target.host}, which serves {QUERIES_PER_USER} of"
             " each user at a time; try again",
+            is_busy=True,
         )
 
     async def _answer(self, target: Target, query: Query, seconds: float) -> Result:

@@ -19,10 +19,9 @@ from oned.federation.slave import Slave
 from oned.model import activation
 from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
-from oned.model.calls.failures import ZONE_DISABLED, Code, Failure, internal_error, lost, transient
-from oned.model.calls.older_servers import kind_by_wording
+from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error, lost, transient
 from oned.model.calls.registry import Method
-from oned.model.calls.replies import read_kind
+from oned.model.calls.replies import received
 from oned.model.calls.values import with_warnings
 from oned.model.federation import log
 from oned.model.federation.membership import Epoch
@@ -42,7 +41,6 @@ CALLS_EACH = 16
 
 _ATTEMPTS = 3
 _HOLD_SECONDS_MAX = 5.0
-_CODES = {code.value: code for code in Code}
 
 
 class Forwarding:
@@ -74,7 +72,9 @@ class Forwarding:
                 case Done():
                     return await self._answer(reply)
                 case Failed():
-                    raise _as_failure(reply)
+                    failure = received(reply.code, reply.text, reply.kind, reply.attribute)
+                    failure.object_id = reply.object_id
+                    raise failure
                 case OtherEpoch(epoch=heard):
                     await self._peers.observe(heard)
                 case _:
@@ -181,12 +181,6 @@ class Forwarding:
             return with_warnings(done.response, done.warnings)
         late = "The master zone has made the change, but this zone does not show it yet."
         return with_warnings(done.response, (*done.warnings, late))
-
-
-def _as_failure(reply: Failed) -> Failure:
-    kind = read_kind(reply.kind) or kind_by_wording(reply.code, reply.text)
-    code = _CODES.get(reply.code, Code.INTERNAL)
-    return Failure(code, reply.text, reply.object_id, kind=kind, attribute=reply.attribute)
 
 
 def _unavailable(epoch: Epoch, reason: str) -> Failure:

@@ -13,7 +13,14 @@ from oned.federation.peers import Peers
 from oned.model import activation
 from oned.model.access.callers import SERVER, Caller
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Failure, action_error, from_proposal, internal_error
+from oned.model.calls.failures import (
+    Code,
+    Failure,
+    action_error,
+    from_proposal,
+    internal_error,
+    transient,
+)
 from oned.model.calls.registry import Method, Registry
 from oned.model.calls.values import Fault, Warned
 from oned.model.federation import log
@@ -175,7 +182,7 @@ class Master:
         def snapshot(call: Call) -> None:
             """A decision, because that waits until no shared change is in flight."""
             if not self._is_master(asked):
-                raise action_error("the master's role has moved")
+                raise transient("the master's role has moved", Code.ACTION)
             replies.append(serving.batch(call, asked))
 
         await self._changes.decide(snapshot)

@@ -11,7 +11,7 @@ from enum import StrEnum
 import msgspec
 
 from oned.model import standby
-from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.failures import Code, Failure, action_error, transient
 from oned.model.federation import membership
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
@@ -128,7 +128,7 @@ def refusal(reader: Reader) -> Failure:
     if text := advice(reader):
         return action_error(f"Nothing was changed. {text}")
     if phase(reader) is Phase.ACTIVATING:
-        return action_error("Nothing was changed: the zone is being activated, try again")
+        return transient("Nothing was changed: the zone is being activated, try again", Code.ACTION)
     return action_error(
         "Nothing was changed: this zone was imported and is not activated, so it contacts no host"
         " or marketplace. See 'onezone activate --help'"

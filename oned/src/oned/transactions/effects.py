@@ -14,7 +14,7 @@ from oned.model.calls.effects import (
     StepDown,
     TransferLeadership,
 )
-from oned.model.calls.failures import action_error, internal_error, lost
+from oned.model.calls.failures import Code, action_error, lost, transient
 from oned.raft.types import NO_SERVER, ServerId
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.restart_permits import Restarts
@@ -56,7 +56,7 @@ class Effects:
                 return await self._new_leader(to, any_will_do=any_will_do)
             case StepDown(otherwise):
                 if not await self._database.transfer_leadership():
-                    raise internal_error(otherwise)
+                    raise transient(otherwise)
                 raise PassToNewLeader
             case SendSnapshot(to):
                 await self._database.reset_server(to)
@@ -72,7 +72,9 @@ class Effects:
                 term = self._database.status().term
                 reason = self._restarts.refusal(server, unwell, term, self._now())
                 if reason:
-                    raise action_error(f"Server {server} has to wait with its restart: {reason}")
+                    raise transient(
+                        f"Server {server} has to wait with its restart: {reason}", Code.ACTION
+                    )
         return None
 
     async def _new_leader(self, target: ServerId, *, any_will_do: bool) -> int:
@@ -85,7 +87,7 @@ class Effects:
             # The database has no event for this; it happens once in a transfer.
             await asyncio.sleep(_POLL_SECONDS)
         if leader != target and not any_will_do:
-            raise action_error(
-                f"Server {leader} leads now: it was elected before server {target} was"
+            raise transient(
+                f"Server {leader} leads now: it was elected before server {target} was", Code.ACTION
             )
         return leader

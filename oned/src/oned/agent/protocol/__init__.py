@@ -391,6 +391,7 @@ class Result(_Outcome, total=False):
         outcome: ``unknown`` when neither journal nor inspection tell whether it was done;
             ``cancelled`` when the host has a later order of the subject.
         message: why it is not done; no secrets.
+        is_busy: the leader did not send a query, because too many wait for the host.
         warning: a line for the VM's log, even though the order is done.
         running: whether the VM's domain exists now. In each result about a VM that is not
             ``cancelled``: a host that cannot tell gives no result until it can.
@@ -400,6 +401,7 @@ class Result(_Outcome, total=False):
     """
 
     message: str
+    is_busy: bool
     warning: str
     running: bool
     format: str

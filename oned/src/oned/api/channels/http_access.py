@@ -13,6 +13,7 @@ from oned.api.services import Services
 from oned.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.calls.failures import Code, Failure
+from oned.model.calls.replies import failure_headers, kind_by_status
 
 _CHALLENGE = {"WWW-Authenticate": 'Basic realm="OpenNebula"'}
 _STATUS = {
@@ -25,16 +26,17 @@ _STATUS = {
 
 
 class Refusal(Exception):
-    """A request that is answered with an HTTP error."""
+    """A request that is answered with an HTTP error. By default, the status implies the kind."""
 
     def __init__(self, status: int, text: str, headers: Mapping[str, str] | None = None) -> None:
         super().__init__(text)
         self.status = status
-        self._headers = headers
+        self._headers = {**failure_headers(kind_by_status(status)), **(headers or {})}
 
     @classmethod
     def of(cls, failure: Failure) -> Refusal:
-        return cls(_STATUS.get(failure.code, 409), failure.text)
+        headers = failure_headers(failure.kind, failure.attribute)
+        return cls(_STATUS.get(failure.code, 409), failure.text, headers)
 
     @property
     def response(self) -> web.Response:

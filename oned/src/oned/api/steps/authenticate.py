@@ -75,7 +75,7 @@ class Authentication:
         except NoUsers as error:
             raise transient(f"Cannot process request, {error}") from None
         except TooManyGuesses as error:
-            raise Failure(Code.AUTHENTICATION, f"{failures.UNAUTHENTICATED} {error}") from None
+            raise transient(f"{failures.UNAUTHENTICATED} {error}", Code.AUTHENTICATION) from None
         if services.logs_calls:
             length = services.config.xmlrpc.log_result_length
             parameters = method.loggable(request.parameters, length)

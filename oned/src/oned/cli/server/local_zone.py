@@ -38,7 +38,9 @@ from oned.cli.server.local_server import (
     ssh_directory,
 )
 from oned.cli.terminal import echo
+from oned.cli.toolkit.outages import is_outage
 from oned.cli.toolkit.resource import CommandError
+from oned.model.calls.failures import FailureKind
 from oned.net import pki
 from oned.net.pki import ssh
 from oned.template import Template, Vector
@@ -291,7 +293,7 @@ class LocalZone:
                 }
             ),
         )
-        deadline = time.monotonic() + WAIT_SECONDS
+        deadline, is_unsure = time.monotonic() + WAIT_SECONDS, False
         while True:
             leader, status = self.wait_for_leader()
             if name in members(status):
@@ -299,10 +301,11 @@ class LocalZone:
             client = self.client(self.servers[leader].endpoint)
             try:
                 client.call("one.zone.addserver", zone_id(status), template.to_text())
-            except ApiError:
+            except ApiError as error:
                 # Another change may be under way, or the leader just left; the member list
                 # above tells whether it was done after all.
-                if time.monotonic() > deadline:
+                is_unsure = is_unsure or error.kind is FailureKind.UNKNOWN
+                if not (is_outage(error) or is_unsure) or time.monotonic() > deadline:
                     raise
                 time.sleep(POLL_SECONDS)
 

@@ -13,6 +13,8 @@ import aiohttp
 import msgspec
 
 from oned.federation.port import wire
+from oned.model.calls.failures import Code, Failure, action_error
+from oned.model.calls.replies import received_over_http
 from oned.model.federation.joining import Application, Token
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import MESSAGE_MAX, Admission, LinkError, Reply, Request
@@ -27,6 +29,14 @@ CONNECTIONS_BY_ZONE = 80
 
 _ERROR_BYTES = 4096
 _FOREIGN = "it has a foreign certificate"
+
+
+class Denied(LinkError):
+    """The other zone has answered, and ``failure`` says why it will not do."""
+
+    def __init__(self, reason: str, failure: Failure) -> None:
+        super().__init__(reason, may_have_run=False)
+        self.failure = failure
 
 
 def open_session() -> aiohttp.ClientSession:
@@ -106,6 +116,7 @@ async def apply(session: aiohttp.ClientSession, token: Token, sent: Application)
     Raises:
         LinkError: it refuses, cannot be reached, or has another certificate than the token names.
     """
+    foreign: list[str] = []
 
     async def fetch_certificate(address: str) -> str:
         host, _, port = address.rpartition(":")
@@ -118,10 +129,16 @@ async def apply(session: aiohttp.ClientSession, token: Token, sent: Application)
         der = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
         writer.transport.abort()
         if wire.fingerprint(der) != token.fingerprint:
+            foreign.append(address)
             raise LinkError(f"{address}: {_FOREIGN}, not the token's", may_have_run=False)
         return ssl.DER_cert_to_PEM_cert(der)
 
-    address, certificate = await _first(token.addresses, fetch_certificate)
+    try:
+        address, certificate = await _first(token.addresses, fetch_certificate)
+    except LinkError as error:
+        if foreign:
+            raise Denied(str(error), action_error(_FOREIGN)) from None
+        raise
     context = wire.client_context(None, certificate)
     answer = await _exchange(session, address, wire.JOIN, context, msgspec.msgpack.encode(sent))
     admission: Admission = _decode(answer, Admission)
@@ -175,6 +192,9 @@ async def _exchange(
     if is_ok and answer is not None:
         return answer
     text = "the answer is too long" if answer is None else answer.decode(errors="replace")
+    if response.status == HTTPStatus.FORBIDDEN:
+        failure = received_over_http(Code.ACTION, text, response.headers.get)
+        raise Denied(f"{address}: {printable(text)}", failure)
     may_have_run = is_ok or response.status == wire.UNKNOWN_OUTCOME
     raise LinkError(f"{address}: {printable(text)}", may_have_run=may_have_run)
 

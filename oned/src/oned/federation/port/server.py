@@ -13,6 +13,7 @@ from aiohttp import web
 from oned.errors import OutcomeUnknown, ProposalError
 from oned.federation.port import wire
 from oned.model.calls.failures import Failure
+from oned.model.calls.replies import failure_headers
 from oned.model.federation.joining import Application
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import MESSAGE_MAX, Admission, Leave, LinkError, Reply, Request
@@ -104,7 +105,8 @@ class Server:
                     await self._admit(await _read(request, Application, wire.JOIN_BYTES))
                 )
         except Failure as failure:
-            raise web.HTTPForbidden(text=failure.text) from None
+            headers = failure_headers(failure.kind, failure.attribute)
+            raise web.HTTPForbidden(text=failure.text, headers=headers) from None
         except (LinkError, ProposalError) as error:
             may_have_run = isinstance(error, OutcomeUnknown) or getattr(
                 error, "may_have_run", False

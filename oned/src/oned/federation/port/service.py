@@ -17,7 +17,7 @@ from oned.federation.port.server import Server
 from oned.model.activation import Phase
 from oned.model.calls.call import Call
 from oned.model.calls.effects import JoinFederation
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Code, Failure, FailureKind, transient
 from oned.model.federation import membership
 from oned.model.federation.joining import Application
 from oned.model.federation.membership import MEMBERS, Credentials, MemberZone
@@ -172,10 +172,19 @@ class Port:
             async with asyncio.timeout(JOIN_SECONDS):
                 admitted = await client.apply(self._connections(), effect.token, effect.application)
         except TimeoutError:
-            raise action_error("The master does not answer. Repeat the join") from None
+            text = "The master does not answer. Repeat the join"
+            raise Failure(Code.ACTION, text, kind=FailureKind.UNKNOWN) from None
         except LinkError as error:
-            advice = ". Repeat the join" if error.may_have_run else ""
-            raise action_error(f"The master has not admitted this zone: {error}{advice}") from None
+            raise _not_admitted(error) from None
         await self._changes.decide(roles.join, admitted, effect.credentials)
         _log.info("joined a federation", zone_id=admitted.zone_id)
         return admitted.zone_id
+
+
+def _not_admitted(error: LinkError) -> Failure:
+    text = f"The master has not admitted this zone: {error}"
+    if isinstance(error, client.Denied):
+        return error.failure.restated(Code.ACTION, text)
+    if error.may_have_run:
+        return Failure(Code.ACTION, f"{text}. Repeat the join", kind=FailureKind.UNKNOWN)
+    return transient(text, Code.ACTION)

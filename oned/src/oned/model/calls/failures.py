@@ -6,9 +6,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from enum import IntEnum, StrEnum
+from typing import TYPE_CHECKING
 
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
 from oned.errors import ProposalError as _ProposalError
+
+if TYPE_CHECKING:
+    from oned.agent.protocol import Result
 
 
 class Code(IntEnum):
@@ -152,6 +156,11 @@ def unauthorized(uid: int, message: str = "", *, word: str = "-") -> Failure:
     if message:
         return Failure(Code.AUTHORIZATION, f"User [{uid}] : {message}.")
     return Failure(Code.AUTHORIZATION, f"User [{uid}] not authorized to perform action on {word}.")
+
+
+def from_query(result: Result, code: Code, text: str) -> Failure:
+    """Build the failure for a query that a host did not answer as wanted."""
+    return transient(text, code) if result.get("is_busy") else Failure(code, text)
 
 
 def from_proposal(error: _ProposalError) -> Failure:

@@ -1,7 +1,8 @@
 """The only code that decides by a failure's wording: for servers that do not send its kind.
 
 These are OpenNebula and our earlier releases, so the texts here are frozen. Do not share them with
-the code that raises failures, whose wording may change.
+the code that raises failures, whose wording may change. They match from a message's start, because
+later parts may quote a user's text.
 """
 
 from __future__ import annotations
@@ -10,21 +11,51 @@ import re
 
 from oned.model.calls.failures import Code, FailureKind
 
-_METHOD = r"(?:\[[\w.]+\] )?"
-_UNKNOWN = re.compile(_METHOD + r"(?:Outcome unknown: |Internal error, see the log of this server)")
-_TRANSIENT = re.compile(
-    _METHOD + r"(?:Cannot process request, (?!zone disabled)"
-    r"|Nothing was changed: (?:the master's role is moving|too many calls wait for the master"
-    r"|this call needs the master of the federation|the zone is being activated))"
+_NOT_ADMITTED = "The master has not admitted this zone: "
+_ZONE_DISABLED = "Cannot process request, zone disabled"
+
+_UNKNOWN = (
+    "Outcome unknown: ",
+    "Internal error, see the log of this server",
+    "RPC call timed out and aborted",  # OpenNebula's follower or slave
+    "This request is too old to tell whether it was carried out",
+    r"The master does not answer\. Repeat the join",
+    rf"{_NOT_ADMITTED}.*\. Repeat the join$",
 )
+_TRANSIENT = (
+    f"(?!{_ZONE_DISABLED})Cannot process request, ",
+    "Nothing was changed: the master's role is moving",
+    "Nothing was changed: too many calls wait for the master zone",
+    "Nothing was changed: this call needs the master of the federation",
+    "Nothing was changed: the zone is being activated",
+    r"(?:User couldn't be authenticated, aborting call\. )?Too many wrong passwords",
+    r"Server \d+ has to wait with its restart",
+    r"Server \d+ \(\S+\) is too far behind",
+    r"The data migration \S+ is running",
+    r"The increments of backup \d+ are being merged",
+    r"Image \d+ is still being adopted",
+    r"Could not perform 'recover \w+' on VN \d+, its VMs are still being queued",
+    r"Host \[\d+\] may be changing volume group",
+)
+_WRONG_MASTER_PASSWORD = (rf"(?:{_NOT_ADMITTED}\S+ )?oneadmin has another password in the master",)
 
 
 def kind_by_wording(code: int, text: str) -> FailureKind:
     """Return the kind of a failure whose reply does not state it."""
-    if code == Code.REPLICATION:
+    if code == Code.REPLICATION or _starts_with(_UNKNOWN, text):
         return FailureKind.UNKNOWN
-    if code not in (Code.INTERNAL, Code.ACTION):
-        return FailureKind.REFUSED
-    if _UNKNOWN.match(text):
-        return FailureKind.UNKNOWN
-    return FailureKind.TRANSIENT if _TRANSIENT.match(text) else FailureKind.REFUSED
+    return FailureKind.TRANSIENT if _starts_with(_TRANSIENT, text) else FailureKind.REFUSED
+
+
+def attribute_by_wording(text: str) -> str:
+    """Return the attribute of such a failure, in the one case in which a caller needs it."""
+    return "password" if _starts_with(_WRONG_MASTER_PASSWORD, text) else ""
+
+
+def is_lasting(text: str) -> bool:
+    """Whether the text of an HTTP 503 without a kind is a refusal, although the status is not."""
+    return text == _ZONE_DISABLED
+
+
+def _starts_with(patterns: tuple[str, ...], text: str) -> bool:
+    return bool(re.match(rf"(?:\[[\w.]+\] )?(?:{'|'.join(patterns)})", text))

@@ -5,9 +5,11 @@ They are HTTP headers, because programs that unpack the result array would fail 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from urllib.parse import quote, unquote
 
-from oned.model.calls.failures import FailureKind
+from oned.model.calls.failures import Code, Failure, FailureKind
+from oned.model.calls.older_servers import attribute_by_wording, kind_by_wording
 from oned.model.calls.values import Warned
 from oned.template import warnings
 
@@ -16,6 +18,8 @@ ATTRIBUTE_HEADER = "X-One-Attribute"
 
 ATTRIBUTE_MAX = 256
 """Characters of the encoded attribute. A longer one is not sent: users choose its name."""
+
+_CODES = {code.value: code for code in Code}
 
 
 class FailedReply(bytes):
@@ -45,6 +49,25 @@ def failure_headers(kind: FailureKind, attribute: str = "") -> dict[str, str]:
     if 0 < len(encoded := quote(attribute, errors="replace")) <= ATTRIBUTE_MAX:
         headers[ATTRIBUTE_HEADER] = encoded
     return headers
+
+
+def kind_by_status(status: int) -> FailureKind:
+    """Return what an HTTP error of a server means. A proxy's 503 promises less."""
+    if status in (429, 503):
+        return FailureKind.TRANSIENT
+    return FailureKind.UNKNOWN if status in (408, 500, 502, 504) else FailureKind.REFUSED
+
+
+def received(code: int, text: str, kind: str | None = None, attribute: str = "") -> Failure:
+    """Rebuild another server's failure. If that server states no kind, the text must tell."""
+    if (known := read_kind(kind)) is None:
+        known, attribute = kind_by_wording(code, text), attribute_by_wording(text)
+    return Failure(_CODES.get(code, Code.INTERNAL), text, kind=known, attribute=attribute)
+
+
+def received_over_http(code: int, text: str, header: Callable[[str], str | None]) -> Failure:
+    """Like ``received``, with a function that looks up the response's headers."""
+    return received(code, text, header(KIND_HEADER), read_attribute(header(ATTRIBUTE_HEADER)))
 
 
 def read_kind(value: str | None) -> FailureKind | None:

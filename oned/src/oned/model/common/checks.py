@@ -109,4 +109,6 @@ def within(place: str) -> Iterator[None]:
     except Failure as failure:
         if failure.code is Code.AUTHORIZATION:
             raise
-        raise Failure(failure.code, f"{place}: {failure.text}", failure.object_id) from None
+        raise failure.restated(
+            failure.code, f"{place}: {failure.text}", failure.object_id
+        ) from None

@@ -96,7 +96,7 @@ def creating(kind: Kind) -> Iterator[None]:
         yield
     except Failure as failure:
         text = f"Error allocating a new {kind.word}. {failure.text}"
-        raise Failure(Code.ALLOCATE, text) from None
+        raise failure.restated(Code.ALLOCATE, text) from None
 
 
 def register_info(

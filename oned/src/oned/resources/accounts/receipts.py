@@ -14,7 +14,7 @@ from oned.fitness.clocks import JUMP_SECONDS, is_future
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.model.calls.registry import Method
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
@@ -69,7 +69,7 @@ def answer_to(reader: Reader, uid: int, key: str, now: float = math.inf) -> int 
     row = _at(RECEIPTS.get(reader, uid) or Receipts(uid), now)
     answer: int | None = json.loads(row.body).get(key)
     if answer is None and key <= row.horizon:
-        raise action_error(TOO_OLD)
+        raise Failure(Code.ACTION, TOO_OLD, kind=FailureKind.UNKNOWN)
     return answer
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Code, action_error, from_query
 from oned.model.tables import rows
 from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.datastores import measurements, repositories
@@ -89,7 +89,11 @@ def check_space(call: Call, datastore: Datastore, size_mb: int) -> None:
     query = measurements.query(call, datastore)
     result = call.reader.ask(required_target(call, datastore), query)
     if result["outcome"] != "done":
-        raise action_error(f"Cannot measure datastore {datastore.oid}: {result.get('message', '')}")
+        raise from_query(
+            result,
+            Code.ACTION,
+            f"Cannot measure datastore {datastore.oid}: {result.get('message', '')}",
+        )
     fresh = replace(datastore)
     fresh.set_space(result["space"])
     if size_mb > fresh.available_mb:

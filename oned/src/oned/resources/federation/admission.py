@@ -64,7 +64,10 @@ def admit(call: Call, application: Application) -> Admission:
     # no token: otherwise anyone could test passwords here.
     stored = call.view(User, ONEADMIN).password
     if not is_member and not hmac.compare_digest(stored.encode(), application.password.encode()):
-        raise action_error(f"{WRONG_MASTER_PASSWORD}. Give that one, or set it in this zone first")
+        raise action_error(
+            f"{WRONG_MASTER_PASSWORD}. Give that one, or set it in this zone first",
+            attribute="password",
+        )
     return admitted
 
 

@@ -17,7 +17,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Code, action_error, transient
 from oned.model.common import sealing
 from oned.model.federation import log, membership
 from oned.model.federation.log import Branch, Record, Replica, Scan
@@ -88,7 +88,9 @@ def _require_ready(call: Call) -> None:
             else f"This zone is already a slave of zone {epoch.master.zone_id}"
         )
     if unfinished := PROGRESS.find(call.reader, limit=1):
-        raise action_error(f"The data migration {unfinished[0].name} is running, try again")
+        raise transient(
+            f"The data migration {unfinished[0].name} is running, try again", Code.ACTION
+        )
 
 
 def _require_master(call: Call) -> Epoch:

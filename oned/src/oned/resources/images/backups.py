@@ -6,7 +6,7 @@ from oned.agent.protocol.backups import DUMMY_SOURCE, Delete, Link
 from oned.agent.protocol.repositories import Repository
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Code, action_error, transient
 from oned.model.tables import orders, rows
 from oned.model.tables.orders import Target
 from oned.resources import datastores
@@ -64,7 +64,9 @@ def load_readable(call: Call, oid: int, increment: int) -> Image:
     if not image.source or image.state not in (State.READY, State.LOCKED):
         raise action_error(f"Cannot restore a backup in state {image.state_name}")
     if (order := orders.load(call.reader, Image.KIND.root, oid)) and order.purpose == MERGE:
-        raise action_error(f"The increments of backup {oid} are being merged. Try again later")
+        raise transient(
+            f"The increments of backup {oid} are being merged. Try again later", Code.ACTION
+        )
     if increment not in (-1, *(ids := [each["id"] for each in chain(image)])):
         raise action_error(f"Wrong increment. Backup {oid} has {ids[0]} to {ids[-1]}")
     return image

@@ -16,8 +16,10 @@ from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import (
+    Code,
     Failure,
     action_error,
+    from_query,
     internal_error,
     not_supported,
     unauthorized,
@@ -94,7 +96,9 @@ def _ask_size(call: Call, target: Target, origin: Origin) -> int:
     result = call.reader.ask(target, Stat(query="stat", origin=origin))
     if result["outcome"] != "done":
         reason = result.get("message", "")
-        raise internal_error(f"Cannot determine Image SIZE on host {target.host}: {reason}")
+        raise from_query(
+            result, Code.INTERNAL, f"Cannot determine Image SIZE on host {target.host}: {reason}"
+        )
     attributes.check_size(result["size_mb"])
     return result["size_mb"]
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.failures import action_error, internal_error, transient
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.networks import router_ports
@@ -131,7 +131,7 @@ def recover(call: Call, oid: int, operation: int) -> int:
             f"{refusal}, wrong state {'UPDATE_FAILURE' if has_failed else 'READY'}."
         )
     if SWEEPS.get(call.reader, oid):
-        raise internal_error(f"{refusal}, its VMs are still being queued. Try again in a moment")
+        raise transient(f"{refusal}, its VMs are still being queued. Try again in a moment")
     with Draft(call) as draft:
         _mark(draft, network, Sweep(oid, 0, OUTDATED if name == "retry" else UPDATED, 1))
     return oid

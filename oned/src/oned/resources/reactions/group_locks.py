@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, RENAMED, Draft
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Code, transient
 from oned.model.tables import zone_history
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH
@@ -72,9 +72,10 @@ def _keep_holder(draft: Draft, host: Host) -> None:
     name = call.view(Host, host.oid).name
     for row in LOCKS.find(call.reader) if call.has(LOCKS.level) else ():
         if any(it.host == name for it in holders(call, row.name)):
-            raise action_error(
+            raise transient(
                 f"Host [{host.oid}] may be changing volume group {row.name}. Try again, or if the"
-                f" host is down, power it off and run: onehost fenced {host.oid}"
+                f" host is down, power it off and run: onehost fenced {host.oid}",
+                Code.ACTION,
             )
 
 

@@ -354,7 +354,7 @@ def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, ho
         if failure.code is not Code.INTERNAL:
             raise
         text = f"Error allocating a new {KIND.word}. {failure.text}"
-        raise Failure(Code.ALLOCATE, text) from None
+        raise failure.restated(Code.ALLOCATE, text) from None
 
 
 def _image_ids(call: Call, found: VmTemplate) -> list[int]:

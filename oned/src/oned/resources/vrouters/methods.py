@@ -225,7 +225,7 @@ def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
         yield from draft.commit_in_steps()
     except Failure as failure:
         if failure.code is Code.INTERNAL:
-            raise action_error(failure.text) from None
+            raise failure.restated(Code.ACTION, failure.text) from None
         raise
 
 

@@ -12,7 +12,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.calls.effects import AllowRestart, TransferLeadership
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Code, action_error, transient
 from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer
 from oned.model.pools import xml
 from oned.model.tables import attributes, levels
@@ -142,7 +142,9 @@ def _transfer_leader(call: Call, oid: int, number: int, despite: str = "") -> in
         leader=status.server_id,
     )
     if fault or target is None:
-        raise action_error(fault)
+        members = front.configuration()
+        may_catch_up = len(members.voters) > 1 if target is None else members.get(target)
+        raise transient(fault, Code.ACTION) if may_catch_up else action_error(fault)
     fitness.choose_leader(call, front.configuration().get(target), despite)
     call.effect = TransferLeadership(target, any_will_do=number == BEST)
     return target

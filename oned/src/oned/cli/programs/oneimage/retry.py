@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections import deque
 from collections.abc import Callable
@@ -11,12 +10,12 @@ from typing import TypeVar
 from urllib.parse import urlsplit
 
 from oned.agent.backoff import Backoff
-from oned.cli.client import ApiError, ClientError
+from oned.cli.client import ClientError
+from oned.cli.toolkit.outages import is_outage
 from oned.cli.toolkit.session import Session
 
 PATIENCE_SECONDS = 300
 _BACKOFF = Backoff(first=0.1, most=2.0)
-_NO_LEADER = re.compile(r"\[[\w.]+\] (Cannot process request|Outcome unknown)")
 
 T = TypeVar("T")
 
@@ -45,8 +44,7 @@ class Servers:
                 return request(Session(lambda: self._clients[0]))
             except ClientError as error:
                 deadline = deadline or time.monotonic() + PATIENCE_SECONDS
-                is_final = isinstance(error, ApiError) and not _NO_LEADER.match(error.message)
-                if is_final or time.monotonic() > deadline:
+                if not is_outage(error) or time.monotonic() > deadline:
                     raise
                 self._say(f"Retrying: {error}")
             self._clients.rotate(-1)

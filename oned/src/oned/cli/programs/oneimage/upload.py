@@ -17,20 +17,21 @@ from oned.agent.execution import progress
 from oned.agent.formats import contents
 from oned.agent.transfers.unpacking import archives
 from oned.agent.transfers.unpacking.readers import Lookahead
-from oned.cli.client import ApiError, ClientError, UnreachableError
+from oned.cli.client import ApiError, ClientError, UnreachableError, kind_of_status
 from oned.cli.programs.oneimage.retry import Servers
 from oned.cli.programs.oneimage.status_line import StatusLine
 from oned.cli.terminal import echo
+from oned.cli.toolkit.outages import is_outage
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
 from oned.errors import TemplateError
+from oned.model.calls.failures import Code, FailureKind
 from oned.template import Template, types
 
 PART_BYTES = 256 << 20
 _BLOCK = 256 << 10
 _ANSWER_BYTES = 4096
 _POLL_SECONDS = 0.3
-_TEMPORARY = (408, 416, 500, 502, 503, 504)
 _MINE = (-3, -1, -1)
 _LOCKED, _ERROR, _DELETE = ("4", "9", "10"), "5", "7"
 
@@ -69,15 +70,25 @@ def create(session: Session, template: Template, datastore: int, *, unchecked: b
                 pass
             while not servers.retry(lambda server: upload.is_ready(server, oid)):
                 time.sleep(_POLL_SECONDS)
-        except (ApiError, CommandError):
-            with suppress(ClientError):
-                servers.retry(lambda server: server.call("one.image.delete", oid, False))
-            raise
-        except (ClientError, KeyboardInterrupt):
-            status.close()
-            echo(f"Run the command again to continue, or: oneimage delete {oid}", err=True)
+        except (ClientError, CommandError, KeyboardInterrupt) as error:
+            if not (_is_refusal(error) and _delete(servers, oid)):
+                status.close()
+                echo(f"Run the command again to continue, or: oneimage delete {oid}", err=True)
             raise
     return oid
+
+
+def _is_refusal(error: BaseException) -> bool:
+    return not is_outage(error) if isinstance(error, ApiError) else isinstance(error, CommandError)
+
+
+def _delete(servers: Servers, oid: int) -> bool:
+    """Return whether the image is gone. A disabled zone, for example, keeps it."""
+    try:
+        servers.retry(lambda server: server.call("one.image.delete", oid, False))
+    except ClientError as error:
+        return isinstance(error, ApiError) and error.code == Code.NO_EXISTS
+    return True
 
 
 def _check_archive(file: BinaryIO, template: Template) -> None:
@@ -188,9 +199,14 @@ def _request(
             response.status,
             response.read(_ANSWER_BYTES).decode(errors="replace").strip(),
         )
-    if status in _TEMPORARY:
-        raise ClientError(text)
     if status == HTTPStatus.OK:
         with suppress(ValueError):
             return json.loads(text)
-    raise ApiError(text or f"HTTP status {status}", status)
+    if (
+        status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE
+    ):  # The next attempt asks for the offset.
+        raise ClientError(text, kind=FailureKind.TRANSIENT)
+    kind = kind_of_status(response, text)
+    if kind is not FailureKind.REFUSED and status != HTTPStatus.TOO_MANY_REQUESTS:
+        raise ClientError(text, kind=kind)
+    raise ApiError(text or f"HTTP status {status}", status, kind=kind)

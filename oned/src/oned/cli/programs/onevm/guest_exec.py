@@ -69,13 +69,14 @@ def _start(session: Session, vmids: str, method: str, *parameters: str, wait: bo
 
 def _result(session: Session, vm: int) -> dict[str, str]:
     from oned.cli.client import ClientError  # noqa: PLC0415 (--help needs no client)
+    from oned.cli.toolkit.outages import is_outage  # noqa: PLC0415 (as above)
 
     failures = 0
     while True:
         try:
             items = session.document("one.vm.info", vm).iterfind("TEMPLATE/QEMU_GA_EXEC/*")
-        except ClientError:
-            if (failures := failures + 1) > _FAILED_POLLS_MAX:
+        except ClientError as error:
+            if not is_outage(error) or (failures := failures + 1) > _FAILED_POLLS_MAX:
                 raise
         else:
             found, failures = {str(each.tag): each.text or "" for each in items}, 0

@@ -19,10 +19,10 @@ from oned.fitness import outlook
 from oned.fitness.impairments import DATABASE
 from oned.fitness.outlook import Concern
 from oned.fitness.overview import Overview, Server, State
+from oned.model.calls.failures import Code, FailureKind
 
 EXIT_PROBLEMS = 1
 
-_NOT_AUTHORIZED = 0x0200
 _LISTS = ("SERVERS/SERVER", "FINDING", "SKIPPED/TEXT")
 
 
@@ -91,14 +91,12 @@ def _zone_id(session: Session) -> int:
     try:
         return session.zone_id()
     except ApiError as error:
-        from oned.model.calls.failures import NO_DATABASE  # noqa: PLC0415 (slow to load)
-
-        if NO_DATABASE in str(error):
+        if error.kind is FailureKind.TRANSIENT and error.code == Code.INTERNAL:
             raise CommandError(
-                f"{error}\nThis server is impaired [{DATABASE.name}]. {DATABASE.remedy} To check"
-                " the zone, name another server with --endpoint."
+                f"{error}\nTo check the zone, name another server with --endpoint. A server that"
+                f" cannot read its database is impaired [{DATABASE.name}]. {DATABASE.remedy}"
             ) from None
-        if error.code != _NOT_AUTHORIZED:
+        if error.code != Code.AUTHORIZATION:
             raise
         raise CommandError(
             f"{error}\nChecking a zone needs the right ADMIN on it: run this as oneadmin."

@@ -23,7 +23,7 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.tables import Table
-from oned.constants import FEDERATION_TOKEN_PREFIX, WRONG_MASTER_PASSWORD
+from oned.constants import FEDERATION_TOKEN_PREFIX
 from oned.errors import PeerError
 from oned.model.calls.failures import Code
 
@@ -118,7 +118,7 @@ def join(session: Session, token: str | None, master_auth: Path | None, wait: in
     try:
         zone = _Admin(session, password).do(lambda it: _join(it, token, password))
     except ApiError as error:
-        is_password = WRONG_MASTER_PASSWORD in error.message or error.code == Code.AUTHENTICATION
+        is_password = error.attribute == "password" or error.code == Code.AUTHENTICATION
         if master_auth or not is_password or not has_terminal():
             raise
         password = click.prompt("oneadmin's password in the master", hide_input=True, err=True)

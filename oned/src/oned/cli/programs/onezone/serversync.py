@@ -39,6 +39,7 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
 from oned.errors import OnedError
+from oned.model.calls.failures import FailureKind
 
 USERS = ("root", "oneadmin")
 """The users who can read the other server's files, in the order in which they are tried."""
@@ -381,9 +382,9 @@ def _renew_database(session: Session) -> None:
                 f"The zone has no server {environment.server_name}: add it on the leader with"
                 " 'onezone server-add'"
             )
-    except ApiError as error:
-        raise CommandError(f"The database stays: {error}") from None
     except ClientError as error:
+        if isinstance(error, ApiError) and error.kind is not FailureKind.UNKNOWN:
+            raise CommandError(f"The database stays: {error}") from None
         raise CommandError(
             f"The database was not copied: {error}. The leader sends what is missing once oned runs"
         ) from None

@@ -13,7 +13,7 @@ import click
 import msgspec
 
 from oned import fsck
-from oned.cli.client import ApiError, Client, ClientError
+from oned.cli.client import ApiError, Client, ClientError, UnreachableError
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
@@ -176,7 +176,7 @@ def _leader(client: Client) -> Client:
         with suppress(ClientError):
             if leads(client.at(url, timeout_seconds=_STATUS_SECONDS)):
                 return client.at(url, timeout_seconds=client.timeout_seconds)
-    raise ClientError("The leader cannot be reached at the ENDPOINT that 'onezone show' lists")
+    raise UnreachableError("The leader cannot be reached at the ENDPOINT that 'onezone show' lists")
 
 
 def _repair(client: Client, scratch: Path, location: str | None, *, force: bool) -> int:
@@ -229,7 +229,7 @@ class _Sender:
         try:
             answer = self._client.call("one.zone.repair", self._token, text)
         except ApiError as error:
-            if error.code != Code.ACTION and "Nothing was changed" not in error.message:
+            if outages.is_outage(error) or error.code not in (Code.ACTION, Code.INTERNAL):
                 raise
             if len(batch) == 1:
                 self.refused += 1

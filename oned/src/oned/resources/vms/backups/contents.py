@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 
 from oned.agent.protocol.repositories import Describe
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Code, from_query
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.datastores import repositories
@@ -35,7 +35,9 @@ def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
     query = Describe(query="backup", repository=repository, source=source)
     result = call.reader.ask(backups.worker(call, backup), query)
     if "details" not in result:
-        raise action_error(f"Cannot read backup {backup.oid}: {result.get('message', '')}")
+        raise from_query(
+            result, Code.ACTION, f"Cannot read backup {backup.oid}: {result.get('message', '')}"
+        )
     try:
         text = b64decode("".join(result["details"]["description"])).decode()
     except (binascii.Error, UnicodeDecodeError):

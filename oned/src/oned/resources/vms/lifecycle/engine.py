@@ -13,7 +13,7 @@ import msgspec
 from oned.agent.protocol import Result
 from oned.model.access.callers import SERVER
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.failures import Code, Failure, action_error
 from oned.model.pools import xml
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
@@ -63,11 +63,16 @@ def _displaces(run: Run, operation: Operation) -> bool:
     return operation.may_begin(freed)
 
 
+class WrongState(Failure):
+    """The VM's state does not allow the action."""
+
+
 def wrong_state(action: str, vm: Vm) -> Failure:
     """Build OpenNebula's failure for an action that a VM does not accept now."""
-    return action_error(
+    return WrongState(
+        Code.ACTION,
         f'Error performing action "{action}": This action is not available for state'
-        f" {vm.lifecycle_state.name}"
+        f" {vm.lifecycle_state.name}",
     )
 
 

@@ -97,9 +97,8 @@ def _start(call: Call, methods: Registry, vm: Vm, action: ScheduledAction) -> tu
     }
     try:
         unlike_users.get(own.method, method.handler)(own, *method.bind(arguments))
-    except Failure as failure:
-        is_state = failure.text == engine.wrong_state(action.action, vm).text
-        if is_state and power.is_needless(action.action, vm.lifecycle_state):
+    except engine.WrongState:
+        if power.is_needless(action.action, vm.lifecycle_state):
             return ()
         raise
     return own.changes

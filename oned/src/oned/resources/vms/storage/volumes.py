@@ -9,7 +9,7 @@ from lxml import etree
 from oned.agent.protocol import Disk, Location, Machine
 from oned.model.calls.call import Call
 from oned.model.calls.draft import WRITTEN, Draft
-from oned.model.calls.failures import action_error, not_supported
+from oned.model.calls.failures import Code, action_error, not_supported, transient
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
@@ -273,7 +273,9 @@ def check_saving(call: Call, disks: Iterable[Mapping[str, str]]) -> None:
     for disk in disks:
         if save_target(call, disk) and (image := image_of(call, disk)):
             if image.is_locked and image.snapshots.next_id:
-                raise action_error(f"Image {image.oid} is still being adopted. Try again later")
+                raise transient(
+                    f"Image {image.oid} is still being adopted. Try again later", Code.ACTION
+                )
 
 
 def add_source(node: etree._Element, machine: Machine, volume: Disk) -> None:

@@ -56,6 +56,6 @@ def start(call: Call, oid: int, operation: Operation, refusal: str) -> int:
         except Failure as failure:
             # OpenNebula reports the same faults as INTERNAL when it creates a VM.
             if failure.code is Code.INTERNAL:
-                raise action_error(failure.text) from None
+                raise failure.restated(Code.ACTION, failure.text) from None
             raise
     return oid
