@@ -1,7 +1,7 @@
 # `make help` lists the verbs marked with ##, and `make help ALL=1` also those marked with #.
 # A verb that depends on `deps` always runs, so it needs no .PHONY.
 
-# Prefer the distribution's Python (3.11 or later, with venv): version managers build without
+# Prefer the distribution's Python (3.11 to 3.14, with venv): version managers build without
 # optimisation, and tests then take 1.5 times as long.
 PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib; print("/usr/bin/python3")' 2>/dev/null || echo python3)
 BIN := .venv/bin
@@ -11,13 +11,22 @@ CPUS := $(shell nproc)
 unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help run stop deps
 
+# A PYTHON that you name replaces a .venv of another Python. Otherwise, .venv stays as it is.
+IDENTITY := -c 'import os, sys; print(os.path.realpath(sys.base_prefix), sys.version)'
+ifneq ($(origin PYTHON),file)
+ifneq ($(shell $(PYTHON) $(IDENTITY)),$(shell $(BIN)/python $(IDENTITY) 2>/dev/null || echo none))
+ANEW := --anew
+.PHONY: .venv/.installed
+endif
+endif
+
 help:
 	@awk -F ':.* #+ ' '/^[a-z0-9-]+:.* $(if $(ALL),#+,##) /{printf "  make %-16s %s\n", $$1, $$2}' Makefile
 	@$(if $(ALL),,echo; echo "For all verbs: make help ALL=1")
 
 # Trying it
 run: ## start a simulated cloud of three servers in ./zone; needs no root
-	@$(PYTHON) -m tools.envs.deps --runtime
+	@$(PYTHON) -m tools.envs.deps --runtime $(ANEW)
 	@$(BIN)/oned demo --dir zone
 stop: ## stop the servers of `make run`, and keep their data
 	@$(BIN)/oned zone down --dir zone
@@ -38,7 +47,7 @@ registry-down: deps # stop that registry, and delete its content
 	$(RUN) tools.envs.registry down
 
 # Testing. tests/parts.py lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
-test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python
+test: deps ## run ruff, unit tests, the simulator and three real servers, in four minutes; needs only Python (PYTHON=python3.14)
 	$(RUN) tools.test $(or $(PARTS),quick)
 lint: deps ## check format, lint, types, import contracts and generated files
 	$(RUN) tools.lint
@@ -124,4 +133,4 @@ lock: deps # resolve the dependencies again (LOCK_ARGS=--upgrade)
 	requirements/lock $(LOCK_ARGS)
 deps: .venv/.installed # create .venv with the locked development requirements; installs no system package
 .venv/.installed: requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
-	$(PYTHON) -m tools.envs.deps
+	$(PYTHON) -m tools.envs.deps $(ANEW)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import platform
 import shutil
 import signal
 import subprocess
@@ -136,7 +137,8 @@ def run_all(parts: Sequence[Part]) -> list[Outcome]:
 
 def report(outcomes: Sequence[Outcome], seconds: float) -> None:
     """Print where the time went, and exit with an error if anything failed."""
-    commands.say("".join(outcome.output for outcome in outcomes) + "\n== times")
+    output = "".join(outcome.output for outcome in outcomes)
+    commands.say(f"{output}\n== times on Python {platform.python_version()}")
     for outcome in (*outcomes, Outcome("total", seconds)):
         minutes, rest = divmod(round(outcome.seconds), 60)
         commands.say(f"{minutes:4}:{rest:02}  {outcome.name}{'  FAILED' if outcome.failed else ''}")

@@ -11,10 +11,12 @@ permissions:
 
 jobs:
   quick:
-    name: make test (${{ matrix.architecture }})
+    name: make test (${{ matrix.architecture }}, Python ${{ matrix.python }})
     strategy:
       fail-fast: false
       matrix:
+        architecture: [amd64, arm64]
+        python: ["3.11", "3.14"] # The oldest and the newest.
         include:
           - {architecture: amd64, runner: ubuntu-24.04}
           - {architecture: arm64, runner: ubuntu-24.04-arm}
@@ -25,7 +27,10 @@ jobs:
         with:
           fetch-depth: 0 # Tests read earlier releases from the history.
           persist-credentials: false
-      - run: make test
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+      - run: make test PYTHON=python${{matrix.python}}
 
   system:
     name: make lint test-system

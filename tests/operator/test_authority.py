@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ssl
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -26,6 +27,7 @@ from onezone_operator.kube.certificates import (
     parse_authority,
     parse_peers,
 )
+from tests.oned.net.handshakes import shake
 
 UUID = "7e1f2f5c-5a3f-4a0a-9c3e-0d8a5a0f3b11"
 
@@ -47,6 +49,15 @@ def test_identity_of_a_server(authority):
     usages = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
     assert set(usages) == {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
     certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(authority["tls.crt"]))
+
+
+def test_certificates_pass_the_strict_checks_of_newer_pythons(authority, tmp_path):
+    (tmp_path / "chain").write_bytes(b"".join(issue(authority).values()))
+    server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    server.load_cert_chain(tmp_path / "chain")
+    client = ssl.create_default_context(cadata=trusted_pem(authority).decode())
+    client.verify_flags |= ssl.VERIFY_X509_STRICT
+    assert shake(server, client, "zone-0.example").getpeercert()
 
 
 def test_present_certificates_are_found(authority):

@@ -7,8 +7,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
+import yaml
 
 from lab.goprograms import ACTIONLINT
+from tools.artifacts import images, plugin
 from tools.commands import ROOT
 from tools.releases import public_names
 
@@ -29,6 +31,14 @@ def test_actionlint_finds_a_mistake(tmp_path: Path):
     text = (ROOT / ".github/workflows/tests.yaml").read_text()
     (tmp_path / "wrong.yaml").write_text(text.replace("matrix.runner", "matrix.runer"))
     assert '"runer" is not defined' in actionlint(tmp_path / "wrong.yaml").stdout
+
+
+def test_the_oldest_and_the_newest_python_are_tested_and_the_images_have_the_newest():
+    oldest, *_, newest = plugin.PYTHONS
+    jobs = yaml.safe_load((ROOT / ".github/workflows/tests.yaml").read_text())["jobs"]
+    assert jobs["quick"]["strategy"]["matrix"]["python"] == [oldest, newest]
+    assert f"python:{newest}-slim" == images.DEFAULT_BASE_IMAGE
+    assert f"ARG BASE_IMAGE={images.DEFAULT_BASE_IMAGE}\n" in (ROOT / "Dockerfile").read_text()
 
 
 @pytest.mark.parametrize("workflow", WORKFLOWS, ids=lambda path: path.name)

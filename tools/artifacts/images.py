@@ -16,7 +16,7 @@ from pathlib import Path
 from tools import commands
 from tools.artifacts import wheels
 
-DEFAULT_BASE_IMAGE = "python:3.13-slim"
+DEFAULT_BASE_IMAGE = "python:3.14-slim"
 LAB_BASE_IMAGE = "localhost/python:base"
 REPOSITORY = "localhost/onezone"
 """Under localhost/, so that no engine or node tries to pull these images."""

@@ -11,7 +11,8 @@ from pathlib import Path
 
 from tools import commands
 
-GLIBC = ("manylinux2014", "manylinux_2_17", "manylinux_2_28", "manylinux_2_34")
+GLIBC = ("manylinux2014", *(f"manylinux_2_{minor}" for minor in range(17, 35)))
+"""pip takes only the tags that it is given, and a project's may differ by architecture."""
 CACHE = commands.ROOT / "build"
 """Holds what builds download."""
 
@@ -33,7 +34,7 @@ def collect(version: str, locks: Sequence[Path], folder: Path) -> None:
     This uses the local pip, which knows the mirror, proxy and CA of the package index.
 
     Args:
-        version: Python's version, such as 3.13.
+        version: Python's version, such as 3.14.
         locks: requirements files with hashes.
         folder: emptied before the download.
     """

@@ -9,6 +9,7 @@ import argparse
 import hashlib
 import importlib.util
 import os
+import platform
 import shutil
 import sys
 import venv
@@ -32,15 +33,15 @@ LOCKED = (PYTHON, "-m", "pip", *INSTALL, "--require-hashes", "-r")
 EDITABLE = (PYTHON, "-m", "pip", *INSTALL, "--no-deps", "--no-build-isolation", "-e")
 
 
-def interpreter() -> str:
-    """Return this interpreter if it is new enough, else a newer one on PATH."""
+def interpreter(*, is_named: bool) -> str:
+    """Return this interpreter if it is new enough, else, unless the user named it, one on PATH."""
     if sys.version_info >= PYTHON_FLOOR:
         return sys.executable
     for minor in (14, 13, 12, 11):
-        if found := shutil.which(f"python3.{minor}"):
+        if not is_named and (found := shutil.which(f"python3.{minor}")):
             return found
     return commands.fail(
-        "Python 3.11 or later is needed", next_command="give make PYTHON=…/python3.11"
+        "Python 3.11 to 3.14 is needed", next_command="give make PYTHON=…/python3.11"
     )
 
 
@@ -61,13 +62,13 @@ def has_runtime() -> bool:
     )
 
 
-def create_venv() -> None:
-    """Create the environment, unless it has a working pip."""
-    if commands.answers(PYTHON, "-c", "import pip"):
+def create_venv(*, anew: bool) -> None:
+    """Create the environment, unless it has a working pip and may stay."""
+    if not anew and commands.answers(PYTHON, "-c", "import pip"):
         return
-    commands.say("creating .venv")
+    commands.say(f"creating .venv with Python {platform.python_version()}")
     has_ensurepip = importlib.util.find_spec("ensurepip") is not None
-    venv.create(VENV, with_pip=has_ensurepip)
+    venv.create(VENV, clear=anew, with_pip=has_ensurepip)
     if not has_ensurepip:
         with TemporaryDirectory() as folder:
             wheel = pip_wheel.download(Path(folder))
@@ -94,15 +95,16 @@ def install_everything() -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--runtime", action="store_true", help="install only what oned needs")
-    runtime_only = parser.parse_args().runtime
-    if runtime_only and has_runtime():
+    parser.add_argument("--anew", action="store_true", help="replace .venv, with this Python")
+    given = parser.parse_args()
+    if given.runtime and not given.anew and has_runtime():
         return
-    python = interpreter()
+    python = interpreter(is_named=given.anew)
     if python != sys.executable:
         os.execv(python, [python, "-m", "tools.envs.deps", *sys.argv[1:]])  # noqa: S606
-    install = install_runtime if runtime_only else install_everything
+    install = install_runtime if given.runtime else install_everything
     try:
-        create_venv()
+        create_venv(anew=given.anew)
         install()
         RUNTIME_STAMP.write_text(runtime_digest())
     except OSError as error:

@@ -10,6 +10,7 @@ import pytest
 from oned.errors import PeerError
 from oned.net import pki, tls
 from oned.net.pki import issuing
+from tests.oned.net.handshakes import shake
 
 PAST = (datetime.now(UTC) - timedelta(days=9), datetime.now(UTC) - timedelta(days=1))
 
@@ -38,25 +39,6 @@ def bundle(path, *authorities):
     path.write_bytes(b"".join(each.certificate_pem for each in authorities))
 
 
-def shake(server, client, host="front.example"):
-    """A whole handshake in memory; what the client saw."""
-    to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
-    ends = [
-        client.wrap_bio(to_client, to_server, server_hostname=host),
-        server.wrap_bio(to_server, to_client, server_side=True),
-    ]
-    for _ in range(10):
-        waiting = False
-        for end in ends:
-            try:
-                end.do_handshake()
-            except ssl.SSLWantReadError:
-                waiting = True
-        if not waiting:
-            return ends[0]
-    raise AssertionError("no handshake")
-
-
 def test_names_and_addresses_are_checked_by_clients(directory):
     certificates = watched(directory)
     for host in ("front.example", "192.0.2.1"):
@@ -65,6 +47,12 @@ def test_names_and_addresses_are_checked_by_clients(directory):
         assert seen.selected_alpn_protocol() is None
     with pytest.raises(ssl.SSLCertVerificationError, match="Hostname mismatch"):
         shake(certificates.server, certificates.client, "other.example")
+
+
+def test_certificates_pass_the_strict_checks_of_newer_pythons(directory):
+    certificates = watched(directory)
+    certificates.client.verify_flags |= ssl.VERIFY_X509_STRICT
+    assert shake(certificates.server, certificates.client).getpeercert()
 
 
 def test_tls_1_2_is_the_oldest(directory):
