@@ -27,6 +27,7 @@ SUCCESSORS = {
     "oned.cli.usage": "oned.cli.declare.quotas",
     "oned.cli.verbs": "oned.cli.toolkit.builder",
     "oned.commands": "oned.cli.declare",
+    "oned.console.plain": "oned.model.calls.wording",
     "oned.hooks.announcement": "oned.leader_hooks.neighbours",
     "oned.lifecycle": "",
     "oned.methods": "",

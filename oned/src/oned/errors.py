@@ -34,7 +34,11 @@ class ConfigError(OnedError):
 
 
 class TemplateError(OnedError):
-    """A template text does not parse."""
+    """A template text does not parse. ``attribute`` and ``reason`` are as in a ``Failure``."""
+
+    def __init__(self, *args: object, attribute: str = "", reason: str = "") -> None:
+        super().__init__(*args)
+        self.attribute, self.reason = attribute, reason or str(self)
 
 
 class StorageError(OnedError):

@@ -11,7 +11,7 @@ from aiohttp import web
 from oned.api.server import ApiServer
 from oned.errors import Busy, NotLeader, OutcomeUnknown, Rejected
 from oned.model.calls.failures import NO_LEADER, Code, action_error, lost, transient
-from oned.model.calls.registry import Registry
+from oned.model.calls.registry import Parameter, Registry, Type
 from oned.model.calls.replies import ATTRIBUTE_MAX
 from oned.model.common import checks
 from oned.raft.types import Configuration, ServerId
@@ -45,15 +45,15 @@ WAYS = {
 
 def failing_methods():
     def handler(build):
-        def fail(_call):
+        def fail(_call, _template):
             with checks.within("DISK 0"):  # Rewording keeps the kind and the attribute.
                 raise build()
 
         return fail
 
-    registry = Registry()
+    registry, given = Registry(), Parameter("template", Type.STRING, "", is_template=True)
     for name, build in FAILURES.items():
-        registry.write(f"one.test.{name}", handler(build), rights=(), summary="Fail")
+        registry.write(f"one.test.{name}", handler(build), given, rights=(), summary="Fail")
     return registry
 
 

@@ -5,9 +5,6 @@ from __future__ import annotations
 import asyncio
 import time
 
-import pytest
-
-from oned.console import plain
 from oned.errors import OutcomeUnknown
 from oned.resources.accounts import receipts
 from tests.oned.console.browser import describe, new_key, submit
@@ -81,21 +78,24 @@ async def test_receipts_are_each_users_own_and_go_with_the_user(admin, alice, vm
     assert [row.uid for row in receipts.RECEIPTS.find(database)] == [0]
 
 
-@pytest.mark.parametrize(
-    ("message", "words"),
-    [
-        (
-            "User [2] : user [2] limit of 4096 reached for MEMORY quota in VM.",
-            "This would exceed your quota for memory, which is 4 GB.",
-        ),
-        (
-            "User [2] : group [100] limit of 3 reached for LEASES quota in NETWORK with ID: 7.",
-            "This would exceed the group's quota for addresses in network 7, which is 3.",
-        ),
-        ("User [2] : Not authorized to perform USE NET [4].", "You may not use network 4."),
-        ("Error getting image [9].", "There is no image 9."),
-        ("something new", "Something new."),
-    ],
-)
-def test_refusals_are_put_in_plain_words(message, words):
-    assert plain.words(message) == words
+async def test_a_refusal_waits_for_the_fields_that_are_still_empty(admin, alice):
+    assert "refusal" not in await describe(admin, "host-create")
+    assert (await describe(alice, "host-create"))["refusal"]["text"] == "You may not create hosts."
+    early = await describe(admin, "vn-create", CLUSTER="9")
+    assert early["refusal"] == {"field": "CLUSTER", "text": "There is no cluster 9."}
+
+
+async def test_a_disabled_zone_is_not_tried_again(admin, vm, one):
+    await one("zone.enable", 0, False)
+    answer = await submit(admin, "vm-hold", vm)
+    assert answer["error"] == "The zone is disabled, and takes no changes."
+    assert (answer["is_unknown"], answer["can_retry"]) == (False, False)
+
+
+async def test_a_group_gets_its_rule_once_if_its_submit_is_repeated(admin, one):
+    sent = {"key": new_key()}
+    first = await submit(admin, "group-create", sent=sent, NAME="web")
+    rules = len((await one("acl.info")).ACL)
+    again = await submit(admin, "group-create", sent=sent | {"attempt": "repeat"}, NAME="web")
+    assert (again, len((await one("acl.info")).ACL)) == (first, rules)
+    assert first["notes"] == []

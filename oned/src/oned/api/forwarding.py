@@ -211,8 +211,8 @@ def _with_headers(body: bytes, response: aiohttp.ClientResponse) -> bytes:
     """Return the leader's answer, with what its headers say."""
     headers = response.headers
     if kind := replies.read_kind(headers.get(replies.KIND_HEADER)):
-        attribute = replies.read_attribute(headers.get(replies.ATTRIBUTE_HEADER))
-        return replies.failed(body, kind, attribute)
+        details = (headers.get(replies.ATTRIBUTE_HEADER), headers.get(replies.REASON_HEADER))
+        return replies.failed(body, kind, *map(replies.read_attribute, details))
     if _FAILED.search(body, 0, _HEAD_BYTES):
         return _with_unstated_kind(body)
     return with_warnings(body, warnings.from_headers(headers.getall(warnings.HEADER, ())))

@@ -167,6 +167,7 @@ MODULES = {
     "oned.commands.vm_options": "oned.cli.declare.vm_options",
     "oned.commands.vm_values": "oned.cli.declare.vm_values",
     "oned.console.journal": "oned.console.changed_objects",
+    "oned.console.plain": "oned.model.calls.wording",
     "oned.controller.fencer": "oned.controller.host_fencing",
     "oned.controller.migrator": "oned.controller.data_migrations",
     "oned.controller.timetable": "oned.controller.scheduled_actions",

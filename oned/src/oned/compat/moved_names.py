@@ -49,6 +49,7 @@ NAMES = {
     ),
     "oned.cli.programs.onezone.commands:main": "oned.cli.programs:main",
     "oned.cli.programs:PREFIX": "oned.cli.toolkit.builder:PREFIX",
+    "oned.model.calls.wording:words": "oned.model.calls.wording:sentence",
     "oned.cli.programs:Prepare": "oned.cli.toolkit.builder:Prepare",
     "oned.cli.programs:TOP_SECONDS": "oned.cli.toolkit.builder:TOP_SECONDS",
     "oned.cli.server.onedb:F": "oned.cli.server.onedb.group:F",

@@ -12,7 +12,6 @@ peers             asks other servers for what only they know
 problems          turns the servers' reports into warnings
 forms             what buttons do; ``submits`` describes them, and carries each out exactly once
 actions           what the buttons of 0.3's pages do, with ``outcomes``: they outlive an upgrade
-plain             puts the API's refusals in plain words
 ssh_keys          reads public keys as people paste them
 static            the pages: plain ES modules and CSS, which ``bundle`` joins
 """

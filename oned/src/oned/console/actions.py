@@ -12,7 +12,7 @@ from oned.console.viewer import Viewer
 from oned.console.views.base import Id, Json
 from oned.console.views.vms import user_inputs
 from oned.errors import TemplateError
-from oned.model.calls.failures import Code, Failure, wrong_parameter
+from oned.model.calls.failures import Code, Failure, FailureKind, wrong_parameter
 from oned.resources.vms.methods import actions as vm_actions
 from oned.template import Template
 
@@ -106,7 +106,7 @@ async def _flush(viewer: Viewer, oid: int) -> list[str]:
         try:
             await viewer.write("one.vm.action", "resched", int(found.text or 0))
         except Failure as failure:
-            if failure.code in {Code.INTERNAL, Code.AUTHENTICATION}:
+            if failure.kind is not FailureKind.REFUSED or failure.code is Code.AUTHENTICATION:
                 raise
             refusals.append(f"VM {found.text} stays: {failure.text}")
     if more := refusals[_REFUSALS_SHOWN:]:

@@ -23,11 +23,10 @@ from oned.console.views.operations import LocalOperationsView
 from oned.console.views.zone import ServerView
 from oned.errors import StorageError
 from oned.model.calls import failures
-from oned.model.calls.failures import Failure
+from oned.model.calls.failures import Failure, FailureKind
 from oned.transactions.feed import Feed
 
 _FOR_PEERS: dict[str, type[View]] = {"server": ServerView, "operations": LocalOperationsView}
-_UNKNOWN = failures.UNKNOWN.partition("{")[0]
 
 
 class Console:
@@ -67,17 +66,18 @@ class Console:
         self._shared.cache.clear()
 
     async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        is_unknown = False
         try:
             if self._is_stopping:
                 raise Refusal(503, "This server stops")  # noqa: TRY301
             return await self._route(request)
         except Failure as failure:
-            refusal = Refusal.of(failure)
+            refusal, is_unknown = Refusal.of(failure), failure.kind is FailureKind.UNKNOWN
         except StorageError:
             refusal = Refusal(503, failures.NO_DATABASE)
         except Refusal as error:
             refusal = error
-        content = {"error": str(refusal), "is_unknown": str(refusal).startswith(_UNKNOWN)}
+        content = {"error": str(refusal), "is_unknown": is_unknown}
         response = json_response(content, refusal.status)
         if refusal.status == web.HTTPServiceUnavailable.status_code:
             response.force_close()  # The next connection may reach another server.

@@ -13,23 +13,19 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 
 from oned.api.channels.http_access import Refusal
-from oned.console import forms, plain
+from oned.console import forms
 from oned.console.forms import dry_runs
 from oned.console.forms.base import FORMS, ApiCall, Form
-from oned.console.forms.fields import Field, Refused, explain
+from oned.console.forms.fields import Refused
 from oned.console.viewer import Viewer, catch_up
 from oned.console.views.base import Id, Json
 from oned.errors import TemplateError
-from oned.model.calls import failures
-from oned.model.calls.failures import Code, Failure
+from oned.model.calls import failures, wording
+from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.resources.accounts import receipts
 
 for _module in iter_modules(forms.__path__, f"{forms.__name__}."):
     import_module(_module.name)
-
-_UNKNOWN = failures.UNKNOWN.partition("{")[0]
-_UNAVAILABLE = "Cannot process request"
-_NO_RECEIPT = "The answer was lost. Check whether it took effect before you try again."
 
 
 class Filled(Struct, forbid_unknown_fields=True):
@@ -64,23 +60,22 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
     """Return a form's fields, and what would happen if it were submitted now."""
     form = _open(viewer, filled)
     shown: Json = {"title": form.TITLE, "fields": [], "warning": "", "notes": [], "quotas": []}
-    fields: list[Field] = []
     try:
         await form.load()
-        fields = list(form.asked.values())
-        shown |= {"fields": [each.describe() for each in fields], "warning": form.warning()}
+        fields = [each.describe() for each in form.asked.values()]
+        shown |= {"fields": fields, "warning": form.warning()}
         shown["notes"] = form.notes()
         call = form.call()
         verdict = await dry_runs.decide(viewer, call) if form.REHEARSES else dry_runs.Verdict()
-        shown["notes"] += map(plain.words, verdict.warnings)
+        shown["notes"] += map(wording.sentence, verdict.warnings)
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
         if (failure := verdict.failure) is None:
             shown["notes"] += await form.forecast(call)
     except Failure as error:
         failure = error
     except TemplateError as error:
-        failure = failures.action_error(str(error))
-    if failure is None or _is_premature(failure, refused := explain(failure, fields), form):
+        failure = failures.from_template(error)
+    if failure is None or _is_premature(failure, refused := form.explain(failure), form):
         return shown
     return shown | {"refusal": {"field": refused.field, "text": refused.text}}
 
@@ -95,7 +90,7 @@ def _is_premature(failure: Failure, refused: Refused, form: Form) -> bool:
     }
     if refused.field:
         return refused.field in empty
-    return bool(empty) and failure.code is not Code.AUTHORIZATION and " state" not in failure.text
+    return bool(empty) and failure.code is not Code.AUTHORIZATION and not failure.attribute
 
 
 async def carry_out(viewer: Viewer, submit: Submit) -> Json:
@@ -114,14 +109,13 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
         result = {"id": answer, "notes": await form.follow_up(answer, send)}
         return result | {"page": form.page} if form.page else result
     except Failure as failure:
-        is_unknown = failure.text.startswith(_UNKNOWN)
-        is_passing = is_unknown or (
-            failure.text.startswith(_UNAVAILABLE) and failure.text != failures.ZONE_DISABLED
-        )
-        refused = explain(failure, vars(form).get("asked", {}).values())
+        # With the code ACTION, it is the receipt that is missing, and no repeat would find it.
+        is_lost = failure.kind is FailureKind.UNKNOWN and failure.code is not Code.ACTION
+        is_passing = is_lost or failure.kind is FailureKind.TRANSIENT
+        refused = form.explain(failure)
         if answer is not None and not is_passing:
             return {"id": answer, "notes": [f"It was done only in part. {refused.text}"]}
-        is_unknown |= answer is not None or failure.text in {_NO_RECEIPT, receipts.TOO_OLD}
+        is_unknown = answer is not None or failure.kind is FailureKind.UNKNOWN
         problem = {"error": refused.text, "field": refused.field}
         return problem | {"is_unknown": is_unknown, "can_retry": is_passing}
 
@@ -130,7 +124,7 @@ async def _send_once(form: Form, submit: Submit) -> int:
     viewer = form.viewer
     if submit.attempt != "first":
         if not await catch_up(viewer.api):
-            raise failures.internal_error(failures.NO_LEADER)
+            raise failures.transient(failures.NO_LEADER)
         reader, now = viewer.services.database.reader, viewer.services.now()
         if (answer := receipts.answer_to(reader, viewer.uid, submit.key, now)) is not None:
             return answer
@@ -138,15 +132,20 @@ async def _send_once(form: Form, submit: Submit) -> int:
         call = await viewer.charged(_checked_call(form))
     except Failure:
         if submit.attempt != "first" and not _has_receipts(viewer, submit, at_master=True):
-            raise Refused("", _NO_RECEIPT) from None  # The first attempt may be the cause.
+            raise _no_receipt() from None  # The first attempt may be the cause.
         raise
     at_master = viewer.api.registry.get(call.method).at_master
     has_receipt = _has_receipts(viewer, submit, at_master=at_master)
     if submit.attempt != "first" and not has_receipt:
-        raise Refused("", _NO_RECEIPT)
+        raise _no_receipt()
     if submit.attempt == "inquiry":
         raise Refused("", "The zone had no leader for too long, and nothing was changed.")
     return await viewer.write(call.method, *call.parameters, key=submit.key if has_receipt else "")
+
+
+def _no_receipt() -> Failure:
+    text = "The answer was lost. Check whether it took effect before you try again."
+    return Failure(Code.ACTION, text, kind=FailureKind.UNKNOWN)
 
 
 def _has_receipts(viewer: Viewer, submit: Submit, *, at_master: bool) -> bool:
@@ -164,4 +163,4 @@ async def _checked_call(form: Form) -> ApiCall:
     try:
         return form.call()
     except TemplateError as error:
-        raise failures.action_error(str(error)) from None
+        raise failures.from_template(error) from None

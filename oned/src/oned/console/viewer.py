@@ -177,5 +177,7 @@ class Viewer:
         if not is_done:
             assert isinstance(answer, FailedReply)
             text = result.removeprefix(f"[{name}] ")
-            raise Failure(Code(code), text, kind=answer.kind, attribute=answer.attribute)
+            raise Failure(
+                Code(code), text, kind=answer.kind, attribute=answer.attribute, reason=answer.reason
+            )
         return receipts.first_id(result)

@@ -19,7 +19,7 @@ from oned.federation.slave import Slave
 from oned.model import activation
 from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
-from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error, lost, transient
+from oned.model.calls.failures import Failure, lost, transient, zone_disabled
 from oned.model.calls.registry import Method
 from oned.model.calls.replies import received
 from oned.model.calls.values import with_warnings
@@ -73,7 +73,7 @@ class Forwarding:
                     return await self._answer(reply)
                 case Failed():
                     failure = received(reply.code, reply.text, reply.kind, reply.attribute)
-                    failure.object_id = reply.object_id
+                    failure.object_id, failure.reason = reply.object_id, reply.reason or reply.text
                     raise failure
                 case OtherEpoch(epoch=heard):
                     await self._peers.observe(heard)
@@ -109,7 +109,7 @@ class Forwarding:
         services, slave = self._services, self._slave
         activation.require_active(services.database.reader)
         if services.zone_disabled and not method.when_disabled:
-            raise internal_error(ZONE_DISABLED)
+            raise zone_disabled()
         if not slave.is_in_step:
             failures = slave.failures
             slave.hurry()

@@ -105,6 +105,7 @@ class Master:
             object_id=failure.object_id,
             kind=failure.kind.value,
             attribute=failure.attribute,
+            reason=failure.reason,
         )
 
     async def _answer(self, zone_id: int, request: Request) -> Reply:

@@ -95,7 +95,7 @@ def _insert(call: Call, name: str, kind: int, template: Template) -> int:
     with Draft(call) as draft:
         sealing.seal(draft, Document.KIND, template, old=Template())
         if fault := names.check_length(name):
-            raise internal_error(fault)
+            raise internal_error(fault, attribute="NAME", reason=fault.reason)
         document = call.own(Document(name=name, type=kind, template=template))
         oid = draft.insert(document).oid
         document.name = name or f"document-{oid}"

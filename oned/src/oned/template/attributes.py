@@ -159,15 +159,17 @@ def too_many_names() -> TemplateError:
 def check_value(value: str) -> None:
     """Refuse what could not be put into a CDATA section."""
     if "]]>" in value:
-        raise TemplateError("Parse error: a value may not contain ]]>")
+        raise _not_allowed("]]>")
     if value.isprintable() if len(value) < _LONG_VALUE else _is_surely_representable(value):
         return
     unrepresentable = _UNREPRESENTABLE.search(value)
     if unrepresentable:
-        raise TemplateError(
-            "Parse error: a value may not contain the character "
-            f"U+{ord(unrepresentable.group()):04X}"
-        )
+        raise _not_allowed(f"the character U+{ord(unrepresentable.group()):04X}")
+
+
+def _not_allowed(what: str) -> TemplateError:
+    reason = f"a value may not contain {what}"
+    return TemplateError(f"Parse error: {reason}", reason=reason)
 
 
 def _is_surely_representable(value: str) -> bool:

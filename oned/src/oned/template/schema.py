@@ -40,9 +40,16 @@ class UnsupportedAttribute(InvalidAttribute):
 def refusal(name: str, error: BadValue) -> InvalidAttribute:
     """Turn a type's error into a sentence about the attribute ``name``."""
     if not isinstance(error, NotSupported):
-        return InvalidAttribute(f"{name} must be {error}")
+        return InvalidAttribute(
+            f"{name} must be {error}", attribute=name, reason=f"{name} must be {error.brief}"
+        )
     other = f" other than {' and '.join(error.supported)}" if error.supported else ""
-    return UnsupportedAttribute(f"{name}{other} is not supported yet")
+    return UnsupportedAttribute(f"{name}{other} is not supported yet", attribute=name)
+
+
+def nth(vector: str, position: int, count: int) -> str:
+    """Name a vector in a failure's attribute: ``DISK``, or ``DISK[1]`` if there are several."""
+    return f"{vector}[{position}]" if count > 1 else vector
 
 
 @dataclass(frozen=True)
@@ -75,6 +82,7 @@ class _Finding(NamedTuple):
     fault: Fault = Fault.NONE
     is_stored: bool = False
     error: type[InvalidAttribute] = InvalidAttribute
+    attribute: str = ""
 
     @property
     def sentence(self) -> str:
@@ -123,13 +131,13 @@ class Schema:
         if self.fields or self.closed:
             for each in self._findings(given, self._by_name(stored), skips_stored=not old):
                 if each.fault & (old if each.is_stored else new):
-                    raise each.error(each.text)
+                    raise each.error(each.text, attribute=each.attribute)
 
     def review(self, given: Values, *stored: Values, old: Fault = Fault.NONE) -> Iterator[str]:
         """Do ``check``, and yield the ``warnings``, in one pass. With ``old``, yield all."""
         for each in self._findings(given, self._by_name(stored), skips_stored=not old):
             if each.fault & (old if each.is_stored else Fault.ANY):
-                raise each.error(each.text)
+                raise each.error(each.text, attribute=each.attribute)
             if each.fault in Fault.NAME and (old or not each.is_stored):
                 yield each.sentence
 
@@ -217,15 +225,16 @@ class Schema:
             values = _values(given, name)
             if (field := self.fields.get(name)) is None:
                 if not all(map(_is_empty, values)):
-                    yield self._unknown(name)._replace(is_stored=bool(stored(name)))
-            elif isinstance(field, Repeated):
-                yield from _of_repeated(
-                    name, field, values, stored(name), skips_stored=skips_stored
-                )
+                    yield self._unknown(name)._replace(is_stored=bool(stored(name)), attribute=name)
+                continue
+            if isinstance(field, Repeated):
+                found = _of_repeated(name, field, values, stored(name), skips_stored=skips_stored)
             else:
-                yield from self._of_single(
+                found = self._of_single(
                     name, field, values, stored(name), skips_stored=skips_stored
                 )
+            for each in found:
+                yield each if each.attribute else each._replace(attribute=name)
 
     def _unknown(self, name: str) -> _Finding:
         meant = near_miss(name, self.fields) if self.closed else self._meant(name)
@@ -330,14 +339,16 @@ def _of_repeated(
         text = f"Too many {name} attributes: {field.most} at most"
         yield _Finding(text, Fault.VALUE, len(given) <= old.total())
     items: _Stored | None = None
-    for number, value in given:
+    for position, (number, value) in enumerate(given):
         if skips_stored and value in old:
             continue
         if shape := _wrong_shape(name, field.each, value):
             yield _label(shape) if field.has_labels else _Finding(shape, Fault.VALUE, value in old)
         elif isinstance(field.each, Schema) and isinstance(value, Vector):
             items = items or _items(field.each, old)
-            yield from _of_vector(f"{name} {number}", field.each, value, items, skips_stored)
+            for each in _of_vector(f"{name} {number}", field.each, value, items, skips_stored):
+                vector = nth(name, position, len(given))
+                yield each._replace(attribute=f"{vector}/{each.attribute}")
         else:
             yield from _of_value(name, field.each, value, old, skips_stored=skips_stored)
 
@@ -356,7 +367,8 @@ def _of_value(
 ) -> Iterator[_Finding]:
     if isinstance(kind, Schema):
         assert isinstance(value, Vector)
-        yield from _of_vector(name, kind, value, _items(kind, old), skips_stored)
+        for each in _of_vector(name, kind, value, _items(kind, old), skips_stored):
+            yield each._replace(attribute=f"{name}/{each.attribute}")
         return
     text = value if isinstance(value, str) else "[]"  # a vector asks for an unsupported feature
     try:

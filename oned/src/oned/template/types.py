@@ -31,7 +31,15 @@ _NO = frozenset({"no", "n", "false", "off", "0", "disable", "disabled"})
 
 
 class BadValue(ValueError):
-    """A refused value. The text completes "NAME must be ..." and never quotes the value."""
+    """A refused value. The text completes "NAME must be ..." and never quotes the value.
+
+    Attributes:
+        brief: the text for a form: without the notation of templates, and far-off limits.
+    """
+
+    def __init__(self, text: str = "", brief: str = "") -> None:
+        super().__init__(text)
+        self.brief = brief or text
 
 
 class NotSupported(BadValue):
@@ -180,6 +188,15 @@ def _whole(text: str) -> int | None:
     return int(number)
 
 
+def _is_far(most: int, given: Decimal | int | None) -> bool:
+    """Whether an upper limit is only that of the storage, and the value is not above it."""
+    return most == INT_MAX and (given or 0) <= most
+
+
+def _span(least: int, most: int, given: int | None) -> str:
+    return f"from {least} up" if _is_far(most, given) else f"from {least} to {most}"
+
+
 @dataclass(frozen=True)
 class Integer(Type[int]):
     """A whole number; ``4.0`` is one, ``4.5`` is not."""
@@ -190,7 +207,8 @@ class Integer(Type[int]):
     def parse(self, text: str) -> int:
         number = _whole(text)
         if number is None or not self.least <= number <= self.most:
-            raise BadValue(f"an integer from {self.least} to {self.most}")
+            span = _span(self.least, self.most, number)
+            raise BadValue(f"an integer from {self.least} to {self.most}", f"a whole number {span}")
         return number
 
 
@@ -210,7 +228,10 @@ class Number(Type[Decimal]):
             or (self.positive and not number)
         ):
             start = "above 0 and up" if self.positive else f"from {self.least}"
-            raise BadValue(f"a number {start} to {self.most}, such as 2 or 0.5")
+            text = f"a number {start} to {self.most}, such as 2 or 0.5"
+            span = "above 0" if self.positive else f"from {self.least} up"
+            is_far = _is_far(self.most, number)
+            raise BadValue(text, f"a number {span}, such as 2 or 0.5" if is_far else text)
         return number
 
     def format(self, value: Decimal) -> str:
@@ -239,7 +260,8 @@ class Size(Type[int]):
             unit = "bytes" if self.unit == "B" else self.unit
             raise BadValue(
                 f"a whole number of {unit} from {self.least} to {self.most}"
-                " (units such as 64M or 2G are allowed)"
+                " (units such as 64M or 2G are allowed)",
+                f"a whole number of {unit} {_span(self.least, self.most, size)}",
             )
         return size
 

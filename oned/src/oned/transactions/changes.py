@@ -21,7 +21,7 @@ from oned.model import activation, standby, zones
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
 from oned.model.calls.call import Call
-from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
+from oned.model.calls.failures import Failure, internal_error, zone_disabled
 from oned.model.calls.registry import Method
 from oned.model.calls.slices import Unfinished
 from oned.model.calls.values import with_warnings
@@ -356,7 +356,7 @@ def _add_record(call: Call) -> int:
 def check_zone(services: TransactionServices, method: Method) -> None:
     """Refuse a method that a disabled or read-only zone does not run."""
     if services.zone_disabled and not method.when_disabled:
-        raise internal_error(ZONE_DISABLED)
+        raise zone_disabled()
     if services.is_read_only and method.name not in standby.ALLOWED:
         raise activation.refusal(services.database.reader)
 

@@ -10,13 +10,14 @@ from oned.api.services import Services
 from oned.api.steps.request import Request, Response, SystemRequest
 from oned.api.xmlrpc import write_failure, write_fault
 from oned.errors import ProposalError, StorageError, TemplateError
+from oned.model.calls import subjects
 from oned.model.calls.failures import (
     NO_DATABASE,
     Code,
     Failure,
     FailureKind,
     from_proposal,
-    internal_error,
+    from_template,
     lost,
     transient,
 )
@@ -64,7 +65,9 @@ class Answering:
             response, outcome = failed(write_fault(error), FailureKind.REFUSED), "fault"
         elif isinstance(request, Request):
             failure = self._as_failure(error, request.method)
-            response = failed(self._write(failure, request), failure.kind, failure.attribute)
+            attribute = subjects.in_call(request.method, failure.attribute)
+            reason = "" if failure.reason == failure.text else failure.reason
+            response = failed(self._write(failure, request), failure.kind, attribute, reason)
             outcome = failure.code.name.lower()
         else:
             raise error
@@ -81,7 +84,7 @@ class Answering:
             case StorageError() if not method.writes:
                 return transient(NO_DATABASE)
             case TemplateError():
-                return internal_error(str(error))
+                return from_template(error)
             case asyncio.CancelledError() if self.is_stopping:
                 _uncancel()
                 return lost("this server stops", writes=method.writes)

@@ -17,7 +17,7 @@ from oned.api.steps.route import Routing
 from oned.api.xmlrpc import write_success
 from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
-from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
+from oned.model.calls.failures import Failure, zone_disabled
 from oned.model.common.lists import Listing, Stream
 from oned.resources.accounts import receipts
 from oned.resources.hooks import call_events
@@ -53,7 +53,7 @@ class Execution:
             check_session = partial(self._authentication.check_session, request)
             return self._changes.carry_out(method, arguments, caller, check_session)
         if not method.when_disabled and services.zone_disabled:
-            raise internal_error(ZONE_DISABLED)
+            raise zone_disabled()
         attempt = partial(self._read, request, arguments)
         return slicing.read(services, method.name, caller, attempt)
 

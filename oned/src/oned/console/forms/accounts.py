@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import ClassVar
 
 from oned.api.logins.authenticator import TooManyGuesses
-from oned.console import plain, ssh_keys
+from oned.console import ssh_keys
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of
+from oned.console.viewer import catch_up
 from oned.constants import GROUP_CREATES, GROUP_VIEWS
 from oned.model.access import acl
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import quotas
 from oned.model.accounts.users import CORE_DRIVER
+from oned.model.calls import wording
 from oned.model.calls.failures import Failure, action_error
 from oned.resources.usage.accounting import showback
 from oned.template import Template, Vector, types
@@ -46,7 +49,7 @@ class _WithPassword(Form):
     REHEARSES = False
 
     def password_fields(self, label: str) -> Iterator[Field]:
-        yield Field("PASSWORD", label, is_required=True, control="password", blames="[Pp]assword")
+        yield Field("PASSWORD", label, is_required=True, control="password")
         yield Field("REPEATED", "Repeat it", is_required=True, control="password")
 
     def password(self) -> str:
@@ -92,12 +95,20 @@ class NewUser(_WithPassword):
     NAME, TITLE = "user-create", "Add user"
 
     def fields(self) -> Iterator[Field]:
-        yield name_field()
+        yield replace(name_field(), supplies=("username",))
         yield from self.password_fields("Password")
         caller, groups = self.viewer.caller, options_of(self.viewer, "one.grouppool.info")
         default = str(USERS_GROUP if caller.is_admin else caller.gid)
         hint = "The members of oneadmin may do everything."
-        yield Field("GROUP", "Group", default=default, hint=hint, is_required=True, options=groups)
+        yield Field(
+            "GROUP",
+            "Group",
+            default=default,
+            hint=hint,
+            is_required=True,
+            options=groups,
+            supplies=("group_ids",),
+        )
 
     def call(self) -> ApiCall:
         name, groups = self.values["NAME"], (self.number("GROUP"),)
@@ -131,8 +142,9 @@ class NewGroup(Form):
         rule = (acl.GROUP | answer, acl.ALL | kinds, Right.CREATE, acl.ALL)
         try:
             await send(ApiCall("one.acl.addrule", *[f"{int(number):x}" for number in rule]))
-        except Failure as failure:
-            if "already exists" not in failure.text:
+        except Failure:  # An earlier attempt may have added it.
+            await catch_up(self.viewer.api)
+            if not self.viewer.call().rules.equal_to(acl.Rule(*rule)):
                 raise
         await send(ApiCall("one.group.update", answer, GROUP_VIEWS, _APPEND))
         return []
@@ -153,7 +165,9 @@ class BackupRights(Form):
 
     def call(self) -> ApiCall:
         names, template = [it for it in self._named() if it not in _BACKUPS], Template()
-        template.set(_MANAGED, ", ".join([*names, *_BACKUPS * self.flag("ALLOWED")]))
+        if self.flag("ALLOWED"):
+            names += _BACKUPS
+        template.set(_MANAGED, ", ".join(names))
         return ApiCall("one.group.update", self.id, template.to_text(), _APPEND)
 
 
@@ -177,13 +191,13 @@ class _Quota(Form):
         now = next((it for it in items if (it.findtext(section.key) or "") == key), None)
         for name in sorted(section.limits, key=lambda it: (*_BASIC, it).index(it)):
             limit = "" if now is None else now.findtext(name, "")
-            label = plain.quota_name(section.item, "", name)
+            label = wording.quota_name(section.item, "", name)
             yield Field(
                 name,
                 label[0].upper() + label[1:],
                 section.limits[name],
                 default="" if limit == quotas.USE_DEFAULT else limit,
-                hint="In MB, or such as 8G" if plain.is_size(name) else "",
+                hint="In MB, or such as 8G" if wording.is_size(name) else "",
                 section="" if self.POOL or name in _BASIC else "More limits",
             )
 
@@ -201,6 +215,7 @@ _POOLS = {"VM": "", "DATASTORE": "one.datastorepool.info", "NETWORK": "one.vnpoo
 for _noun in ("user", "group"):
     for _section in (it for it in quotas.SECTIONS if it.item in _POOLS):
         _facts = {"NOUN": _noun, "SECTION": _section, "POOL": _POOLS[_section.item]}
+        _facts["VECTOR"] = _section.item
         type("Quota", (_Quota,), {"NAME": f"{_noun}-quota-{_section.item.lower()}", **_facts})
 
 
@@ -211,11 +226,14 @@ class Calculate(Form):
         today, done = time.gmtime(self.viewer.services.now()), showback.months(self.viewer.call())
         last = 12 * today.tm_year + today.tm_mon - 1
         options = [
-            Option(str(it), f"{it // 12}-{it % 12 + 1:02}", "calculated before" * (it in done))
+            Option(
+                str(it), f"{it // 12}-{it % 12 + 1:02}", "calculated before" if it in done else ""
+            )
             for it in range(last, last - _MONTHS_OFFERED, -1)
         ]
         hint = "Calculating a month again applies today's default prices to it."
-        yield Field("MONTH", "Month", types.Integer(), hint=hint, is_required=True, options=options)
+        month = Field("MONTH", "Month", types.Integer(), hint=hint, is_required=True)
+        yield replace(month, options=options, supplies=("start_month", "end_month"))
 
     def call(self) -> ApiCall:
         year, month = divmod(self.number("MONTH"), 12)

@@ -15,7 +15,7 @@ from oned.console.forms.images import datastore_field
 from oned.console.viewer import catch_up
 from oned.errors import TemplateError
 from oned.model.calls import access
-from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.failures import Failure, action_error, from_template
 from oned.model.common.lists import ALL, FROM_START, TO_END
 from oned.model.pools import objects
 from oned.model.pools.objects import Kind
@@ -63,7 +63,7 @@ class Import(Form):
                 raise action_error("Only images and VM templates can be imported")
             has_files = any(apps.is_file(apps.image_template(it, "")) for it in parts.values())
         except TemplateError as error:
-            raise action_error(str(error)) from None
+            raise from_template(error) from None
         return _Content(parts, disks, template, has_files)
 
     def _part(self, name: str) -> etree._Element:
@@ -84,7 +84,8 @@ class Import(Form):
     def notes(self) -> list[str]:
         count = len(self._content.parts)
         made = [] if not count else ["an image"] if count == 1 else [f"{count} images"]
-        made += ["a VM template"] * (self._content.template is not None)
+        if self._content.template is not None:
+            made.append("a VM template")
         return [f"This creates {' and '.join(made)} of your own."]
 
     def _images(self) -> dict[str, Template]:

@@ -6,8 +6,9 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import cached_property
 from typing import ClassVar, TypeAlias
 
-from oned.console.forms.fields import Field, Refused
+from oned.console.forms.fields import Field, Refused, explain
 from oned.console.viewer import Viewer
+from oned.model.calls.failures import Failure
 from oned.template import Template, types
 
 FORMS: dict[str, type[Form]] = {}
@@ -40,6 +41,7 @@ class Form:
         TITLE: of its dialog and submit button.
         WARNING: what the user is asked to accept first, if it stops or destroys anything.
         REHEARSES: whether any server can decide its call in a dry run, and cheaply.
+        VECTOR: the vector, such as DISK, whose items its fields are named after.
         page: shows the result, if ``follow_up`` knows a better one than that of the first call.
     """
 
@@ -47,6 +49,7 @@ class Form:
     TITLE: ClassVar[str]
     WARNING: ClassVar[str] = ""
     REHEARSES: ClassVar[bool] = True
+    VECTOR: ClassVar[str] = ""
     page = ""
 
     def __init_subclass__(cls) -> None:
@@ -91,6 +94,10 @@ class Form:
     def values(self) -> dict[str, str]:
         """The answers as the API takes them; empty for a field that was left empty."""
         return {name: it.read(self.typed.get(name, it.preset)) for name, it in self.asked.items()}
+
+    def explain(self, failure: Failure) -> Refused:
+        """Find a failure's field. There is none if the fields themselves could not be read."""
+        return explain(failure, vars(self).get("asked", {}).values(), self.VECTOR)
 
     def number(self, name: str) -> int:
         """Return an answer that is an ID or a count; -1 if it is empty or was not asked for."""

@@ -8,15 +8,15 @@ from dataclasses import dataclass
 from decimal import Decimal
 
 from oned.agent.protocol import Query, Result
-from oned.console import plain
 from oned.console.forms.base import ApiCall
 from oned.console.viewer import Viewer
 from oned.console.views.base import Json
 from oned.errors import ProposalError, TemplateError
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import quotas
+from oned.model.calls import subjects, wording
 from oned.model.calls.call import Call, Charge
-from oned.model.calls.failures import Failure, internal_error
+from oned.model.calls.failures import Failure, from_template
 from oned.model.common import usage_rows
 from oned.model.tables.orders import Target
 from oned.transactions import slicing, templates
@@ -64,7 +64,9 @@ async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
         except Failure as error:
             failure = error
         except TemplateError as error:
-            failure = internal_error(str(error))
+            failure = from_template(error)
+        if failure:
+            failure.attribute = subjects.in_call(method, failure.attribute)
         return Verdict(failure, call.warnings, call.charges)
 
     return await slicing.read(services, method.name, viewer.caller, attempt)
@@ -103,9 +105,9 @@ def _rows(
         limit = Decimal(need.limit)
         if limit >= 0 or (not need.key and need.metric in _ALWAYS_SHOWN):
             yield {
-                "name": plain.quota_name(need.item, need.key, need.metric),
+                "name": wording.quota_name(need.item, need.key, need.metric),
                 "holder": whose,
-                "is_size": plain.is_size(need.metric),
+                "is_size": wording.is_size(need.metric),
                 "used": float(need.used),
                 "more": float(need.more),
                 "limit": float(limit) if limit >= 0 else None,

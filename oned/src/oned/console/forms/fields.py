@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Sequence
 from contextlib import closing
 from dataclasses import dataclass
@@ -11,10 +10,10 @@ from typing import Any, NamedTuple
 from lxml import etree
 
 from oned.api import listings
-from oned.console import plain
 from oned.console.viewer import Viewer, parse
 from oned.console.views.base import Json
 from oned.errors import TemplateError
+from oned.model.calls import subjects, wording
 from oned.model.calls.failures import Code, Failure
 from oned.model.common.lists import ALL, FROM_START, TO_END, Listing
 from oned.template import types
@@ -24,11 +23,14 @@ from oned.template.schema import Repeated, Schema
 LISTED = 2**20
 """How many characters of a pool's newest objects are read for the options of a field."""
 
+EVERYTHING = "*"
+"""What a field supplies that holds a whole template."""
+
 _VERBATIM = ("password", "lines")
 
 
 class Refused(Failure):
-    """A refusal in plain words, about the field of this name, or about none."""
+    """A refusal in everyday words, about the field of this name, or about none."""
 
     def __init__(self, field: str, text: str) -> None:
         super().__init__(Code.RPC_API, text)
@@ -50,11 +52,12 @@ class Field:
     """One question of a form.
 
     Attributes:
-        name: its key among the values. A refusal that has it as a word is about this field.
+        name: its key among the values. It supplies the attribute or parameter of this name.
         kind: reads the answer. For an attribute, get it with ``declared``.
         options: the answers to choose from. If one is required, the first is the default.
         control: password, lines, several, time, fixed, hidden or file, if not that of the type.
-        blames: a regular expression for other refusals that are about this field.
+        supplies: other attributes, vectors or parameters that its answer becomes. A failure that
+            names one is shown at this field.
         section: the heading under which it appears.
     """
 
@@ -66,7 +69,7 @@ class Field:
     is_required: bool = False
     options: Sequence[Option] | None = None
     control: str = ""
-    blames: str = ""
+    supplies: tuple[str, ...] = ()
     section: str = ""
 
     @property
@@ -93,9 +96,9 @@ class Field:
             check_value(text)
             return "" if self.kind.is_empty(text) else self.kind.format(self.kind.parse(text))
         except types.BadValue as error:
-            raise Refused(self.name, f"{self.label} must be {error}") from None
+            raise Refused(self.name, f"{self.label} must be {error.brief}") from None
         except TemplateError as error:
-            raise Refused(self.name, str(error).removeprefix("Parse error: ")) from None
+            raise Refused(self.name, error.reason) from None
 
     def describe(self) -> Json:
         """Return what the page needs to draw it."""
@@ -174,19 +177,20 @@ def options_of(
     return PartialOptions(options) if has_more else options
 
 
-def explain(failure: Failure, fields: Collection[Field] = ()) -> Refused:
-    """Find the field that a failure is about, and rewrite its text."""
+def explain(failure: Failure, fields: Collection[Field] = (), vector: str = "") -> Refused:
+    """Find the field that a failure is about. ``vector`` is the form's ``VECTOR``."""
     if isinstance(failure, Refused):
-        return Refused(failure.field, plain.words(failure.text))
-    text = failure.text
-    blamed = [it for it in fields if it.blames and re.search(it.blames, text)]
-    blamed += [it for it in fields if _name_of(it).search(text)]
-    if not blamed:
-        return Refused("", plain.words(text))
-    field = blamed[0]
-    return Refused(field.name, _name_of(field).sub(lambda _: field.label, plain.words(text)))
+        name = failure.field
+    else:
+        name = _supplier(failure.attribute, fields, vector)
+    return Refused(name, wording.sentence(failure.reason))
 
 
-def _name_of(field: Field) -> re.Pattern[str]:
-    """Match a field's name, and the vector before it as in "DISK 0: SIZE must be"."""
-    return re.compile(rf"(?:^[A-Z_]+(?: \d+)?: )?\b{re.escape(field.name)}\b")
+def _supplier(attribute: str, fields: Collection[Field], own_vector: str) -> str:
+    if attribute in {"", subjects.OWN}:
+        return ""
+    vector, _, item = attribute.rpartition("/")
+    found = [it for it in fields if {attribute, vector, EVERYTHING} & set(it.supplies)]
+    if vector.partition("[")[0] in {"", own_vector}:
+        found += [it for it in fields if it.name == item.upper()]
+    return found[0].name if found else ""

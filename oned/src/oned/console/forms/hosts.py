@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from oned.console import plain
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.fields import Field, options_of
-from oned.model.calls.failures import Code, Failure
+from oned.model.calls import wording
+from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.resources.hosts.model import DRIVERS
 from oned.template import types
 
@@ -22,7 +22,8 @@ class NewHost(Form):
         hint = "A name or address at which the machine has libvirt and accepts the zone's SSH key."
         yield Field("NAME", "Name", hint=hint, is_required=True)
         hint = "qemu works without hardware virtualization, and dummy only simulates a host."
-        yield Field("DRIVER", "Hypervisor", types.Choice(*DRIVERS), hint=hint, is_required=True)
+        kind, both = types.Choice(*DRIVERS), ("im_mad", "vmm_mad")
+        yield Field("DRIVER", "Hypervisor", kind, hint=hint, is_required=True, supplies=both)
         yield cluster_field(self)
 
     def call(self) -> ApiCall:
@@ -34,7 +35,12 @@ def cluster_field(form: Form) -> Field:
     """Without an answer, the API takes the default cluster, which needs no right on it."""
     options, is_admin = options_of(form.viewer, "one.clusterpool.info"), form.viewer.caller.is_admin
     return Field(
-        "CLUSTER", "Cluster", default="0" * is_admin, is_required=is_admin, options=options
+        "CLUSTER",
+        "Cluster",
+        default="0" if is_admin else "",
+        is_required=is_admin,
+        options=options,
+        supplies=("cluster_id",),
     )
 
 
@@ -69,9 +75,9 @@ class Flush(Disable):
             try:
                 await send(ApiCall("one.vm.action", "resched", int(found.text or 0)))
             except Failure as failure:
-                if failure.code in {Code.INTERNAL, Code.AUTHENTICATION}:
+                if failure.kind is not FailureKind.REFUSED or failure.code is Code.AUTHENTICATION:
                     raise
-                refusals.append(f"VM {found.text} stays. {plain.words(failure.text)}")
+                refusals.append(f"VM {found.text} stays. {wording.sentence(failure.reason)}")
         if more := refusals[_REFUSALS_SHOWN:]:
             refusals[_REFUSALS_SHOWN:] = [f"{len(more)} more VMs stay."]
         return refusals

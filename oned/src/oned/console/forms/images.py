@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from lxml import etree
 
-from oned.console import plain
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, options_of
 from oned.console.viewer import Viewer
+from oned.model.calls import wording
 from oned.resources import datastores
 from oned.resources.images import attributes, uploads
 from oned.template import types
@@ -30,7 +30,7 @@ _URL = types.Pattern(r"https?://\S+", "an address that begins with http:// or ht
 
 def _free(store: etree._Element) -> str:
     is_measured = store.findtext("TOTAL_MB") != "0"
-    return f"{plain.size(int(store.findtext('FREE_MB') or 0))} free" if is_measured else ""
+    return f"{wording.size(int(store.findtext('FREE_MB') or 0))} free" if is_measured else ""
 
 
 def datastore_field(viewer: Viewer, *, for_files: bool = False) -> Field:
@@ -48,7 +48,7 @@ def datastore_field(viewer: Viewer, *, for_files: bool = False) -> Field:
         default=next((it.value for it in options if it.detail), ""),
         is_required=True,
         options=options,
-        blames=r"in DATASTORE|space in datastore|[Dd]atastore \d|DATASTORE \[",
+        supplies=("datastore_id",),
     )
 
 
@@ -86,7 +86,7 @@ class Download(_NewImage):
 
     def fields(self) -> Iterator[Field]:
         hint = "The datastore's host downloads it, and converts it if needed."
-        yield Field("PATH", "URL", _URL, hint=hint, is_required=True, blames="Image SIZE on host")
+        yield Field("PATH", "URL", _URL, hint=hint, is_required=True)
         yield from super().fields()
         yield Field("SHA256", "SHA-256 checksum", _SHA256, hint="Optional.")
 

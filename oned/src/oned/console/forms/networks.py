@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
@@ -28,11 +29,14 @@ _DRIVERS = {
 
 
 class _WithRange(Form):
+    VECTOR = "AR"
+
     def _is_ip6(self) -> bool:
         return ":" in self.typed.get("IP", "")
 
     def range_fields(self, section: str = "") -> Iterator[Field]:
-        yield Field("IP", "First address", types.IP, is_required=True, section=section)
+        first = Field("IP", "First address", types.IP, is_required=True, section=section)
+        yield replace(first, supplies=("AR/IP6",))
         count = types.Integer(1)
         yield Field("SIZE", "Number of addresses", count, is_required=True, section=section)
         if self._is_ip6():

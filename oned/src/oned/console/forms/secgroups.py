@@ -77,6 +77,7 @@ class _OfRule(Form):
 
 class Rule(_OfRule):
     NAME, TITLE = "secgroup-rule", "Save rule"
+    VECTOR = "RULE"
 
     def fields(self) -> Iterator[Field]:
         now = self.rule
@@ -94,7 +95,9 @@ class Rule(_OfRule):
             name = f"{protocol}_TYPE"
             yield Field(name, "ICMP type", default=now.get(name, ""), hint="Empty: all types.")
         hint = "The other side, such as 192.0.2.0/24. Empty: any address, or those of the network."
-        yield Field("IP", "Addresses", _Addresses(), rule_addresses(now), hint)
+        yield Field(
+            "IP", "Addresses", _Addresses(), rule_addresses(now), hint, supplies=("RULE/SIZE",)
+        )
         network = types.bare(now.get("NETWORK_ID", ""))
         options = options_of(self.viewer, "one.vnpool.info")
         if network and network not in {it.value for it in options}:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
-from oned.console.forms.fields import Field, options_of
+from oned.console.forms.fields import EVERYTHING, Field, options_of
 from oned.console.views.objects import template_of
 from oned.resources.images import Type
 from oned.resources.vms.attributes import SINGLES
@@ -30,8 +30,9 @@ class NewTemplate(Form):
         disks = options_of(
             viewer, "one.imagepool.info", keep=lambda it: it.findtext("TYPE") in _DISKS
         )
-        yield Field("IMAGE_ID", "Image", options=disks)
-        yield Field("NETWORK_ID", "Network", options=options_of(viewer, "one.vnpool.info"))
+        yield Field("IMAGE_ID", "Image", options=disks, supplies=("DISK",))
+        networks = options_of(viewer, "one.vnpool.info")
+        yield Field("NETWORK_ID", "Network", options=networks, supplies=("NIC",))
         yield Field("GRAPHICS", "Screen (VNC)", types.BOOLEAN, "YES")
 
     def call(self) -> ApiCall:
@@ -59,7 +60,7 @@ class EditTemplate(Form):
             hint=hint,
             is_required=True,
             control="lines",
-            blames=".",
+            supplies=(EVERYTHING,),
         )
 
     def call(self) -> ApiCall:

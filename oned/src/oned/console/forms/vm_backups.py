@@ -54,6 +54,7 @@ class BackUp(VmForm):
 
 class ChangeSettings(VmForm):
     NAME, TITLE = "vm-backup-settings", "Change backup settings"
+    VECTOR = "BACKUP_CONFIG"
 
     def fields(self) -> Iterator[Field]:
         def field(name: str, label: str, default: str, hint: str = "", **labels: str) -> Field:
@@ -112,7 +113,7 @@ class Restore(VmForm):
             ]
             yield Field("INCREMENT_ID", "Point in time", is_required=True, options=options)
         disks = [Option(_ALL, "All of the backup"), *map(Option, self._disks, self._disks.values())]
-        yield Field("DISK_ID", "Disks", is_required=True, options=disks, blames=r"\bdisk\b")
+        yield Field("DISK_ID", "Disks", is_required=True, options=disks)
 
     def warning(self) -> str:
         chosen = self.values["DISK_ID"]

@@ -7,22 +7,18 @@ from functools import cached_property
 
 from lxml import etree
 
-from oned.console import plain
 from oned.console.forms.base import Form
 from oned.console.forms.fields import Field, Option, declared, options_of
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
 from oned.console.views.base import Json
 from oned.model.access.permissions import Right
-from oned.model.calls import access
+from oned.model.calls import access, wording
 from oned.model.calls.failures import action_error
 from oned.resources import datastores, images
 from oned.resources.vms import attributes, lifecycle
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
-
-OF_NETWORKS = r"(?i)network|lease|address"
-"""Refusals that are about the choice of a network."""
 
 _SIZES = {
     "VCPU": ("vCPUs", "The processors that the guest sees"),
@@ -103,7 +99,7 @@ def image_options(viewer: Viewer, *wanted: images.Type) -> list[Option]:
         viewer,
         "one.imagepool.info",
         keep=lambda it: it.findtext("TYPE") in codes and it.findtext("STATE") in _USABLE,
-        detail=lambda it: plain.size(int(it.findtext("SIZE") or 0)),
+        detail=lambda it: wording.size(int(it.findtext("SIZE") or 0)),
     )
 
 
@@ -120,5 +116,5 @@ def backup_datastore(viewer: Viewer, default: str = "") -> Field:
         default=default,
         is_required=True,
         options=options,
-        blames=r"(?i)datastore",
+        supplies=("SCHED_ACTION/ARGS",),
     )

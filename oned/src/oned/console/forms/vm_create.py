@@ -14,7 +14,6 @@ from oned.console.forms import vm_inputs
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, declared
 from oned.console.forms.vm_base import (
-    OF_NETWORKS,
     SIZES,
     exclusions,
     image_options,
@@ -102,7 +101,9 @@ class CreateVm(Form):
         given = self._devices("DISK")
         if not given:
             options = image_options(self.viewer, images.Type.OS)
-            yield Field("IMAGE_ID", "Image", options=options, blames="(?i)image", section="Disk")
+            yield Field(
+                "IMAGE_ID", "Image", options=options, supplies=("DISK/IMAGE_ID",), section="Disk"
+            )
             given = self._chosen_disk(self.typed.get("IMAGE_ID", ""))
         shown = Template()
         for disk in given:
@@ -116,7 +117,7 @@ class CreateVm(Form):
                     _DISK_SIZE,
                     _DISK_SIZE.canonical(disk.get("SIZE", "")),
                     f"A copy of {disk['IMAGE']}" if "IMAGE" in disk else "",
-                    blames=rf"DISK {number}:|SYSTEM_DISK_SIZE",
+                    supplies=("DISK/SIZE", f"DISK[{number}]/SIZE"),
                     section="Disk",
                 )
 
@@ -139,7 +140,7 @@ class CreateVm(Form):
                 default=default,
                 is_required=True,
                 options=options,
-                blames=rf"NIC {number}:" if len(nics) > 1 else OF_NETWORKS,
+                supplies=(f"NIC[{number}]" if len(nics) > 1 else "NIC",),
                 section="Network",
             )
 

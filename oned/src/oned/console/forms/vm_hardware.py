@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from oned.console import plain
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, declared, options_of
 from oned.console.forms.vm_base import (
-    OF_NETWORKS,
     SIZES,
     VmForm,
     as_vector,
@@ -18,6 +16,7 @@ from oned.console.forms.vm_base import (
     size_field,
 )
 from oned.console.views.vm_parts import security_groups
+from oned.model.calls import wording
 from oned.model.calls.failures import action_error
 from oned.resources import images
 from oned.resources.networks import filtering
@@ -27,7 +26,6 @@ from oned.resources.vms.storage import disks
 
 _NEW = "new"
 _NEW_DISK_MB = "10240"
-_OF_SPACE = r"(?i)SYSTEM_DISK_SIZE|\bsize\b|space"
 _NIC = attributes.VECTORS["NIC"]
 
 
@@ -46,11 +44,12 @@ class Resize(VmForm):
 
 def _bus(default: str, *options: Option) -> Field:
     kind, choices = declared(attributes.DISK, "DEV_PREFIX"), [Option("", "Default"), *options]
-    return Field("DEV_PREFIX", "Bus", kind, default, options=choices, blames="IDE|SATA")
+    return Field("DEV_PREFIX", "Bus", kind, default, options=choices, supplies=("DISK/TARGET",))
 
 
 class AttachDisk(VmForm):
     NAME, TITLE = "vm-disk-attach", "Attach disk"
+    VECTOR = "DISK"
 
     @property
     def _is_new(self) -> bool:
@@ -59,10 +58,10 @@ class AttachDisk(VmForm):
     def fields(self) -> Iterator[Field]:
         options = image_options(self.viewer, images.Type.OS, images.Type.DATABLOCK)
         options.insert(0, Option(_NEW, "A new, empty disk"))
-        yield Field("IMAGE_ID", "Content", is_required=True, options=options, blames="(?i)image")
+        yield Field("IMAGE_ID", "Content", is_required=True, options=options)
         if self._is_new:
             kind = declared(attributes.DISK, "SIZE")
-            yield Field("SIZE", "Size", kind, _NEW_DISK_MB, is_required=True, blames=_OF_SPACE)
+            yield Field("SIZE", "Size", kind, _NEW_DISK_MB, is_required=True)
             kind = declared(attributes.VOLATILE_DISK, "FORMAT")
             yield Field("FORMAT", "Format", kind, "qcow2", is_required=True)
             yield Field("FS", "File system", declared(attributes.VOLATILE_DISK, "FS"))
@@ -84,6 +83,7 @@ class AttachDisk(VmForm):
 
 class AttachIso(VmForm):
     NAME, TITLE = "vm-iso-attach", "Attach ISO"
+    VECTOR = "DISK"
 
     def fields(self) -> Iterator[Field]:
         options = image_options(self.viewer, images.Type.CDROM)
@@ -101,11 +101,10 @@ class ResizeDisk(VmForm):
 
     def fields(self) -> Iterator[Field]:
         present = int(self.device("DISK")["SIZE"])
-        hint = (
-            f"It has {plain.size(present)}, and can only grow. Extend the guest's file system too."
-        )
+        hint = f"It has {wording.size(present)}, and can only grow."
+        hint += " Extend the guest's file system too."
         kind, proposed = declared(attributes.DISK, "SIZE"), str((present // 1024 + 1) * 1024)
-        yield Field("SIZE", "New size", kind, proposed, hint, is_required=True, blames=_OF_SPACE)
+        yield Field("SIZE", "New size", kind, proposed, hint, is_required=True)
 
     def call(self) -> ApiCall:
         return ApiCall("one.vm.diskresize", self.id, self.item, self.values["SIZE"])
@@ -126,13 +125,13 @@ class DetachDisk(VmForm):
 
 class AttachNic(VmForm):
     NAME, TITLE = "vm-nic-attach", "Attach NIC"
+    VECTOR = "NIC"
 
     def fields(self) -> Iterator[Field]:
         networks = network_options(self.viewer)
-        blames = "(?!)" if self.typed.get("IP") else OF_NETWORKS
-        yield Field("NETWORK_ID", "Network", is_required=True, options=networks, blames=blames)
+        yield Field("NETWORK_ID", "Network", is_required=True, options=networks)
         hint = "If it is empty, the network chooses one."
-        yield Field("IP", "IPv4 address", declared(_NIC, "IP"), hint=hint, blames="(?i)address")
+        yield Field("IP", "IPv4 address", declared(_NIC, "IP"), hint=hint)
 
     def call(self) -> ApiCall:
         nic = self.given("NETWORK_ID", "IP")
@@ -152,8 +151,8 @@ class DetachNic(VmForm):
 
 
 def _group(options: list[Option]) -> Field:
-    blames = r"\bSG\b|SECGROUP|(?i:security group)"
-    return Field("GROUP_ID", "Security group", is_required=True, options=options, blames=blames)
+    label = "Security group"
+    return Field("GROUP_ID", label, is_required=True, options=options, supplies=("secgroup_id",))
 
 
 class AttachGroup(VmForm):

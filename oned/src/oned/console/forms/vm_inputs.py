@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, replace
 
 from lxml import etree
 
-from oned.console import plain
 from oned.console.forms.fields import Field, Option
 from oned.console.viewer import Viewer
 from oned.model.access.callers import ONEADMIN
+from oned.model.calls import wording
 from oned.model.calls.failures import wrong_parameter
 from oned.template import types
 from oned.template.user_inputs import UserInput
@@ -69,7 +68,7 @@ def field(name: str, question: UserInput, section: str) -> Field:
         is_required=question.is_mandatory and question.kind != "fixed",
         options=options,
         control=_CONTROLS.get(question.kind, ""),
-        blames=rf"\b{re.escape(name)}\b",
+        supplies=(name,),
         section=section,
     )
 
@@ -82,7 +81,7 @@ def limited(size: Field, question: UserInput) -> Field:
     if asked.options:
         amounts = [size.kind.read(it.value, 0) if in_mb else 0 for it in asked.options]
         options = [
-            it._replace(label=plain.size(mb)) if mb else it
+            it._replace(label=wording.size(mb)) if mb else it
             for it, mb in zip(asked.options, amounts, strict=True)
         ]
         return replace(size, kind=asked.kind, options=options)
@@ -92,7 +91,7 @@ def limited(size: Field, question: UserInput) -> Field:
         return size
     least, _, most = (size.kind.read(it, 0) for it in question.choices.partition(".."))
     if in_mb and least and most:
-        hint = f"From {plain.size(least)} to {plain.size(most)}"
+        hint = f"From {wording.size(least)} to {wording.size(most)}"
         return replace(size, kind=types.Size(least, most), hint=hint)
     return replace(size, kind=asked.kind, control="number", hint=_bounds(question).capitalize())
 

@@ -26,6 +26,7 @@ _REPEATS = {
 
 class Schedule(VmForm):
     NAME, TITLE = "vm-schedule", "Schedule action"
+    VECTOR = "SCHED_ACTION"
 
     @property
     def _action(self) -> str:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from oned.console import plain
 from oned.console.forms import dry_runs
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused
 from oned.console.forms.vm_base import VmForm, exclusions
 from oned.console.views.vms import placement
+from oned.model.calls import wording
 from oned.model.common import verbs
 from oned.model.vm_states import State
 from oned.template import Template, types
@@ -84,7 +84,7 @@ class Migrate(VmForm):
             live = await dry_runs.decide(self.viewer, self._move(target, is_live=True))
             cold = await dry_runs.decide(self.viewer, self._move(target, is_live=False))
             if live.failure and not cold.failure:
-                self._not_live = plain.words(live.failure.text)
+                self._not_live = wording.sentence(live.failure.reason)
 
     @property
     def _runs(self) -> bool:
@@ -98,7 +98,7 @@ class Migrate(VmForm):
                 "NO" if self._not_live else "YES",
                 "Live, while the guest keeps running",
             )
-            yield Field("LIVE", label, types.BOOLEAN, default, self._not_live, blames=r"\blive\b")
+            yield Field("LIVE", label, types.BOOLEAN, default, self._not_live)
 
     def warning(self) -> str:
         is_paused = self._runs and not self.flag("LIVE")

@@ -12,7 +12,7 @@ from oned.console.views.vm_parts import has_local_disks
 from oned.model.calls.failures import action_error
 from oned.resources.vms.storage import disks
 
-_NAME = Field("NAME", "Name", blames=r"(?i)\bname\b")
+_NAME = Field("NAME", "Name")
 
 
 def disk_field(form: VmForm) -> Field:
@@ -22,7 +22,9 @@ def disk_field(form: VmForm) -> Field:
         raise action_error("The VM has no writable disk")
     writable.sort(key=lambda it: not disks.has_image(it))
     options = [Option(it["DISK_ID"], disk_name(it)) for it in writable]
-    return Field("DISK_ID", "Disk", is_required=True, options=options, blames="volatile|datastore")
+    return Field(
+        "DISK_ID", "Disk", is_required=True, options=options, supplies=("SCHED_ACTION/ARGS",)
+    )
 
 
 class TakeSystemSnapshot(VmForm):

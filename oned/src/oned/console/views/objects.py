@@ -7,11 +7,10 @@ from typing import ClassVar
 
 from lxml import etree
 
-from oned.console import plain
 from oned.console.views import summaries
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
-from oned.model.calls import access
+from oned.model.calls import access, wording
 from oned.model.pools.objects import MODELS, Kind
 from oned.model.tables import orders
 from oned.resources.datastores.model import Datastore
@@ -67,7 +66,7 @@ class ImageView(ObjectView):
             **sharing(image),
             **texts(image, format="FORMAT", path="PATH", app="TEMPLATE/FROM_APP_NAME"),
             **texts(image, description="TEMPLATE/DESCRIPTION", warning="TEMPLATE/WARNING"),
-            "error": (error := image.findtext("TEMPLATE/ERROR")) and plain.words(error),
+            "error": (error := image.findtext("TEMPLATE/ERROR")) and wording.sentence(error),
             "awaits_upload": bool(uploads.waiting_order(call, call.load(Image, self.query.id))),
             "snapshots": [
                 numbers(it, id="ID", time="DATE", size_mb="SIZE") | texts(it, name="NAME")

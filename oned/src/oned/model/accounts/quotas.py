@@ -7,13 +7,14 @@ from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from typing import NamedTuple, Self, TypeAlias
 
+from oned.errors import TemplateError
 from oned.model.pools import xml
 from oned.model.tables import attributes
 from oned.model.tables.attached import Attached, OfGroup, OfUser
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.template import Template, Vector, types
-from oned.template.schema import InvalidAttribute, Repeated, Schema
+from oned.template.schema import InvalidAttribute, Repeated, Schema, refusal
 
 USE_DEFAULT = "-1"
 UNLIMITED = "-2"
@@ -74,7 +75,7 @@ class Section:
         try:
             ids = _IDS.parse(key) if self.key == _CLUSTERS else [_ID.parse(key)]
         except types.BadValue as error:
-            raise InvalidAttribute(f"{self.key} must be {error}") from None
+            raise refusal(self.key, error) from None
         return ",".join(map(str, sorted(set(ids))))
 
     def limits_of(
@@ -123,8 +124,14 @@ class Need(NamedTuple):
     used: Decimal | int
     more: Decimal | int
 
+    @property
+    def refusal(self) -> str:
+        """Say in OpenNebula's words that the quota has no room for it."""
+        where = "" if self.item == "VM" else f" with ID: {self.key}"
+        return f"limit of {self.limit} reached for {self.metric} quota in {self.item}{where}"
 
-class QuotaError(ValueError):
+
+class QuotaError(TemplateError, ValueError):
     """A quota template is invalid. The text is OpenNebula's."""
 
 
@@ -198,7 +205,9 @@ class Quotas:
             except InvalidAttribute as error:
                 given = ",".join(f"{name}={vector[name]}" for name in sorted(vector))[:512]
                 raise QuotaError(
-                    f"Negative limits or bad format in quota {section.item} = [ {given} ]: {error}"
+                    f"Negative limits or bad format in quota {section.item} = [ {given} ]: {error}",
+                    attribute=f"{section.item}/{error.attribute}",
+                    reason=error.reason,
                 ) from None
             warnings += doubts
             former = found.get(key, {})
@@ -228,13 +237,12 @@ class Quotas:
             if (more := _total(usage, item, key, metric)) > 0:
                 yield Need(item, key, metric, limit, _total(self.used, item, key, metric), more)
 
-    def refusal(self, usage: Usage, defaults: Quotas) -> str:
-        """Which limit ``usage`` would exceed, in OpenNebula's words; empty if none."""
-        for item, key, metric, limit, used, more in self.needs(usage, defaults):
-            if 0 <= Decimal(limit) < used + more:
-                where = "" if item == "VM" else f" with ID: {key}"
-                return f"limit of {limit} reached for {metric} quota in {item}{where}"
-        return ""
+    def exceeded(self, usage: Usage, defaults: Quotas) -> Need | None:
+        """Return the first quota that has no room for ``usage``."""
+        for need in self.needs(usage, defaults):
+            if 0 <= Decimal(need.limit) < need.used + need.more:
+                return need
+        return None
 
     def _limit(self, item: str, key: str, metric: str) -> str:
         return self.limits.get(item, {}).get(key, {}).get(metric, USE_DEFAULT)
@@ -289,9 +297,11 @@ def _check_clusters(key: str, known: Iterable[str], is_cluster: Callable[[int], 
     taken = {each for clusters in known for each in clusters.split(",") if each}
     for cluster in key.split(",") if key else ():
         if not is_cluster(int(cluster)):
-            raise QuotaError(f"Cluster {cluster} does not exist")
+            raise QuotaError(f"Cluster {cluster} does not exist", attribute=f"VM/{_CLUSTERS}")
         if cluster in taken:
-            raise QuotaError(f"Quota for cluster id {cluster} already exists")
+            raise QuotaError(
+                f"Quota for cluster id {cluster} already exists", attribute=f"VM/{_CLUSTERS}"
+            )
 
 
 @dataclass(frozen=True, slots=True)

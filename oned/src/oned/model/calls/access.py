@@ -6,6 +6,7 @@ groups. The oneadmin group has every right, and only locks restrict it.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -15,10 +16,18 @@ from oned.model.access.callers import Caller
 from oned.model.access.permissions import Permissions, Right
 from oned.model.access.rules import Rules
 from oned.model.accounts import delegation
+from oned.model.calls import subjects, wording
+from oned.model.calls.failures import Failure, unauthorized
 from oned.model.pools.objects import MODELS, Header, Kind, PoolObject
 from oned.model.tables.entry import Reader, Value
 
 _IDS_IN_STATEMENT_MAX = 20_000
+_VERBS = {
+    Right.USE: "use",
+    Right.MANAGE: "change",
+    Right.ADMIN: "administer",
+    Right.CREATE: "create",
+}
 
 
 class AccessCheck(Struct, frozen=True):
@@ -81,6 +90,37 @@ def refusal(caller: Caller, check: AccessCheck, rules: Rules, *, is_removal: boo
         reason = delegation.refusal(caller, check.right, check.type, check.target, rules)
         return f"Not authorized to perform {check}: {reason}" if reason else ""
     return f"Not authorized to perform {check}"
+
+
+def denied(
+    caller: Caller, missing: Sequence[AccessCheck], rules: Rules, *, is_removal: bool
+) -> Failure:
+    """Build the failure for the checks that have a ``refusal``. It is about the first object."""
+    texts = [refusal(caller, it, rules, is_removal=is_removal) for it in missing]
+    reasons = [_reason(caller, it, rules) or text for it, text in zip(missing, texts, strict=True)]
+    attribute = subjects.id_of(_word(missing[0])) if missing[0].oid >= 0 else ""
+    reason = ". ".join(dict.fromkeys(reasons))
+    return unauthorized(caller.uid, "; ".join(texts), attribute=attribute, reason=reason)
+
+
+def _reason(caller: Caller, check: AccessCheck, rules: Rules) -> str:
+    """Say in everyday words why a check fails; empty if its ``refusal`` does so already."""
+    noun = wording.noun(_word(check))
+    what = f"{noun} {check.oid}" if check.oid >= 0 else f"{noun}s"
+    forbidden = f"You may not {_VERBS[check.right]} {what}"
+    if not (caller.is_admin or _permitted(caller, check, rules)):
+        return forbidden
+    if check.blocked:
+        return f"{wording.sentence(f'{what} is locked')} Unlock it first"
+    if check.read_only:
+        return ""
+    return (
+        f"{forbidden}: {delegation.refusal(caller, check.right, check.type, check.target, rules)}"
+    )
+
+
+def _word(check: AccessCheck) -> str:
+    return MODELS[check.type].KIND.word if check.type in MODELS else check.type.name
 
 
 def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:

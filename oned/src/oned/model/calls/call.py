@@ -19,7 +19,7 @@ from oned.model.access.rules import Rules
 from oned.model.calls import access
 from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.effects import Effect
-from oned.model.calls.failures import internal_error, level_too_low, not_found, unauthorized
+from oned.model.calls.failures import internal_error, level_too_low, not_found
 from oned.model.calls.slices import Steps, at_once
 from oned.model.federation import membership
 from oned.model.federation.membership import Membership
@@ -294,12 +294,12 @@ class Call:
         """
         rules, is_removal = self.rules, self.method.endswith(_REMOVALS)
         missing = [
-            text
+            check
             for check in wanted
-            if (text := access.refusal(self.caller, check, rules, is_removal=is_removal))
+            if access.refusal(self.caller, check, rules, is_removal=is_removal)
         ]
         if missing:
-            raise unauthorized(self.caller.uid, "; ".join(missing))
+            raise access.denied(self.caller, missing, rules, is_removal=is_removal)
 
     def new_id(self, table: str) -> int:
         """Allocate an id for ``Draft.new_id``, which also records it.

@@ -8,8 +8,9 @@ from datetime import UTC, datetime
 from enum import IntEnum, StrEnum
 from typing import TYPE_CHECKING
 
-from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
+from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected, TemplateError
 from oned.errors import ProposalError as _ProposalError
+from oned.model.calls import subjects
 
 if TYPE_CHECKING:
     from oned.agent.protocol import Result
@@ -48,7 +49,9 @@ class Failure(Exception):
 
     Attributes:
         attribute: what it is about, if anything: a template's attribute (``NAME``, or ``DISK/SIZE``
-            inside a vector), or else the declared name of the method's parameter.
+            inside a vector), or else the declared name of the method's parameter. See ``subjects``.
+        reason: the cause for people who know neither OpenNebula's terms nor the command line, as
+            the console shows it. By default it is ``text``.
     """
 
     def __init__(
@@ -59,6 +62,7 @@ class Failure(Exception):
         *,
         kind: FailureKind = FailureKind.REFUSED,
         attribute: str = "",
+        reason: str = "",
     ) -> None:
         super().__init__(text)
         self.code = code
@@ -66,10 +70,13 @@ class Failure(Exception):
         self.object_id = object_id
         self.kind = kind
         self.attribute = attribute
+        self.reason = reason or text
 
     def restated(self, code: Code, text: str, object_id: int = -1) -> Failure:
-        """Return it with another code or text, but the same kind and attribute."""
-        return Failure(code, text, object_id, kind=self.kind, attribute=self.attribute)
+        """Return it with another code or text, but the same kind, attribute and reason."""
+        return Failure(
+            code, text, object_id, kind=self.kind, attribute=self.attribute, reason=self.reason
+        )
 
 
 NO_LEADER = "Cannot process request, no leader found"
@@ -89,14 +96,15 @@ UNKNOWN = (
 )
 
 
-def internal_error(text: str, *, attribute: str = "") -> Failure:
+def internal_error(text: str, *, attribute: str = "", reason: str = "") -> Failure:
     """Build a refusal with the code INTERNAL, which OpenNebula also gives to much bad input."""
-    return Failure(Code.INTERNAL, text, attribute=attribute)
+    return Failure(Code.INTERNAL, text, attribute=attribute, reason=reason)
 
 
 def transient(text: str, code: Code = Code.INTERNAL) -> Failure:
     """Build the failure for a call that changed nothing, and may succeed if it is repeated."""
-    return Failure(code, text, kind=FailureKind.TRANSIENT)
+    reason = text.replace("Cannot process request, ", "The zone cannot take changes now: ")
+    return Failure(code, text, kind=FailureKind.TRANSIENT, reason=reason)
 
 
 def lost(reason: str, *, writes: bool) -> Failure:
@@ -106,13 +114,15 @@ def lost(reason: str, *, writes: bool) -> Failure:
     return transient(f"Cannot process request, {reason}")
 
 
-def action_error(text: str, object_id: int = -1, *, attribute: str = "") -> Failure:
-    return Failure(Code.ACTION, text, object_id, attribute=attribute)
+def action_error(
+    text: str, object_id: int = -1, *, attribute: str = "", reason: str = ""
+) -> Failure:
+    return Failure(Code.ACTION, text, object_id, attribute=attribute, reason=reason)
 
 
-def not_supported(what: str) -> Failure:
+def not_supported(what: str, *, attribute: str = "") -> Failure:
     """Build the failure for an OpenNebula feature that is not supported."""
-    return action_error(f"{what} is not supported yet")
+    return action_error(f"{what} is not supported yet", attribute=attribute)
 
 
 def level_too_low(feature: str, lagging: tuple[str, ...]) -> Failure:
@@ -130,14 +140,26 @@ def dated(message: str, now: int) -> str:
     return f"{datetime.fromtimestamp(now, UTC).ctime()}: {message}"
 
 
-def wrong_parameter(text: str, *, attribute: str = "") -> Failure:
-    return Failure(Code.RPC_API, text, attribute=attribute)
+def wrong_parameter(text: str, *, attribute: str = "", reason: str = "") -> Failure:
+    return Failure(Code.RPC_API, text, attribute=attribute, reason=reason)
 
 
 def not_found(word: str, oid: int) -> Failure:
     """The object, or for the id -1 any object of its kind, does not exist."""
     where = "Pool" if oid == -1 else f"[{oid}]"
-    return Failure(Code.NO_EXISTS, f"Error getting {word} {where}.", oid)
+    text, reason = f"Error getting {word} {where}.", f"There is no {word} {oid}"
+    return Failure(Code.NO_EXISTS, text, oid, attribute=subjects.id_of(word), reason=reason)
+
+
+def from_template(error: TemplateError, code: Code = Code.INTERNAL, prefix: str = "") -> Failure:
+    """Translate the refusal of an attribute, or else of a template as a whole."""
+    attribute = error.attribute or subjects.TEMPLATE
+    return Failure(code, f"{prefix}{error}", attribute=attribute, reason=error.reason)
+
+
+def zone_disabled() -> Failure:
+    reason = "The zone is disabled, and takes no changes"
+    return internal_error(ZONE_DISABLED, reason=reason)
 
 
 @contextmanager
@@ -151,16 +173,22 @@ def referenced() -> Iterator[None]:
         raise
 
 
-def unauthorized(uid: int, message: str = "", *, word: str = "-") -> Failure:
+def unauthorized(
+    uid: int, message: str = "", *, word: str = "-", attribute: str = "", reason: str = ""
+) -> Failure:
     """Build an AUTHORIZATION failure, with a default text if there is no message."""
-    if message:
-        return Failure(Code.AUTHORIZATION, f"User [{uid}] : {message}.")
-    return Failure(Code.AUTHORIZATION, f"User [{uid}] not authorized to perform action on {word}.")
+    rest = f": {message}" if message else f"not authorized to perform action on {word}"
+    reason = reason or message or "You may not do this"
+    return Failure(Code.AUTHORIZATION, f"User [{uid}] {rest}.", attribute=attribute, reason=reason)
 
 
-def from_query(result: Result, code: Code, text: str) -> Failure:
+def from_query(
+    result: Result, code: Code, text: str, *, attribute: str = "", reason: str = ""
+) -> Failure:
     """Build the failure for a query that a host did not answer as wanted."""
-    return transient(text, code) if result.get("is_busy") else Failure(code, text)
+    if result.get("is_busy"):
+        return transient(text, code)
+    return Failure(code, text, attribute=attribute, reason=reason)
 
 
 def from_proposal(error: _ProposalError) -> Failure:

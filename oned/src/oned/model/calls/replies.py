@@ -1,4 +1,4 @@
-"""What a reply says beside its body: warnings, or a failure's kind and attribute.
+"""What a reply says beside its body: warnings, or a failure's kind, attribute and reason.
 
 They are HTTP headers, because programs that unpack the result array would fail on another element.
 """
@@ -15,9 +15,13 @@ from oned.template import warnings
 
 KIND_HEADER = "X-One-Failure"
 ATTRIBUTE_HEADER = "X-One-Attribute"
+REASON_HEADER = "X-One-Reason"
 
 ATTRIBUTE_MAX = 256
 """Characters of the encoded attribute. A longer one is not sent: users choose its name."""
+
+REASON_MAX = 2048
+"""Likewise for the reason. Without it, the console shows the failure's text."""
 
 _CODES = {code.value: code for code in Code}
 
@@ -27,27 +31,32 @@ class FailedReply(bytes):
 
     kind: FailureKind
     attribute: str
+    reason: str
 
 
-def failed(response: bytes, kind: FailureKind, attribute: str = "") -> FailedReply:
+def failed(
+    response: bytes, kind: FailureKind, attribute: str = "", reason: str = ""
+) -> FailedReply:
     reply = FailedReply(response)
-    reply.kind, reply.attribute = kind, attribute
+    reply.kind, reply.attribute, reply.reason = kind, attribute, reason
     return reply
 
 
 def headers_of(response: bytes) -> list[tuple[str, str]]:
     """Return the headers to send with a response, in ASCII. Plain ``bytes`` have none."""
     if isinstance(response, FailedReply):
-        return list(failure_headers(response.kind, response.attribute).items())
+        return list(failure_headers(response.kind, response.attribute, response.reason).items())
     if isinstance(response, Warned):
         return [(warnings.HEADER, it) for it in warnings.to_headers(response.warnings)]
     return []
 
 
-def failure_headers(kind: FailureKind, attribute: str = "") -> dict[str, str]:
+def failure_headers(kind: FailureKind, attribute: str = "", reason: str = "") -> dict[str, str]:
     headers = {KIND_HEADER: kind.value}
     if 0 < len(encoded := quote(attribute, errors="replace")) <= ATTRIBUTE_MAX:
         headers[ATTRIBUTE_HEADER] = encoded
+    if 0 < len(encoded := quote(reason, errors="replace")) <= REASON_MAX:
+        headers[REASON_HEADER] = encoded
     return headers
 
 
@@ -81,5 +90,5 @@ def read_kind(value: str | None) -> FailureKind | None:
 
 
 def read_attribute(value: str | None) -> str:
-    """Parse ``ATTRIBUTE_HEADER``."""
+    """Parse ``ATTRIBUTE_HEADER`` or ``REASON_HEADER``."""
     return unquote(value or "")

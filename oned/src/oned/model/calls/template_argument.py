@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from oned.errors import TemplateError
-from oned.model.calls.failures import internal_error
+from oned.model.calls.failures import from_template
 from oned.template import Template
 
 
@@ -48,4 +48,4 @@ class TemplateArgument:
         try:
             return self.read()
         except TemplateError as error:
-            raise internal_error(f"{prefix}{error}") from None
+            raise from_template(error, prefix=prefix) from None

@@ -60,6 +60,7 @@ def check_stored(call: Call, source: PoolObject, extra: Template, *, is_trusted:
                 call.caller.uid,
                 f"{name} is in a template that a user wrote. To confirm it, give it as an extra"
                 f" attribute; {name}=0 overrides it",
+                attribute=name,
             )
 
 

@@ -71,7 +71,9 @@ class Authorship(Generic[T]):
             return was_trusted or not kept
         if was_trusted:
             raise unauthorized(
-                call.caller.uid, f"Template includes a restricted attribute {first(new - old)}"
+                call.caller.uid,
+                f"Template includes a restricted attribute {first(new - old)}",
+                attribute=first(new - old),
             )
         return False
 

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import TypeVar
 
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Code, Failure, action_error, internal_error
+from oned.model.calls.failures import Code, Failure, from_template
 from oned.template import Template, types, warnings
 from oned.template.schema import Fault, InvalidAttribute, Schema, UnsupportedAttribute, refusal
 
@@ -83,11 +83,8 @@ def optional(values: Values, key: str, kind: types.Type[T], default: D) -> T | D
 
 
 def _failure(error: InvalidAttribute) -> Failure:
-    return (
-        action_error(str(error))
-        if isinstance(error, UnsupportedAttribute)
-        else internal_error(str(error))
-    )
+    is_unsupported = isinstance(error, UnsupportedAttribute)
+    return from_template(error, Code.ACTION if is_unsupported else Code.INTERNAL)
 
 
 def given(vector: Mapping[str, str] | None, *, without: Iterable[str] = ()) -> dict[str, str]:
@@ -102,13 +99,37 @@ def is_yes(values: Values, key: str, *, default: bool = False) -> bool:
 
 
 @contextmanager
-def within(place: str) -> Iterator[None]:
-    """Say where in the template a failure is: ``DISK 1: …``."""
+def about(attribute: str) -> Iterator[None]:
+    """Say that every failure inside the block is about this attribute."""
+    try:
+        yield
+    except Failure as failure:
+        failure.attribute = attribute
+        raise
+
+
+@contextmanager
+def inside(vector: str) -> Iterator[None]:
+    """Say that the failures inside the block are about a vector, or the item of it they name."""
+    try:
+        yield
+    except Failure as failure:
+        if failure.attribute in {"", vector} or "/" in vector:
+            failure.attribute = vector
+        elif "/" not in failure.attribute:
+            failure.attribute = f"{vector}/{failure.attribute}"
+        raise
+
+
+@contextmanager
+def within(place: str, *, is_in_reason: bool = True) -> Iterator[None]:
+    """Say in a failure's text where in the template it is: ``DISK 1: …``."""
     try:
         yield
     except Failure as failure:
         if failure.code is Code.AUTHORIZATION:
             raise
-        raise failure.restated(
-            failure.code, f"{place}: {failure.text}", failure.object_id
-        ) from None
+        placed = failure.restated(failure.code, f"{place}: {failure.text}", failure.object_id)
+        if is_in_reason:
+            placed.reason = f"{place}: {failure.reason}"
+        raise placed from None

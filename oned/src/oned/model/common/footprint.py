@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from typing import TypeVar
 
 from oned.model.access.callers import ONEADMIN
-from oned.model.calls import long_changes
+from oned.model.calls import long_changes, wording
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, internal_error
 from oned.model.calls.slices import Steps
@@ -68,14 +68,16 @@ def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], 
         now = len(found.body().encode())
         if before is not None and now <= before:
             return
-        for used, most, name in (
-            (count + 1, quota.documents, f"{kind.type.name}S"),
-            ((size + now) / 2**20, quota.size_mb, "SIZE"),
+        for used, most, name, unit in (
+            (count + 1, quota.documents, f"{kind.type.name}S", ""),
+            ((size + now) / 2**20, quota.size_mb, "SIZE", " MB"),
         ):
             if 0 <= most < used:
                 raise Failure(
                     Code.AUTHORIZATION,
                     f"user [{uid}] limit of {most} reached for {name} quota in {kind.type.name}",
+                    reason=f"This would exceed your quota for {wording.noun(kind.word)}s,"
+                    f" which is {most}{unit}",
                 )
 
     return check

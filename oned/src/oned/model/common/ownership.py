@@ -95,7 +95,8 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
         taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
         if taken not in (None, oid):
             raise internal_error(
-                f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}"
+                f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}",
+                attribute="USER_ID",
             )
         if uid != found.uid:
             resource.handed_over(found)
@@ -139,7 +140,7 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         found = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
         stored = LOCK_LEVELS.get(level)
         if stored is None:
-            raise action_error("Wrong lock level specified")
+            raise action_error("Wrong lock level specified", attribute="LEVEL")
         if found.lock and test:
             raise action_error("The resource is already locked")
         if found.lock and found.lock.owner != call.caller.uid and not call.caller.is_admin:

@@ -11,11 +11,11 @@ from oned.model.access.acl import ObjectType
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.accounts import delegation, quotas
-from oned.model.accounts.quotas import Holder, QuotaError, Quotas
+from oned.model.accounts.quotas import Holder, Quotas
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Code, Failure, action_error, unauthorized
+from oned.model.calls.failures import Code, Failure, action_error, from_template, unauthorized
 from oned.model.calls.registry import Registry, Where, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import usage_rows
@@ -128,5 +128,5 @@ def _take_over(call: Call, limits: Quotas, given: TemplateArgument, *, default: 
             if vectors and vectors[0].get("CLUSTER_IDS"):
                 raise action_error("CLUSTER_IDS attribute is not allowed for default VM quota")
         call.warn(*limits.set(template, default=default, is_cluster=is_cluster))
-    except (TemplateError, QuotaError) as error:
-        raise action_error(str(error)) from None
+    except TemplateError as error:
+        raise from_template(error, Code.ACTION) from None

@@ -29,19 +29,22 @@ def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
     elif device.get(f"{key}_UNAME"):
         owner = objects.named(call.reader, User.KIND, device[f"{key}_UNAME"])
         if owner is None:
-            raise internal_error(f"User set in {key}_UNAME does not exist")
+            raise internal_error(
+                f"User set in {key}_UNAME does not exist", attribute=f"{key}_UNAME"
+            )
         uid = owner
     name = device.get(key, "")
     oid = objects.named(call.reader, kind, name, uid)
     if oid is None:
         raise internal_error(
             f"User {uid} does not own {called} with name: {name[:NAME_LENGTH_MAX]} ."
-            f" Set {key}_UNAME or {key}_UID of owner in {vector}."
+            f" Set {key}_UNAME or {key}_UID of owner in {vector}.",
+            attribute=key,
         )
     return oid
 
 
 def _id(device: Mapping[str, str], key: str) -> int:
     if not device[key].isdecimal() or len(device[key]) > _ID_DIGITS_MAX:
-        raise internal_error(f"Wrong ID set in {key}")
+        raise internal_error(f"Wrong ID set in {key}", attribute=key)
     return int(device[key])

@@ -143,7 +143,7 @@ class Resource(Generic[T]):
     verbs: tuple[Verb, ...] = ()
     long_verbs: tuple[Verb, ...] = ()
     schema: Schema = _FREE_FORM
-    name_fault: Callable[[str], str | None] = names.check_name
+    name_fault: Callable[[str], names.Flaw | None] = names.check_name
     handed_over: Callable[[T], None] = _unchanged
     update_right: Right = Right.MANAGE
     rename_right: Right = Right.MANAGE

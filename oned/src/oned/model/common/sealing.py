@@ -40,7 +40,7 @@ def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
         added = set(encryption.values(new, [path])) - set(encryption.values(old, [path]))
         cipher = call.reader.cipher if added else None
         if cipher and any(cipher.open(value) is not None for value in added):
-            raise internal_error(f"Give {path} in clear text, not encrypted")
+            raise internal_error(f"Give {path} in clear text, not encrypted", attribute=path)
 
 
 def redacted(call: Call, kind: Kind, template: Template) -> Template:

@@ -6,16 +6,26 @@ from collections.abc import Iterator
 
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.groups import Group
-from oned.model.accounts.quotas import GROUPS, USERS, Holder, Quotas, Usage
+from oned.model.accounts.quotas import GROUPS, USERS, Holder, Need, Quotas, Usage
 from oned.model.accounts.users import User
+from oned.model.calls import wording
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import unauthorized
+from oned.model.calls.failures import Failure, unauthorized
 from oned.model.common import usage_rows
 from oned.model.pools import objects
 from oned.model.pools.objects import NO_OID
 
 __all__ = ["Usage", "charge", "move", "refund", "wait_for_quotas"]
+
+_COUNTED = {
+    "CPU": "CPU",
+    "RUNNING_CPU": "CPU",
+    "MEMORY": "MEMORY",
+    "RUNNING_MEMORY": "MEMORY",
+    "SYSTEM_DISK_SIZE": "DISK/SIZE",
+}
+"""The attribute that each quota of VMs adds up, if it is one."""
 
 
 def wait_for_quotas(call: Call) -> None:
@@ -40,10 +50,24 @@ def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True
         call.charges.append((uid, gid, usage))
     if check and max(usage.values()) > 0:
         for owner, holder, quotas in accounts:
-            if reason := quotas.refusal(usage, holder.load_defaults(call.reader) or Quotas()):
-                raise unauthorized(call.caller.uid, f"{owner} {reason}")
+            if need := quotas.exceeded(usage, holder.load_defaults(call.reader) or Quotas()):
+                raise _over_quota(call, *owner, need)
     for _, _, quotas in accounts:
         quotas.add(usage)
+
+
+def _over_quota(call: Call, word: str, oid: int, need: Need) -> Failure:
+    uid, limit = call.caller.uid, float(need.limit)
+    whose = "your" if (word, oid) == (User.KIND.word, uid) else f"the {word}'s"
+    name = wording.quota_name(need.item, need.key, need.metric)
+    amount = wording.size(limit) if wording.is_size(need.metric) else f"{limit:.10g}"
+    is_of_vms = need.item == "VM"
+    return unauthorized(
+        uid,
+        f"{word} [{oid}] {need.refusal}",
+        attribute=_COUNTED.get(need.metric, "") if is_of_vms else f"{need.item}_ID",
+        reason=f"This would exceed {whose} quota for {name}, which is {amount}",
+    )
 
 
 def refund(draft: Draft, uid: int, gid: int, usage: Usage) -> None:
@@ -63,7 +87,7 @@ def move(draft: Draft, usage: Usage, *, old: tuple[int, int], new: tuple[int, in
 
 def _accounts(
     draft: Draft, uid: int, gid: int, usage: Usage
-) -> Iterator[tuple[str, Holder, Quotas]]:
+) -> Iterator[tuple[tuple[str, int], Holder, Quotas]]:
     for kind, holder, oid in ((User.KIND, USERS, uid), (Group.KIND, GROUPS, gid)):
         if oid not in (NO_OID, ONEADMIN) and objects.exists(draft.call.reader, kind, oid):
-            yield f"{kind.word} [{oid}]", holder, usage_rows.edit(draft, holder, oid, usage)
+            yield (kind.word, oid), holder, usage_rows.edit(draft, holder, oid, usage)

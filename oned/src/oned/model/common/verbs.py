@@ -14,7 +14,7 @@ from typing import TypeVar
 from oned.model.access import rules as access_rules
 from oned.model.access.acl import IN_CLUSTERS
 from oned.model.access.permissions import Right
-from oned.model.calls import long_changes
+from oned.model.calls import long_changes, wording
 from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, RENAMED, UPDATED, Draft
@@ -82,11 +82,19 @@ def check_free_name(
     """Refuse a new object's name if it is invalid or already taken."""
     fault = names.check_name(name, also_forbidden=also_forbidden)
     if fault:
-        raise internal_error(fault)
+        raise internal_error(fault, attribute="NAME", reason=fault.reason)
     if resource.kind.taken_by:
         taken = objects.named(call.reader, resource.kind, name, call.caller.uid)
         if taken is not None:
-            raise internal_error(f"NAME is already taken by {resource.kind.taken_by} {taken}.")
+            raise internal_error(
+                f"NAME is already taken by {resource.kind.taken_by} {taken}.",
+                attribute="NAME",
+                reason=_taken(resource.kind, taken),
+            )
+
+
+def _taken(kind: Kind, oid: int) -> str:
+    return f"This name is taken by {wording.noun(kind.word)} {oid}"
 
 
 @contextmanager
@@ -194,7 +202,7 @@ def register_update(
         found = call.load_authorized(resource.model, oid, required)
         check_quota = resource.quota(call, found.uid, oid)
         if how not in (REPLACE, APPEND):
-            raise wrong_parameter("Wrong update type")
+            raise wrong_parameter("Wrong update type", attribute="APPEND")
         new = given.accept(prefix="Cannot update template. ")
         if resource.kind.last_counts:
             new = _last_ones(new)
@@ -209,7 +217,8 @@ def register_update(
             wrong = "User Template includes a" if how == APPEND else "Tried to change"
             colon = "" if how == APPEND else ":"
             raise internal_error(
-                f"Cannot update template. {wrong} restricted attribute{colon} {path}"
+                f"Cannot update template. {wrong} restricted attribute{colon} {path}",
+                attribute=path,
             )
         checks.validate(resource.schema, new, found.template)
         checks.refresh_warnings(resource.schema, new)
@@ -248,7 +257,9 @@ def check_restricted(
     """Refuse a new object with attributes that only oneadmin's group may set."""
     path = _changed_restricted(call, resource, Template(), new)
     if path:
-        raise unauthorized(call.caller.uid, f"{called} includes a restricted attribute {path}")
+        raise unauthorized(
+            call.caller.uid, f"{called} includes a restricted attribute {path}", attribute=path
+        )
 
 
 def _changed_restricted(
@@ -276,7 +287,9 @@ def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Templat
         if restrictions.values(extra, it) not in ([], restrictions.values(base, it))
     )
     for path in chain(changed, restrictions.added(call, paths, extra, base)):
-        raise unauthorized(call.caller.uid, f"User Template includes a restricted attribute {path}")
+        raise unauthorized(
+            call.caller.uid, f"User Template includes a restricted attribute {path}", attribute=path
+        )
 
 
 def _keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> None:
@@ -302,11 +315,13 @@ def register_rename(
         taken = objects.named(call.reader, kind, name, found.uid) if kind.taken_by else None
         if taken is not None:
             raise action_error(
-                f"{word} cannot be renamed to {name} because it collides with {word} {taken}"
+                f"{word} cannot be renamed to {name} because it collides with {word} {taken}",
+                attribute="NAME",
+                reason=_taken(kind, taken),
             )
         fault = resource.name_fault(name)
         if fault:
-            raise action_error(fault)
+            raise action_error(fault, attribute="NAME", reason=fault.reason)
         found.name = name
         draft = Draft(call)
         yield from UPDATED.steps(draft, draft.update(found))
@@ -331,7 +346,7 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
         found = call.load_authorized(resource.model, oid, resource.delete_right)
         reason = resource.delete_blocker(call, found)
         if reason:
-            raise action_error(f"Cannot delete {resource.kind.word}. {reason}")
+            raise action_error(f"Cannot delete {resource.kind.word}. {reason}", reason=reason)
         yield from _remove(draft := Draft(call), resource, found)
         yield from draft.commit_in_steps()
 

@@ -160,6 +160,7 @@ class Failed(_Message, frozen=True, kw_only=True):
     object_id: int = -1
     kind: str = ""
     attribute: str = ""
+    reason: str = ""
 
 
 class OtherEpoch(_Message, frozen=True, kw_only=True):

@@ -10,22 +10,39 @@ _FORBIDDEN = frozenset("&|:\\\";/'#{}$<>\t\n\v\f\r")
 _FORBIDDEN_IN_PASSWORD = frozenset(" \t\n\v\f\r")
 
 
-def check_name(name: str, *, also_forbidden: str = "") -> str | None:
+class Flaw(str):
+    """What is wrong with a name in OpenNebula's words, and as a failure's ``reason``."""
+
+    __slots__ = ("reason",)
+    reason: str
+
+    @classmethod
+    def of(cls, text: str, reason: str) -> Flaw:
+        flaw = cls(text)
+        flaw.reason = reason
+        return flaw
+
+
+_SHORTER = f"Use at most {NAME_LENGTH_MAX} characters"
+
+
+def check_name(name: str, *, also_forbidden: str = "") -> Flaw | None:
     """Why ``name`` cannot be an object's name, in OpenNebula's words; None when it can."""
     if not name:
-        return "Invalid NAME, it cannot be empty"
+        return Flaw.of("Invalid NAME, it cannot be empty", "A name is needed")
     for character in name[: NAME_LENGTH_MAX + 1]:
         if character in _FORBIDDEN or character in also_forbidden:
-            return f"Invalid NAME, char '{character}' is not allowed"
+            reason = f"A name cannot contain {'spaces' if character.isspace() else character}"
+            return Flaw.of(f"Invalid NAME, char '{character}' is not allowed", reason)
     if len(name) > NAME_LENGTH_MAX:
-        return f"Invalid NAME, max length is {NAME_LENGTH_MAX} chars"
+        return Flaw.of(f"Invalid NAME, max length is {NAME_LENGTH_MAX} chars", _SHORTER)
     return None
 
 
-def check_length(name: str) -> str | None:
+def check_length(name: str) -> Flaw | None:
     """The same for kinds whose new objects may have any name."""
     if len(name) > NAME_LENGTH_MAX:
-        return f"NAME is too long; max length is {NAME_LENGTH_MAX} chars."
+        return Flaw.of(f"NAME is too long; max length is {NAME_LENGTH_MAX} chars.", _SHORTER)
     return None
 
 

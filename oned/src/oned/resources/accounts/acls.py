@@ -90,7 +90,9 @@ def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> i
             continue
         number = acl.parse_hex(text)
         if number is None:
-            raise internal_error(f"Rule is malformed: [{name}] is not a hexadecimal number")
+            raise internal_error(
+                f"Rule is malformed: [{name}] is not a hexadecimal number", attribute=name
+            )
         numbers[name] = number
     rule = Rule(numbers["user"], numbers["resource"], numbers["rights"], numbers["zone"])
     faults = acl_validation.faults(rule)

@@ -64,10 +64,13 @@ def _obtain(call: Call, oid: int, uid: int) -> Group:
 def _add(call: Call, oid: int, uid: int) -> int:
     group = _obtain(call, oid, uid)
     if uid not in group.users:
-        raise internal_error(f"Cannot edit group. User {uid} is not part of Group {oid}.")
+        raise internal_error(
+            f"Cannot edit group. User {uid} is not part of Group {oid}.", attribute="USER_ID"
+        )
     if uid in group.admins:
         raise internal_error(
-            f"Cannot edit group. User {uid} is already an administrator of Group {oid}."
+            f"Cannot edit group. User {uid} is already an administrator of Group {oid}.",
+            attribute="USER_ID",
         )
     given = rules_of(uid, oid)
     if not delegation.may_appoint(call.caller, given, call.rules):
@@ -82,7 +85,8 @@ def _delete(call: Call, oid: int, uid: int) -> int:
     group = _obtain(call, oid, uid)
     if uid not in group.admins:
         raise internal_error(
-            f"Cannot edit group. User {uid} is not an administrator of Group {oid}."
+            f"Cannot edit group. User {uid} is not an administrator of Group {oid}.",
+            attribute="USER_ID",
         )
     with Draft(call) as draft:
         draft.update(group).admins.discard(uid)

@@ -42,7 +42,7 @@ def _login(call: Call, name: str, token: str, period: int, egid: int) -> str:
     elif period > 0 or period == users.NEVER:
         token = _keep(call, user, token, period, egid)
     else:
-        raise wrong_parameter("Wrong valid period for token")
+        raise wrong_parameter("Wrong valid period for token", attribute="VALID_PERIOD")
     save(call, user)
     # OpenNebula answers nothing when all tokens are deleted, which its Python binding cannot read.
     return token or " "
@@ -52,7 +52,7 @@ def _forget(user: User, token: str) -> None:
     if not token:
         user.tokens = []
     elif not user.remove_token(token):
-        raise wrong_parameter("Could not find token")
+        raise wrong_parameter("Could not find token", attribute="TOKEN")
 
 
 def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
@@ -62,11 +62,11 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
         egid = next((known.egid for known in user.tokens if known.token == token), egid)
     if egid != users.NO_EGID and not caller.is_admin:
         if egid not in user.groups or egid not in caller.groups:
-            raise wrong_parameter("EGID is not in user group list")
+            raise wrong_parameter("EGID is not in user group list", attribute="EGID")
     if egid == users.NO_EGID and user.groups != caller.groups:
         raise wrong_parameter("Cannot create a full token with a specific group token")
     if len(token) > _LENGTH_MAX:
-        raise wrong_parameter(f"A token has {_LENGTH_MAX} characters at most")
+        raise wrong_parameter(f"A token has {_LENGTH_MAX} characters at most", attribute="TOKEN")
     token = token or call.fresh
     expires = users.NEVER if period == users.NEVER else call.now + period
     expired_by = call.now if call.is_time_sure() else 0

@@ -35,7 +35,7 @@ def register(registry: Registry) -> None:
 
 def _chgrp(call: Call, oid: int, gid: int) -> int:
     if gid < 0:
-        raise wrong_parameter("Wrong group ID")
+        raise wrong_parameter("Wrong group ID", attribute="GROUP_ID")
     user = call.load(User, oid)
     if user.driver in DRIVER_MANAGED and gid not in user.groups:
         raise wrong_parameter(f"Groups cannot be manually managed for auth driver {user.driver}")
@@ -79,7 +79,7 @@ def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
 def _add_group(call: Call, oid: int, gid: int) -> int:
     user, group = _for_membership(call, oid, gid)
     if not user.add_group(gid):
-        raise action_error("User is already in this group")
+        raise action_error("User is already in this group", attribute="GROUP_ID")
     group.users.add(oid)
     save(call, user, group)
     return oid
@@ -88,9 +88,9 @@ def _add_group(call: Call, oid: int, gid: int) -> int:
 def _delete_group(call: Call, oid: int, gid: int) -> int:
     user, _group = _for_membership(call, oid, gid)
     if gid not in user.groups:
-        raise action_error("User is not part of this group")
+        raise action_error("User is not part of this group", attribute="GROUP_ID")
     if gid == user.gid:
-        raise action_error("Cannot remove user from the primary group")
+        raise action_error("Cannot remove user from the primary group", attribute="GROUP_ID")
     with Draft(call) as draft:
         _leave(draft, user, gid)
     return oid

@@ -120,9 +120,10 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
     _check_driver(call, driver)
     if driver == LDAP_DRIVER:  # the directory has the password
         password = password or "-"
-    fault = names.check_password(password) or names.check_name(name, also_forbidden=" ")
-    if fault:
-        raise internal_error(f"{fault}.")
+    if fault := names.check_password(password):
+        raise internal_error(f"{fault}.", attribute="PASSWORD")
+    if flaw := names.check_name(name, also_forbidden=" "):
+        raise internal_error(f"{flaw}.", attribute="NAME", reason=flaw.reason)
     verbs.check_free_name(call, RESOURCE, name)
     gids = group_ids or (USERS_GROUP if caller.gid == ONEADMIN else caller.gid,)
     members = [call.load(Group, gid) for gid in sorted(set(gids))]
@@ -176,7 +177,7 @@ def _passwd(call: Call, oid: int, password: str) -> int:
 def _set_password(user: User, password: str) -> None:
     fault = names.check_password(password)
     if fault:
-        raise action_error(fault)
+        raise action_error(fault, attribute="PASSWORD")
     user.set_password(password)
 
 

@@ -82,7 +82,7 @@ def _cancel(call: Call, oid: int) -> int:
 
 def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -> str:
     if not call.load_authorized(Image, oid, Right.USE).is_backup:
-        raise action_error("Can only restore images of type BACKUP")
+        raise action_error("Can only restore images of type BACKUP", attribute="IMAGE_ID")
     datastore = call.load_authorized(Datastore, datastore_id, Right.USE)
     checks.review(call, _OPTIONS, options := given.accept())
     increment, only = (_ID.read(options.get(name), -1) for name in ("INCREMENT_ID", "DISK_ID"))
@@ -91,7 +91,9 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
     chain = backups.chain(backup, increment)
     saved, disk_ids = contents.describe(call, backup, chain[-1]["source"])
     if only >= 0 and only not in disk_ids:
-        raise action_error(f"Cannot restore disk {only}, it is not part of the backup")
+        raise action_error(
+            f"Cannot restore disk {only}, it is not part of the backup", attribute="DISK_ID"
+        )
     name, made = options.get("NAME") or f"{backups.saved_vm(backup)}-{chain[-1]['source']}", {}
     with Draft(call) as draft:
         for disk in saved.spec.vectors("DISK"):
@@ -123,11 +125,15 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
 
 def _check(backup: Image, datastore: Datastore, only: int) -> None:
     if datastore.type != datastores.Type.IMAGE_DS:
-        raise action_error("Destination can be only an image datastore")
+        raise action_error("Destination can be only an image datastore", attribute="DATASTORE_ID")
     if backups.is_dummy(backup) and not datastore.is_dummy:
-        raise action_error(f"Backup {backup.oid} is from a dummy host, and has no data")
+        raise action_error(
+            f"Backup {backup.oid} is from a dummy host, and has no data", attribute="DATASTORE_ID"
+        )
     if only < 0 and checks.is_yes(backup.template, "BACKUP_SELECTED_DISKS"):
-        raise action_error("Cannot restore a VM from a selected disk backup. Give a DISK_ID")
+        raise action_error(
+            "Cannot restore a VM from a selected disk backup. Give a DISK_ID", attribute="DISK_ID"
+        )
 
 
 def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> Image:

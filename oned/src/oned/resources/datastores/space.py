@@ -67,12 +67,14 @@ def required_target(call: Call, datastore: Datastore) -> Target:
     if datastore.backend.shares_volumes or datastore.is_backup:
         raise action_error(
             f"No host in the clusters of datastore {datastore.oid} is MONITORED. See"
-            f' "onehost list", or name a host that reaches its storage: {update}'
+            f' "onehost list", or name a host that reaches its storage: {update}',
+            attribute="DATASTORE_ID",
         )
     raise action_error(
         f"Datastore {datastore.oid} has no storage host, and front-ends keep no images. Name one"
         f' with "{update}". Or set TM_MAD=shared if every host mounts {datastore.base_path}, or'
-        " DS_MAD=dummy for a trial with dummy hosts"
+        " DS_MAD=dummy for a trial with dummy hosts",
+        attribute="DATASTORE_ID",
     )
 
 
@@ -93,8 +95,9 @@ def check_space(call: Call, datastore: Datastore, size_mb: int) -> None:
             result,
             Code.ACTION,
             f"Cannot measure datastore {datastore.oid}: {result.get('message', '')}",
+            attribute="DATASTORE_ID",
         )
     fresh = replace(datastore)
     fresh.set_space(result["space"])
     if size_mb > fresh.available_mb:
-        raise action_error("Not enough space in datastore")
+        raise action_error("Not enough space in datastore", attribute="DATASTORE_ID")

@@ -138,7 +138,7 @@ def invite(
     if call.membership.epoch or first is None:
         _require_master(call)
     if fault := names.check_name(name):
-        raise action_error(fault)
+        raise action_error(fault, attribute="NAME", reason=fault.reason)
     _registered(call, name)
     draft, others = Draft(call), [it for it in INVITATIONS.find(call.reader) if it.name != name]
     if len(others) >= INVITATIONS_MAX:  # Until then, an expired token is refused as such.

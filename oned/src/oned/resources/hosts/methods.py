@@ -13,6 +13,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
 from oned.model.common.resource import Resource
+from oned.model.pools.names import Flaw
 from oned.resources import clusters
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import fences, findings, inventory, inventory_xml, records, reports
@@ -39,13 +40,13 @@ _SCHEMA = replace(
 )
 
 
-def _name_fault(name: str) -> str | None:
+def _name_fault(name: str) -> Flaw | None:
     if _NAME.fullmatch(name):
         return None
-    return (
-        "Invalid HOSTNAME, it has 2 to 63 letters, digits, '-', '.' or '_', and begins and ends"
-        " with a letter or a digit"
+    rule = (
+        "has 2 to 63 letters, digits, '-', '.' or '_', and begins and ends with a letter or a digit"
     )
+    return Flaw.of(f"Invalid HOSTNAME, it {rule}", f"A host's name {rule}")
 
 
 def _delete_blocker(call: Call, host: Host) -> str | None:
@@ -144,16 +145,16 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
 
 def _check(name: str, im_mad: str, vm_mad: str) -> None:
     if fault := _name_fault(name):
-        raise internal_error(fault)
-    for driver, value in (("IM_MAD_NAME", im_mad), ("VMM_MAD_NAME", vm_mad)):
+        raise internal_error(fault, attribute="NAME", reason=fault.reason)
+    for driver, value in (("IM_MAD", im_mad), ("VMM_MAD", vm_mad)):
         if not types.bare(value):
-            raise internal_error(f"{driver} cannot be empty.")
+            raise internal_error(f"{driver}_NAME cannot be empty.", attribute=driver)
 
 
 def _status(call: Call, oid: int, status: int) -> int:
     host = call.load_authorized(Host, oid, Right.ADMIN)
     if status != 0 and status not in _STATUS:
-        raise internal_error("Wrong status code")
+        raise internal_error("Wrong status code", attribute="STATUS")
     was_measured = host.state == DISABLED and host.share["TOTAL_CPU"] > 0
     host.state = _STATUS.get(status, MONITORED if was_measured else INIT)
     if host.state == OFFLINE:

@@ -70,7 +70,7 @@ def check_level(call: Call, values: checks.Values, stored: checks.Values) -> Non
 
 def check_size(size_mb: int) -> None:
     if size_mb > SIZE.most:
-        raise internal_error(f"An image has {SIZE.most} MB at most")
+        raise internal_error(f"An image has {SIZE.most} MB at most", attribute="SIZE")
 
 
 def is_immutable(values: checks.Values) -> bool:

@@ -60,15 +60,19 @@ def load_readable(call: Call, oid: int, increment: int) -> Image:
     """Load a backup that the caller may restore now, or raise ``Failure``."""
     image = call.load_authorized(Image, oid, Right.USE)
     if not image.is_backup:
-        raise action_error("Image has to be of type BACKUP")
+        raise action_error("Image has to be of type BACKUP", attribute="IMAGE_ID")
     if not image.source or image.state not in (State.READY, State.LOCKED):
-        raise action_error(f"Cannot restore a backup in state {image.state_name}")
+        raise action_error(
+            f"Cannot restore a backup in state {image.state_name}", attribute="IMAGE_ID"
+        )
     if (order := orders.load(call.reader, Image.KIND.root, oid)) and order.purpose == MERGE:
         raise transient(
             f"The increments of backup {oid} are being merged. Try again later", Code.ACTION
         )
     if increment not in (-1, *(ids := [each["id"] for each in chain(image)])):
-        raise action_error(f"Wrong increment. Backup {oid} has {ids[0]} to {ids[-1]}")
+        raise action_error(
+            f"Wrong increment. Backup {oid} has {ids[0]} to {ids[-1]}", attribute="INCREMENT_ID"
+        )
     return image
 
 

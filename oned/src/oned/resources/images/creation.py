@@ -56,7 +56,9 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
     verbs.check_restricted(call, RESOURCE, template)
     if template.get("SOURCE") and not call.caller.is_admin:
         # Whatever oned.conf says: it gives access to any file of the storage host.
-        raise unauthorized(call.caller.uid, "Template includes a restricted attribute SOURCE")
+        raise unauthorized(
+            call.caller.uid, "Template includes a restricted attribute SOURCE", attribute="SOURCE"
+        )
     export = exports.begin(draft, template)
     given = Template.stored(template)
     with verbs.creating(Image.KIND):
@@ -97,7 +99,11 @@ def _ask_size(call: Call, target: Target, origin: Origin) -> int:
     if result["outcome"] != "done":
         reason = result.get("message", "")
         raise from_query(
-            result, Code.INTERNAL, f"Cannot determine Image SIZE on host {target.host}: {reason}"
+            result,
+            Code.INTERNAL,
+            f"Cannot determine Image SIZE on host {target.host}: {reason}",
+            attribute="PATH",
+            reason=f"Host {target.host} cannot read it: {reason}",
         )
     attributes.check_size(result["size_mb"])
     return result["size_mb"]
@@ -138,9 +144,11 @@ def clone(
     if original.snapshots.ids:
         raise action_error("Cannot clone images with snapshots")
     if datastore.type != datastores.Type.IMAGE_DS:
-        raise action_error("Clone only supported for IMAGE_DS Datastores")
+        raise action_error("Clone only supported for IMAGE_DS Datastores", attribute="DATASTORE_ID")
     if (datastore.is_dummy, datastore.backend.disk_type) != (home.is_dummy, home.backend.disk_type):
-        raise action_error("Clone only supported to same DS_MAD Datastores")
+        raise action_error(
+            "Clone only supported to same DS_MAD Datastores", attribute="DATASTORE_ID"
+        )
     original.backend.check_clone(home, datastore)
     with verbs.creating(Image.KIND):
         if original.state not in (State.READY, State.USED, State.CLONE):
@@ -179,7 +187,9 @@ def reserve_for_disk(draft: Draft, oid: int, name: str, type_name: str, size_mb:
     with verbs.creating(Image.KIND):
         kind = parse_type(type_name) if type_name else original.type
         if kind not in (Type.OS, Type.CDROM, Type.DATABLOCK):
-            raise internal_error("A disk can only be saved as OS, CDROM or DATABLOCK.")
+            raise internal_error(
+                "A disk can only be saved as OS, CDROM or DATABLOCK.", attribute="TYPE"
+            )
         verbs.check_free_name(call, RESOURCE, name)
     _check_quotas(call, datastore, size_mb)
     datastores.check_space(call, datastore, size_mb)
@@ -243,7 +253,10 @@ def _without_effect(image: Image, given: Template, datastore: Datastore) -> Iter
 def _from_template(call: Call, template: Template, datastore: Datastore, *, is_app: bool) -> Image:
     settings = call.config.images
     if datastore.type not in (datastores.Type.IMAGE_DS, datastores.Type.FILE_DS):
-        raise internal_error("New images can only be allocated in a files or image datastore.")
+        raise internal_error(
+            "New images can only be allocated in a files or image datastore.",
+            attribute="DATASTORE_ID",
+        )
     check_count(template)
     attributes.check_level(call, template, {})
     checks.accept(attributes.TEMPLATE, template)
@@ -276,30 +289,38 @@ def _check_type(call: Call, image: Image, datastore: Datastore) -> None:
     kinds = "IMAGES of type KERNEL, RAMDISK and CONTEXT"
     if datastore.type != datastores.Type.FILE_DS:
         if image.is_file:
-            raise internal_error(f"{kinds} cannot be registered in an IMAGE_DS datastore")
+            raise internal_error(
+                f"{kinds} cannot be registered in an IMAGE_DS datastore", attribute="DATASTORE_ID"
+            )
     elif image.is_file:
         call.require(Level.OPERATIONS, f"An image of type {Type(image.type).name}")
     else:
-        raise internal_error(f"Only {kinds} can be registered in a FILE_DS datastore")
+        raise internal_error(
+            f"Only {kinds} can be registered in a FILE_DS datastore", attribute="DATASTORE_ID"
+        )
 
 
 def _check_upload(image: Image) -> None:
     """The PATH of an upload is only a label."""
     if image.source or not (image.path and _is_line(image.path)):
-        raise internal_error(f"{UPLOAD} needs a PATH with the file's name, and no SOURCE.")
+        raise internal_error(
+            f"{UPLOAD} needs a PATH with the file's name, and no SOURCE.", attribute="PATH"
+        )
     if not any(types.bare(image.template.get(name)) for name in attributes.CHECKSUMS):
-        raise internal_error(f"{UPLOAD} needs the file's checksum in SHA256.")
+        raise internal_error(f"{UPLOAD} needs the file's checksum in SHA256.", attribute="SHA256")
 
 
 def _check_import(image: Image, *, is_app: bool) -> None:
     """Only the host can resolve links, so it is the one that checks SAFE_DIRS."""
     if image.source:
-        raise internal_error("PATH and SOURCE cannot be both set.")
+        raise internal_error("PATH and SOURCE cannot be both set.", attribute="SOURCE")
     scheme = _SCHEME.match(image.path)
     if scheme and scheme[1] not in ("http", "https") and not is_app:
-        raise not_supported(f"A PATH that begins with {scheme[0]}")
+        raise not_supported(f"A PATH that begins with {scheme[0]}", attribute="PATH")
     if not (_is_line(image.path) and (scheme or image.path.startswith("/"))):
-        raise internal_error("PATH must be an HTTP URL, or an absolute path on the storage host.")
+        raise internal_error(
+            "PATH must be an HTTP URL, or an absolute path on the storage host.", attribute="PATH"
+        )
 
 
 def _describe_file(image: Image, datastore: Datastore) -> None:
@@ -308,16 +329,16 @@ def _describe_file(image: Image, datastore: Datastore) -> None:
     given = template.get("FORMAT") or template.get("DRIVER")
     if image.source:
         if not given:
-            raise internal_error("SOURCE needs FORMAT to be set.")
+            raise internal_error("SOURCE needs FORMAT to be set.", attribute="FORMAT")
         datastore.backend.check_source(image.source, given)
         image.state = State.READY
     elif not image.may_persist:
-        raise internal_error("No PATH nor SOURCE in template.")
+        raise internal_error("No PATH nor SOURCE in template.", attribute="PATH")
     image.size = checks.required(template, "SIZE", attributes.SIZE)
     image.fs = checks.optional(template, "FS", attributes.FILE_SYSTEM, "")
     image.format = attributes.FORMAT.read(given or datastore.template.get("DRIVER") or "raw", "")
     if not image.format:
-        raise internal_error("FORMAT must be raw or qcow2.")
+        raise internal_error("FORMAT must be raw or qcow2.", attribute="FORMAT")
     image.format = datastore.backend.only_format or image.format
 
 

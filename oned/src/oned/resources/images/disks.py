@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from oned.agent.protocol import Location
 from oned.model.access.permissions import Right
+from oned.model.calls import wording
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -42,20 +43,26 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     call.authorize(needs(Right.USE, image, Image.KIND))
     if image.is_file:
         raise internal_error(
-            f"Image {image.oid} is of type {Type(image.type).name}, so it cannot be used as a DISK"
+            f"Image {image.oid} is of type {Type(image.type).name}, so it cannot be used as a DISK",
+            attribute="IMAGE_ID",
         )
     if image.is_backup:
-        raise internal_error(f"Image {image.oid} is a BACKUP. See: oneimage restore {image.oid}")
+        raise internal_error(
+            f"Image {image.oid} is a BACKUP. See: oneimage restore {image.oid}",
+            attribute="IMAGE_ID",
+        )
     if uploads.waiting_order(call, image):
         raise internal_error(
-            f"Cannot acquire image {image.oid}, its size is unknown until it is uploaded"
+            f"Cannot acquire image {image.oid}, its size is unknown until it is uploaded",
+            attribute="IMAGE_ID",
         )
     _check_state(image)
     size = checks.optional(disk, "SIZE", attributes.SIZE, image.size)
     _check_size(image, size)
     is_cloned = not image.persistent and image.type != Type.CDROM
     if is_cloned and image.backend.disk_type.clones_beside_image:
-        check_space(call, call.view(Datastore, image.datastore_id), size)  # for the clone
+        with checks.about("SIZE"):
+            check_space(call, call.view(Datastore, image.datastore_id), size)  # for the clone
     inherited = {name: image.template.get(name) for name in attributes.OF_DISKS.fields}
     image.vms.add(vm.oid)
     image.update_state()
@@ -79,7 +86,8 @@ def acquire_file(draft: Draft, vm: PoolObject, reference: Mapping[str, str], kin
     call.authorize(needs(Right.USE, image, Image.KIND))
     if image.type != kind:
         raise internal_error(
-            f"Needs an image of type {kind.name}, but image {image.oid} is {Type(image.type).name}"
+            f"Needs an image of type {kind.name}, but image {image.oid} is {Type(image.type).name}",
+            attribute="IMAGE_ID",
         )
     _check_state(image)
     image.vms.add(vm.oid)
@@ -90,23 +98,31 @@ def acquire_file(draft: Draft, vm: PoolObject, reference: Mapping[str, str], kin
 def _check_state(image: Image) -> None:
     if image.state in (State.USED_PERS, State.LOCKED_USED_PERS):
         raise internal_error(
-            f"Cannot acquire image {image.oid}, it is persistent and already in use"
+            f"Cannot acquire image {image.oid}, it is persistent and already in use",
+            attribute="IMAGE_ID",
         )
     if image.is_locked and image.target_snapshot >= 0:
-        raise internal_error(f"Cannot acquire image {image.oid}, it is locked")
+        raise internal_error(
+            f"Cannot acquire image {image.oid}, it is locked", attribute="IMAGE_ID"
+        )
     if not (image.is_locked or image.state in (State.READY, State.USED)):
         raise internal_error(
-            f"Cannot acquire image {image.oid}, it is in state: {image.state_name}"
+            f"Cannot acquire image {image.oid}, it is in state: {image.state_name}",
+            attribute="IMAGE_ID",
         )
 
 
 def _check_size(image: Image, size: int) -> None:
     if size != image.size and (image.persistent or image.type == Type.CDROM):
         kind = "persistent" if image.persistent else "CDROM"
-        raise internal_error(f"SIZE attribute is not supported for {kind} image [{image.oid}].")
+        raise internal_error(
+            f"SIZE attribute is not supported for {kind} image [{image.oid}].", attribute="SIZE"
+        )
     if size < image.size:
         raise internal_error(
-            f"SIZE of {size}MB is less than the image [{image.oid}] size of {image.size}MB."
+            f"SIZE of {size}MB is less than the image [{image.oid}] size of {image.size}MB.",
+            attribute="SIZE",
+            reason=f"The disk cannot be smaller than its image: {wording.size(image.size)}",
         )
 
 

@@ -176,7 +176,7 @@ def _end_upload(draft: Draft, image: Image, row: OpenOrder, result: Result) -> N
         try:
             work = uploads.admit(draft, image, row, result["size_mb"])
         except Failure as failure:
-            reason = f"The disk has {result['size_mb']} MB: {failure.text.split(' : ')[-1]}"
+            reason = f"The disk has {result['size_mb']} MB: {failure.reason}"
         else:
             order(draft, image, row.target, work, staged=staged)
             return

@@ -101,7 +101,9 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
     if image.vms or image.copies:
         raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
     if persistent and image.is_file:
-        raise internal_error(f"{refused}: a {Type(image.type).name} is read-only.")
+        raise internal_error(
+            f"{refused}: a {Type(image.type).name} is read-only.", attribute="PERSISTENT"
+        )
     if image.snapshots.ids and not persistent:
         raise internal_error(f"{refused}: Image has snapshots.")
     if persistent != image.persistent and not image.backend.can_change_persistence:
@@ -118,11 +120,14 @@ def _change_type(call: Call, oid: int, name: str) -> int:
     was_file, former, image.type = image.is_file, image.type, parse_type(name)
     if image.is_file != was_file or former == Type.BACKUP:
         raise internal_error(
-            "Cannot change image type to an incompatible type for the current datastore."
+            "Cannot change image type to an incompatible type for the current datastore.",
+            attribute="TYPE",
         )
     if was_file and image.vms and image.type != former:
         raise internal_error(f"Cannot change the type of a file that {len(image.vms)} VMs use.")
     if image.type == Type.CDROM and image.persistent and (image.vms or image.snapshots.ids):
-        raise internal_error("A persistent image with a VM or snapshots cannot become a CDROM.")
+        raise internal_error(
+            "A persistent image with a VM or snapshots cannot become a CDROM.", attribute="TYPE"
+        )
     save(call, image)
     return oid

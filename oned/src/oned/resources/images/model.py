@@ -239,10 +239,14 @@ def parse_type(name: str) -> Type:
     if name.upper() in names:
         return Type[name.upper()]
     if name.upper() == Type.BACKUP.name:
-        raise internal_error("An image of type BACKUP is created by: onevm backup")
+        raise internal_error(
+            "An image of type BACKUP is created by: onevm backup", attribute="TYPE"
+        )
     if name.upper() == "FILESYSTEM":
-        raise not_supported("An image of type FILESYSTEM")
-    raise internal_error(f"Unknown type {name[:64]}. Use one of {', '.join(names)}.")
+        raise not_supported("An image of type FILESYSTEM", attribute="TYPE")
+    raise internal_error(
+        f"Unknown type {name[:64]}. Use one of {', '.join(names)}.", attribute="TYPE"
+    )
 
 
 def check_count(template: Template, stored: int = 0) -> None:

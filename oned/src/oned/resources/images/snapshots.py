@@ -58,7 +58,7 @@ def _begin(purpose: str, call: Call, oid: int, snapshot_id: int) -> int:
         verb = "revert to" if purpose == _REVERT else purpose
         raise action_error(f"Cannot {verb} snapshot in state {image.state_name}")
     if snapshot_id not in image.snapshots.ids:
-        raise action_error("Snapshot does not exist")
+        raise action_error("Snapshot does not exist", attribute="SNAPSHOT_ID")
     target = datastores.required_target(call, call.load(Datastore, image.datastore_id))
     with Draft(call) as draft, recounted(draft, oid, check=purpose == _REVERT) as image:
         image.state, image.target_snapshot = State.LOCKED, snapshot_id

@@ -81,7 +81,7 @@ def _vectors(call: Call, network: Network, given: TemplateArgument) -> list[Vect
 def _find(network: Network, range_id: int) -> Range:
     found = network.find_range(range_id)
     if found is None:
-        raise internal_error("Address Range does not exist")
+        raise internal_error("Address Range does not exist", attribute="AR_ID")
     return found
 
 
@@ -109,7 +109,8 @@ def _update(draft: Draft, network: Network, given: TemplateArgument) -> None:
         if found.size <= editor.highest():
             raise internal_error(
                 "New SIZE cannot be applied. There are used leases that would fall outside the"
-                " range."
+                " range.",
+                attribute="AR/SIZE",
             )
         if editor.cursor() >= found.size:
             editor.move_cursor(0)
@@ -119,7 +120,7 @@ def _remove(draft: Draft, network: Network, range_id: int, force: bool = False) 
     found = _find(network, range_id)
     editor = LeaseEditor.of(draft, network.oid, found)
     if not force and editor.highest() >= 0:
-        raise internal_error("Address Range has leases in use")
+        raise internal_error("Address Range has leases in use", attribute="AR_ID")
     editor.clear()
     reservations.give_back(draft, network, found)
     network.ranges.remove(found)

@@ -24,4 +24,6 @@ def check(nic: Mapping[str, str]) -> None:
     for direction, rates in limits(nic).items():
         if "average" not in rates:
             name = direction.upper()
-            raise internal_error(f"{name}_PEAK_BW and {name}_PEAK_KB need {name}_AVG_BW")
+            raise internal_error(
+                f"{name}_PEAK_BW and {name}_PEAK_KB need {name}_AVG_BW", attribute=f"{name}_AVG_BW"
+            )

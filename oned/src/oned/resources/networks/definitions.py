@@ -46,11 +46,12 @@ def _mac_prefix(call: Call) -> int:
     return ranges.parse_mac(f"{call.config.mac_prefix}:00:00:00:00")
 
 
+@checks.inside("AR")
 def add(call: Call, network: Network, vector: Vector) -> None:
     """Add the range that an AR attribute describes."""
     kind = attributes.RANGE_TYPE.read(vector.get("TYPE", ""), "")
     if not kind:
-        raise internal_error("Unknown or missing address range TYPE.")
+        raise internal_error("Unknown or missing address range TYPE.", attribute="TYPE")
     defined_by = ranges.TYPES[kind]
     added = Range(
         id=next_id(network),
@@ -69,6 +70,7 @@ def add(call: Call, network: Network, vector: Vector) -> None:
     network.ranges.append(added)
 
 
+@checks.inside("AR")
 def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
     """Replace the attributes and the size of a range. The caller checks its leases."""
     fixed = (*_FIXED, *attributes.ADDRESSING, PARENT) if network.is_reservation else _FIXED
@@ -78,7 +80,7 @@ def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
         if wanted.get(key) and wanted[key] != present.get(key):
             text = f"{key} of an address range cannot change. Use onevnet rmar and addar."
             if network.is_reservation:
-                raise internal_error(text)
+                raise internal_error(text, attribute=key)
             call.warn(text)
     old = found.attributes
     given = {key: it for key, it in vector.items() if key not in fixed}
@@ -91,7 +93,7 @@ def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
     _check_type(call, found)
     size = _size(found, vector["SIZE"]) if vector.get("SIZE") else found.size
     if network.is_reservation and size != found.size:
-        raise internal_error("The SIZE of a reservation cannot be changed.")
+        raise internal_error("The SIZE of a reservation cannot be changed.", attribute="SIZE")
     found.size = size
     _check_extent(found)
 
@@ -185,11 +187,15 @@ def _check_type(call: Call, changed: Range) -> None:
     for key in used:
         call.require(Level.OPERATIONS, f"AR/{key}")
     if ("PORT_START" in used) != ("PORT_SIZE" in used):
-        raise internal_error("PORT_START and PORT_SIZE must be set together")
+        raise internal_error(
+            "PORT_START and PORT_SIZE must be set together", attribute="PORT_START"
+        )
     if changed.is_shared and kind not in ("IP4", "IP6_STATIC"):
-        raise internal_error("Shared ARs can be only of type IP4 or IP6_STATIC.")
+        raise internal_error(
+            "Shared ARs can be only of type IP4 or IP6_STATIC.", attribute="SHARED"
+        )
     if changed.ip6 is not None and not types.bare(changed.attributes.get("PREFIX_LENGTH", "")):
-        raise internal_error("Wrong or empty PREFIX_LENGTH")
+        raise internal_error("Wrong or empty PREFIX_LENGTH", attribute="PREFIX_LENGTH")
 
 
 def _rest_of_prefix(added: Range) -> str:
@@ -204,17 +210,21 @@ def _size(of: Range, text: str) -> int:
     is_ip6_only = of.type in ("IP6", "IP6_STATIC")
     most = ipv6.INTERFACE_BITS if is_ip6_only else min(types.INT_MAX, 2**32 - (of.ip or 0))
     allowed = types.Integer(1, min(most, 2**128 - (of.ip6 or 0)))
-    with checks.within("Wrong SIZE for address range"):
+    with checks.within("Wrong SIZE for address range", is_in_reason=False):
         return checks.required({"SIZE": text}, "SIZE", allowed)
 
 
 def _check_extent(changed: Range) -> None:
     if (changed.mac | changed.mac + changed.capacity - 1) & _MULTICAST:
         raise internal_error(
-            "The range has multicast MAC addresses: the first byte of MAC must be even"
+            "The range has multicast MAC addresses: the first byte of MAC must be even",
+            attribute="MAC",
         )
     if changed.ports(changed.size - 1).stop > attributes.PORT_MAX + 1:
-        raise internal_error(f"PORT_START + SIZE * PORT_SIZE must not exceed {attributes.PORT_MAX}")
+        raise internal_error(
+            f"PORT_START + SIZE * PORT_SIZE must not exceed {attributes.PORT_MAX}",
+            attribute="PORT_SIZE",
+        )
 
 
 def check_shared(network: Network) -> None:
@@ -225,5 +235,6 @@ def check_shared(network: Network) -> None:
             for other, _ in others.of(each):
                 raise internal_error(
                     f"The range overlaps address range {min(each.id, other.id)}, and only one of"
-                    " them is SHARED"
+                    " them is SHARED",
+                    attribute="AR/IP",
                 )

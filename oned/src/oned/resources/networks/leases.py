@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error
+from oned.model.calls.failures import Failure, internal_error
 from oned.model.pools import objects
 from oned.model.tables.levels import Level
 from oned.resources.networks import ranges, shared_leases
@@ -45,8 +45,17 @@ def take(draft: Draft, network: Network, holder: int, nic: Mapping[str, str]) ->
     else:
         lease = search.take_next(holder)
     if lease is None:
-        raise internal_error(f"Cannot get IP/MAC lease from virtual network {network.oid}.")
+        raise _no_lease(network, nic)
     return lease
+
+
+def _no_lease(network: Network, nic: Mapping[str, str]) -> Failure:
+    text = f"Cannot get IP/MAC lease from virtual network {network.oid}."
+    if asked := next((key for key in ranges.ADDRESSES if nic.get(key)), ""):
+        reason = f"This address is in use, or not part of network {network.oid}"
+        return internal_error(text, attribute=asked, reason=reason)
+    reason = f"Network {network.oid} has no free address"
+    return internal_error(text, attribute="NETWORK_ID", reason=reason)
 
 
 def release(draft: Draft, holder: int, nic: Mapping[str, str]) -> None:

@@ -119,10 +119,12 @@ def _set_driver(network: Network) -> None:
     given = network.template
     link = _canonical({name: given.get(name) for name in ("VN_MAD", "PHYDEV", "BRIDGE_TYPE")})
     if "VN_MAD" not in link:
-        raise internal_error("No VN_MAD in template for Virtual Network.")
+        raise internal_error("No VN_MAD in template for Virtual Network.", attribute="VN_MAD")
     wanted = DRIVERS[link["VN_MAD"]].bridge_type
     if link.get("BRIDGE_TYPE", wanted) not in (wanted, network.bridge_type):
-        raise internal_error(f"BRIDGE_TYPE must be {wanted} for driver {link['VN_MAD']}")
+        raise internal_error(
+            f"BRIDGE_TYPE must be {wanted} for driver {link['VN_MAD']}", attribute="BRIDGE_TYPE"
+        )
     network.vn_mad, network.phydev = link["VN_MAD"], link.get("PHYDEV", "")
     network.bridge_type = wanted
     given.set("BRIDGE_TYPE", wanted)
@@ -146,7 +148,9 @@ def _set_filtering(
         call.require(Level.SAFEGUARDS, f"{OVS_FILTERING} = YES")
     allowed = checks.is_yes(preset or Template(), OVS_FILTERING, default=usual == "YES")
     if is_on != allowed and not call.caller.is_admin:
-        raise unauthorized(call.caller.uid, f"Only group oneadmin may set {OVS_FILTERING}")
+        raise unauthorized(
+            call.caller.uid, f"Only group oneadmin may set {OVS_FILTERING}", attribute=OVS_FILTERING
+        )
 
 
 def _check_level(call: Call, network: Network) -> None:
@@ -163,7 +167,11 @@ def _check_level(call: Call, network: Network) -> None:
 
 def _default_bridge(call: Call, network: Network) -> str:
     if network.vn_mad == "dummy":
-        raise internal_error("BRIDGE is mandatory for driver dummy")
+        raise internal_error(
+            "BRIDGE is mandatory for driver dummy",
+            attribute="BRIDGE",
+            reason="A network that is set up by hand needs the name of its bridge",
+        )
     if network.vlan_id and not network.vlan_id_automatic:
         name = f"onebr.{network.vlan_id}"
         # A network keeps its bridge when its ID changes, and other drivers have the same IDs.
@@ -178,25 +186,36 @@ def check(link: Link) -> None:
     """Refuse a link that its driver cannot create."""
     name, driver = link["VN_MAD"], DRIVERS[link["VN_MAD"]]
     if driver.uplink and "PHYDEV" not in link:
-        raise internal_error(f"PHYDEV is mandatory for driver {name}")
+        raise internal_error(f"PHYDEV is mandatory for driver {name}", attribute="PHYDEV")
     if driver.uplink and driver.uplink_id not in link:
         other = "AUTOMATIC_VLAN_ID" if driver.uplink_id == "VLAN_ID" else "AUTOMATIC"
-        raise internal_error(f"{driver.uplink_id} (or {other}) is mandatory for driver {name}")
+        raise internal_error(
+            f"{driver.uplink_id} (or {other}) is mandatory for driver {name}",
+            attribute=driver.uplink_id,
+        )
     for key, most in driver.ids.items():
         if int(link.get(key, 0)) > most:
-            raise internal_error(f"{key} must be an integer from 1 to {most} for driver {name}")
+            raise internal_error(
+                f"{key} must be an integer from 1 to {most} for driver {name}",
+                attribute=key,
+                reason=f"The ID must be from 1 to {most} for driver {name}",
+            )
     for key in drivers.VLAN_LISTS:
         if key in link and driver.bridge_type != OPEN_VSWITCH and name != "dummy":
-            raise not_supported(f"{key} without Open vSwitch")
+            raise not_supported(f"{key} without Open vSwitch", attribute=key)
     if "CVLANS" in link and ("VLAN_ID" not in link or "VLAN_TAGGED_ID" in link):
-        raise internal_error("CVLANS needs a VLAN_ID, and cannot be combined with VLAN_TAGGED_ID")
+        raise internal_error(
+            "CVLANS needs a VLAN_ID, and cannot be combined with VLAN_TAGGED_ID", attribute="CVLANS"
+        )
     bandwidth.check(link)
 
 
 def check_mtu(call: Call, new: Iterable[checks.Values], allowed: Iterable[checks.Values]) -> None:
     """Keep tenants from raising the MTU of a bridge that other networks, or the host, may use."""
     if not call.caller.is_admin and _highest_mtu(new) > (most := _highest_mtu(allowed)):
-        raise unauthorized(call.caller.uid, f"Only group oneadmin may raise the MTU above {most}")
+        raise unauthorized(
+            call.caller.uid, f"Only group oneadmin may raise the MTU above {most}", attribute="MTU"
+        )
 
 
 def _highest_mtu(parts: Iterable[checks.Values]) -> int:
@@ -243,7 +262,8 @@ def _update_vms(
             if updates.vms_of(draft.call, network):
                 raise internal_error(
                     f"VN_MAD cannot change from {old['VN_MAD']} to {new['VN_MAD']} while VMs use"
-                    " the network"
+                    " the network",
+                    attribute="VN_MAD",
                 )
             break
     keys = (*LIVE, *BANDWIDTH_LIMITS)

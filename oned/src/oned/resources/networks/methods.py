@@ -118,7 +118,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
     cluster_id = clusters.authorize_creation(call, Network.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, new)
     if not (name := new.get("NAME")):
-        raise internal_error("No NAME in template for Virtual Network.")
+        raise internal_error("No NAME in template for Virtual Network.", attribute="NAME")
     with Draft(call) as draft:
         network = draft.insert(call.own(Network(name=name, template=new)))
         set_up(draft, network, [cluster_id])

@@ -63,6 +63,7 @@ def check(call: Call, network: Network, _before: object = None) -> None:
                     call.caller.uid,
                     f"Address range {span.range_id} would overlap the link-local addresses of all"
                     f" guests on bridge {bridge}, fe80::/64. Only group oneadmin may do that",
+                    attribute="AR/IP",
                 )
         if others := [it for it in on_bridge.get(bridge, ()) if it != network.oid]:
             work = partial(_compare, bridge=bridge, gains=gains, others=others, uid=network.uid)
@@ -133,6 +134,7 @@ def _compare(
                     call.caller.uid,
                     f"Address range {range_id} would overlap virtual network {oid} on"
                     f" bridge {bridge}. Only group oneadmin may do that",
+                    attribute="AR/IP",
                 )
     return count
 

@@ -39,7 +39,7 @@ def parse_ip(text: str) -> int:
         return int(types.IP4.parse(text))
     except ValueError:
         raise internal_error(
-            "Wrong or empty IP attribute, it must look like 192.168.0.10"
+            "Wrong or empty IP attribute, it must look like 192.168.0.10", attribute="IP"
         ) from None
 
 
@@ -48,7 +48,7 @@ def parse_ip6(text: str) -> int:
         return int(types.IP6.parse(text))
     except ValueError:
         raise internal_error(
-            "Wrong or empty IP6 attribute, it must look like 2001:db8::10"
+            "Wrong or empty IP6 attribute, it must look like 2001:db8::10", attribute="IP6"
         ) from None
 
 
@@ -68,7 +68,7 @@ def parse_mac(text: str) -> int:
         return types.MAC.parse(text)
     except ValueError:
         raise internal_error(
-            "Wrong format for MAC attribute, it must look like 02:00:c0:a8:00:0a"
+            "Wrong format for MAC attribute, it must look like 02:00:c0:a8:00:0a", attribute="MAC"
         ) from None
 
 

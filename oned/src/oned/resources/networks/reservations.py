@@ -53,7 +53,7 @@ def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateAr
     wanted = checks.given({key: types.bare(text.get(key)) for key in _REQUEST.fields})
     size = types.Integer(1, 2**64).read(text.get("SIZE"), 0)
     if not size:
-        raise action_error("Reservation SIZE must be a greater than 0")
+        raise action_error("Reservation SIZE must be a greater than 0", attribute="SIZE")
     with Draft(call) as draft:
         draft.update(parent)
         if "NETWORK_ID" in wanted:
@@ -63,7 +63,7 @@ def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateAr
             verbs.check_free_name(call, resource, text.get("NAME"))
             reservation = _create(draft, parent, text.get("NAME"))
         else:
-            raise action_error("NAME for reservation has to be set")
+            raise action_error("NAME for reservation has to be set", attribute="NAME")
         _extend(draft, reservation, parent, size, wanted)
         resource.quota(call, reservation.uid, reservation.oid)(reservation)
     return reservation.oid
@@ -96,13 +96,14 @@ def _extend(
     draft: Draft, reservation: Network, parent: Network, size: int, wanted: Mapping[str, str]
 ) -> None:
     if size + sum(each.size for each in reservation.ranges) > ADDRESSES_MAX:
-        raise action_error(f"A reservation has {ADDRESSES_MAX} addresses at most")
+        raise action_error(f"A reservation has {ADDRESSES_MAX} addresses at most", attribute="SIZE")
     windows = _windows(parent, size, wanted)
     usage.charge(draft, reservation.uid, reservation.gid, _usage(reservation, size))
     first = leases.reserve(draft, parent, _holder(reservation), size, windows)
     if first is None:
         raise action_error(
-            f"Not enough free addresses in an address range: {size} in a row are needed"
+            f"Not enough free addresses in an address range: {size} in a row are needed",
+            attribute="SIZE",
         )
     part = first.range.part(first.offset, size)
     part.id, part.attributes[PARENT] = definitions.next_id(reservation), str(first.range.id)
@@ -119,14 +120,16 @@ def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tupl
     if "AR_ID" in wanted:
         found = parent.find_range(checks.required(wanted, "AR_ID", attributes.RANGE_ID))
         if found is None:
-            raise action_error("Address Range does not exist")
+            raise action_error("Address Range does not exist", attribute="AR_ID")
         if found.is_shared:
             raise action_error("The addresses of a SHARED range cannot be reserved")
         among = [found]
     if not ranges.names_address(wanted):
         return [(each, range(each.capacity)) for each in among]
     if "AR_ID" not in wanted:
-        raise action_error("AR_ID must be specified for IP/MAC based reservations")
+        raise action_error(
+            "AR_ID must be specified for IP/MAC based reservations", attribute="AR_ID"
+        )
     if not (firsts := ranges.matching(among, wanted)):
         raise action_error(f"The address is not part of address range {among[0].id}")
     return [(each, range(index, index + size)) for each, index in firsts]

@@ -110,7 +110,9 @@ def _free(call: Call, network: Network, name: str, most: int) -> int:
             if number not in excluded:
                 return number
     where = "the VLAN rules of your groups" if rules else "this zone"
-    raise internal_error(f"Cannot automatically assign {name} to network: none is free in {where}")
+    raise internal_error(
+        f"Cannot automatically assign {name} to network: none is free in {where}", attribute=name
+    )
 
 
 def _allowed(call: Call, network: Network, name: str) -> list[range]:
@@ -148,7 +150,9 @@ def _authorize(call: Call, network: Network, former: Network | None, preset: Tem
         spans = vlans.merged(span for key, span in added if key == name)
         if spans and vlans.merged([*spans, *(rules := _allowed(call, network, name))]) != rules:
             raise unauthorized(
-                call.caller.uid, f"User is not authorized to use the requested {scope}"
+                call.caller.uid,
+                f"User is not authorized to use the requested {scope}",
+                attribute=name,
             )
         if name != "CVLANS":  # these are inside the network's own VLAN
             for number in chain.from_iterable(spans):
@@ -167,7 +171,9 @@ def _authorize_automatic(
         is_chosen = wants and not _read(name, network.template.get(name))
         if is_chosen and not may and not _allowed(call, network, name):
             raise unauthorized(
-                call.caller.uid, f"AUTOMATIC_{name} needs a VLAN rule in one of your groups"
+                call.caller.uid,
+                f"AUTOMATIC_{name} needs a VLAN rule in one of your groups",
+                attribute=name,
             )
 
 
@@ -185,7 +191,9 @@ def _require_own(call: Call, network: Network, name: str, number: int) -> None:
     for each in CLAIMS.find(call.reader, vlan_id=number):
         if call.view(Network, each.network_id).uid != network.uid:
             raise unauthorized(
-                call.caller.uid, f"{name} {number} belongs to another user's network"
+                call.caller.uid,
+                f"{name} {number} belongs to another user's network",
+                attribute=name,
             )
 
 

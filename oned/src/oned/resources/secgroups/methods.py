@@ -44,7 +44,8 @@ def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> N
             yield (1 + len(network.ranges)) * QUERY
 
     if added and not call.caller.is_admin:
-        call.sliced(("may use", *added), authorize)
+        with checks.inside("RULE"):
+            call.sliced(("may use", *added), authorize)
 
 
 def _with_vms(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
@@ -120,7 +121,7 @@ def _clone(call: Call, oid: int, name: str) -> int:
 
 def _insert(call: Call, group: SecurityGroup) -> int:
     if not group.name:
-        raise internal_error("No NAME in template for Security Group.")
+        raise internal_error("No NAME in template for Security Group.", attribute="NAME")
     verbs.check_free_name(call, RESOURCE, group.name)
     RESOURCE.quota(call, call.caller.uid, NO_OID)(call.own(group))
     with Draft(call) as draft:

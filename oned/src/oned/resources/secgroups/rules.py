@@ -11,7 +11,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources.networks.ranges import written
 from oned.template import Template, types
-from oned.template.schema import Repeated, Schema
+from oned.template.schema import Repeated, Schema, nth
 
 RULES_MAX = 500
 """In one group. A rule counts once for each port or port range."""
@@ -44,7 +44,11 @@ def normalize(template: Template) -> None:
 
 
 def read_all(template: Template) -> list[Rule]:
-    return [_read(vector) for vector in template.vectors("RULE")]
+    found, vectors = [], template.vectors("RULE")
+    for position, vector in enumerate(vectors):
+        with checks.inside(nth("RULE", position, len(vectors))):
+            found.append(_read(vector))
+    return found
 
 
 def network_id(vector: Mapping[str, str]) -> int | None:
@@ -70,46 +74,72 @@ def _read(vector: Mapping[str, str]) -> Rule:
 def _choice(given: Mapping[str, str], key: str, kind: types.Choice) -> str:
     if word := kind.read(given.get(key, ""), ""):
         return word
-    raise internal_error(f"Wrong {key} in rule. Valid options: {', '.join(kind.words)}.")
+    raise internal_error(
+        f"Wrong {key} in rule. Valid options: {', '.join(kind.words)}.", attribute=key
+    )
 
 
 def _spans(given: Mapping[str, str], protocol: str) -> list[list[int]]:
     for name in ("ICMP", "ICMPV6"):
         if f"{name}_TYPE" in given and protocol != name:
-            raise internal_error(f"{name}_TYPE is supported only for {name} protocol.")
+            raise internal_error(
+                f"{name}_TYPE is supported only for {name} protocol.", attribute=f"{name}_TYPE"
+            )
     if "RANGE" not in given:
         number = checks.optional(given, f"{protocol}_TYPE", types.Integer(0, 255), None)
         return [] if number is None else [[number, number]]
     if protocol not in ("TCP", "UDP"):
-        raise internal_error("RANGE is supported only for TCP and UDP protocols.")
+        raise internal_error(
+            "RANGE is supported only for TCP and UDP protocols.", attribute="RANGE"
+        )
     return [_ports(part) for part in given["RANGE"].split(",", RULES_MAX)]
 
 
 def _ports(text: str) -> list[int]:
     found = re.fullmatch(r"([0-9]{1,9})(?:[:-]([0-9]{1,9}))?", text.strip())
     if not found:
-        raise internal_error("Invalid RANGE specification. Write ports as in 22,8000:8080")
+        raise internal_error(
+            "Invalid RANGE specification. Write ports as in 22,8000:8080",
+            attribute="RANGE",
+            reason="Write ports as in 22,8000:8080",
+        )
     first, last = int(found[1]), int(found[2] or found[1])
     if last > _PORT_MAX:
-        raise internal_error(f"RANGE out of bounds 0-{_PORT_MAX}.")
+        raise internal_error(
+            f"RANGE out of bounds 0-{_PORT_MAX}.",
+            attribute="RANGE",
+            reason=f"The highest port is {_PORT_MAX}",
+        )
     if first > last:
-        raise internal_error("RANGE BEGIN value is greater than RANGE END value")
+        raise internal_error(
+            "RANGE BEGIN value is greater than RANGE END value",
+            attribute="RANGE",
+            reason="Write the lower port first",
+        )
     return [first, last]
 
 
 def _addresses(given: Mapping[str, str], protocol: str) -> list[str]:
     if "IP" not in given:
         if not types.is_off(given.get("SIZE", "")):
-            raise internal_error("A rule with SIZE needs an IP.")
+            raise internal_error("A rule with SIZE needs an IP.", attribute="IP")
         return []
     if "NETWORK_ID" in given:
-        raise internal_error("A rule has either IP and SIZE, or NETWORK_ID.")
+        raise internal_error(
+            "A rule has either IP and SIZE, or NETWORK_ID.",
+            attribute="NETWORK_ID",
+            reason="A rule has either addresses or a network",
+        )
     if (first := types.IP.read(given["IP"], None)) is None:
-        raise internal_error("Wrong format for IP value. Give the first address, and a SIZE")
+        raise internal_error(
+            "Wrong format for IP value. Give the first address, and a SIZE", attribute="IP"
+        )
     if (protocol, first.version) in (("ICMP", 6), ("ICMPV6", 4)):
-        raise internal_error(f"PROTOCOL {protocol} does not apply to an IPv{first.version} address")
+        raise internal_error(
+            f"PROTOCOL {protocol} does not apply to an IPv{first.version} address", attribute="IP"
+        )
     most, size = 2**first.max_prefixlen - int(first), given.get("SIZE", "")
     if not re.fullmatch(r"[0-9]{1,39}", size) or not 1 <= int(size) <= most:
-        raise internal_error(f"Wrong or empty SIZE. It must be from 1 to {most}")
+        raise internal_error(f"Wrong or empty SIZE. It must be from 1 to {most}", attribute="SIZE")
     key = "IP" if isinstance(first, IPv4Address) else "IP6"
     return [written(key, int(first) + offset) for offset in (0, int(size) - 1)]

@@ -53,7 +53,9 @@ class NetworkTemplate(PoolObject):
 def _check(call: Call, found: NetworkTemplate, old: Template) -> None:
     new = found.template
     if not new.get("VN_MAD"):
-        raise internal_error("Error inserting Template in DB. VN_MAD is mandatory")
+        raise internal_error(
+            "Error inserting Template in DB. VN_MAD is mandatory", attribute="VN_MAD"
+        )
     _clusters(new)
     for vector in definitions.vectors_of(new):
         checks.review(call, attributes.RANGE, vector)

@@ -85,7 +85,9 @@ def _check_limits(given: Template) -> None:
     if len(given.to_xml()) > spec.SIZE_MAX:
         raise internal_error(f"A {KIND.word} has {spec.SIZE_MAX >> 10} KiB at most")
     if len(given.vectors("DISK")) > attributes.DISKS_MAX:
-        raise internal_error(f"Too many DISK attributes: a VM has {attributes.DISKS_MAX} at most")
+        raise internal_error(
+            f"Too many DISK attributes: a VM has {attributes.DISKS_MAX} at most", attribute="DISK"
+        )
 
 
 def _check_user_inputs(call: Call, new: Template, old: Template) -> None:
@@ -96,7 +98,11 @@ def _check_user_inputs(call: Call, new: Template, old: Template) -> None:
     added = authorship.user_inputs(call, new) - authorship.user_inputs(call, old)
     if added and not call.caller.is_admin:
         name = authorship.first(added).partition("/")[2]
-        raise unauthorized(call.caller.uid, f"USER_INPUTS includes a restricted attribute {name}")
+        raise unauthorized(
+            call.caller.uid,
+            f"USER_INPUTS includes a restricted attribute {name}",
+            attribute=f"USER_INPUTS/{name}",
+        )
 
 
 def _updated(call: Call, found: VmTemplate, old: Template) -> None:
@@ -195,7 +201,9 @@ def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
     _check_user_inputs(call, new, vouched)
     sealing.check_own(call, KIND, new, old=Template())
     for path in restrictions.added(call, verbs.restricted(call, KIND), new, vouched):
-        raise unauthorized(call.caller.uid, f"VM Template includes a restricted attribute {path}")
+        raise unauthorized(
+            call.caller.uid, f"VM Template includes a restricted attribute {path}", attribute=path
+        )
     is_copied = authorship.of_vm_template(call, new) <= authorship.of_vm_template(call, vouched)
     spec.check_template(new, vouched)
     with Draft(call) as draft:
@@ -332,6 +340,7 @@ def _check_answers(call: Call, stored: Template, extra: Template) -> None:
             raise unauthorized(
                 call.caller.uid,
                 f"A user wrote {path} of this template, which would set {name} with your rights",
+                attribute=name,
             )
 
 

@@ -17,6 +17,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, integer
+from oned.model.common import checks
 from oned.model.common.lists import Parts, Stream
 from oned.model.pools import xml
 from oned.model.tables import attributes, rows
@@ -244,10 +245,12 @@ def _number(text: str, default: str = "0") -> Decimal:
 
 
 def _months(start_month: int, start_year: int, end_month: int, end_year: int) -> range:
-    first = _month(start_month, start_year, default=_MONTHS[0])
-    last = _month(end_month, end_year, default=_MONTHS[-1])
+    with checks.about("START_MONTH"):
+        first = _month(start_month, start_year, default=_MONTHS[0])
+    with checks.about("END_MONTH"):
+        last = _month(end_month, end_year, default=_MONTHS[-1])
     if last < first:
-        raise wrong_parameter("The last month is before the first month")
+        raise wrong_parameter("The last month is before the first month", attribute="END_MONTH")
     return range(first, last + 1)
 
 

@@ -154,7 +154,7 @@ def _check_inherited(given: Template) -> None:
     nics = [nic for nic in given.vectors("NIC") if items("NIC", nic)][:REPEATS_MAX]
     defaults = (given.vector("NIC_DEFAULT") or {}).items()
     inherited = {key: it for key, it in defaults if not all(nic.get(key) for nic in nics)}
-    with checks.within("NIC_DEFAULT"):
+    with checks.inside("NIC_DEFAULT"), checks.within("NIC_DEFAULT"):
         checks.validate(VECTORS["NIC"], inherited, new=Fault.VALUE)
 
 

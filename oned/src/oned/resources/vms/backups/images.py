@@ -33,7 +33,7 @@ def datastore_of(call: Call, vm: Vm, oid: int) -> Datastore:
         oid = chain.datastore_id if chain else int(vm.backups.config.get("LAST_DATASTORE_ID", -1))
     datastore = call.load(Datastore, oid)
     if not datastore.is_backup:
-        raise action_error("Datastore needs to be of type BACKUP")
+        raise action_error("Datastore needs to be of type BACKUP", attribute="DATASTORE_ID")
     return datastore
 
 
@@ -93,10 +93,13 @@ def _check(call: Call, vm: Vm, datastore: Datastore, size_mb: int) -> None:
     if not size_mb and (vm.backups.disk_ids == NO_DISKS or not is_dummy):
         raise action_error(f"VM {vm.oid} has no disk to back up. See its {settings.NAME}")
     if datastore.is_dummy and not is_dummy:
-        raise action_error(f"Datastore {datastore.oid} is a dummy, and would store nothing")
+        raise action_error(
+            f"Datastore {datastore.oid} is a dummy, and would store nothing",
+            attribute="DATASTORE_ID",
+        )
     is_known = datastore.total_mb and datastores.space.is_checked(call, datastore)
     if is_known and size_mb > datastore.available_mb:
-        raise action_error("Not enough free space on target datastore")
+        raise action_error("Not enough free space on target datastore", attribute="DATASTORE_ID")
     if len(vm.backups.images) >= BACKUPS_MAX:
         raise action_error(f"A VM has {BACKUPS_MAX} backups at most. Delete some first")
 

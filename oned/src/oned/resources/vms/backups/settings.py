@@ -47,7 +47,9 @@ def update(call: Call, vm: Vm, given: Mapping[str, str], *, appends: bool) -> No
     """Change it for ``updateconf``."""
     apply(vm, given, appends=appends)
     if vm.backups.is_incremental and (reason := obstacle(vm, call)):
-        raise internal_error(f"VM cannot use backup increment mode, {reason}")
+        raise internal_error(
+            f"VM cannot use backup increment mode, {reason}", attribute=f"{NAME}/MODE"
+        )
 
 
 def check_update(vm: Vm, old: Template) -> None:
@@ -75,7 +77,10 @@ def apply(vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
             *NO_DISKS,
             *(int(it["DISK_ID"]) for it in selected(vm)),
         }:
-            raise internal_error(f"Invalid DISK_IDS, disk {missing} cannot be backed up")
+            raise internal_error(
+                f"Invalid DISK_IDS, disk {missing} cannot be backed up",
+                attribute=f"{NAME}/DISK_IDS",
+            )
     if not new.is_incremental or (new.disk_ids, new.has_volatile) != (
         old.disk_ids,
         old.has_volatile,

@@ -74,8 +74,11 @@ def check_live(vm: Vm, new: Size) -> None:
             reason = f"MEMORY_RESIZE_MODE=HOTPLUG needs steps of {BLOCK_MB} MB"
         else:
             continue
+        why = f": {reason}" if maximum(vm, name) else ""
         raise action_error(
-            f"Cannot set {name} to {after} while the VM runs: {reason}. Power it off first"
+            f"Cannot set {name} to {after} while the VM runs: {reason}. Power it off first",
+            attribute=name,
+            reason=f"This value is not possible while the VM runs{why}. Power it off first",
         )
 
 
@@ -89,7 +92,8 @@ def _topology(vm: Vm, vcpus: int, *, is_live: bool) -> dict[str, int]:
     if rest:
         raise action_error(
             "new VCPU is not multiple of the total number of threads."
-            f" With this TOPOLOGY, use a multiple of {old // int(found[key])}"
+            f" With this TOPOLOGY, use a multiple of {old // int(found[key])}",
+            attribute="VCPU",
         )
     return {key: count}
 

@@ -87,9 +87,12 @@ def was_requested(draft: Draft, vm: Vm, port: int) -> bool:
 
 def _take_requested(draft: Draft, vm: Vm, host: int, port: int) -> int:
     if _is_reserved(draft.call, port):
-        raise action_error(f"Requested VNC port {port} is reserved by VNC_PORTS in oned.conf")
+        raise action_error(
+            f"Requested VNC port {port} is reserved by VNC_PORTS in oned.conf",
+            attribute="GRAPHICS/PORT",
+        )
     if draft.get(attributes.ROWS, row_name(host, port)):
-        raise action_error("Requested VNC port already assigned to a VM")
+        raise action_error("Requested VNC port already assigned to a VM", attribute="GRAPHICS/PORT")
     return _take(draft, vm, host, port, _REQUESTED)
 
 

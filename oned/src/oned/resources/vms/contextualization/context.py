@@ -54,7 +54,7 @@ def resolve(
     gate = gate_tokens.grant(draft.call, vm) if checks.is_yes(given, "TOKEN") else {}
     given = given | gate
     variables.override_context({"FILES_DS": files, **gate})
-    with checks.within("CONTEXT"):
+    with checks.inside("CONTEXT"), checks.within("CONTEXT"):
         switch = {"NETWORK": variables.context_item("NETWORK")}
         origin.warnings.extend(
             f"CONTEXT: {it}" for it in attributes.EXPANDED_CONTEXT.warnings(switch)

@@ -42,7 +42,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     vm = draft.insert(call.own(Vm(name="", stime=call.now, template=template)))
     vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"
     if fault := names.check_name(vm.name):
-        raise internal_error(fault)
+        raise internal_error(fault, attribute="NAME", reason=fault.reason)
     callers.keep_group(call, vm)
     spec.validate(call, vm, origin)
     hold = hold or call.config.vm_submit_on_hold or checks.is_yes(template, "SUBMIT_ON_HOLD")

@@ -94,7 +94,9 @@ def _merge(
         for key, value in after.items():
             if is_restricted(key) and bare(value) != bare(before.get(key, "")):
                 raise unauthorized(
-                    call.caller.uid, f"Template includes a restricted attribute {name}/{key}"
+                    call.caller.uid,
+                    f"Template includes a restricted attribute {name}/{key}",
+                    attribute=f"{name}/{key}",
                 )
         kept = {key: value for key, value in before.items() if appends or is_restricted(key)}
         if kept or after:
@@ -107,7 +109,7 @@ def _set_machine(run: Run, merged: Template) -> None:
     vm, system = run.vm, hardware.section(run.vm, "OS")
     for key, value in (merged.vector("OS") or Vector()).items():
         if key.startswith(_FIXED) and not is_off(value) and value != system.get(key):
-            raise internal_error(f"OS/{key} cannot be changed")
+            raise internal_error(f"OS/{key} cannot be changed", attribute=f"OS/{key}")
     scratch = replace(vm, spec=Template(), template=Template())
     _copy(merged, scratch.template, _MACHINE)
     sealing.unseal(run.call, Vm.KIND, scratch.template)

@@ -28,7 +28,7 @@ from oned.resources.vms.origin import Origin
 from oned.resources.vms.schedules import editing as schedules
 from oned.resources.vms.storage import disks, file_images, volumes
 from oned.template import Template, Vector, warnings
-from oned.template.schema import Fault
+from oned.template.schema import Fault, nth
 from oned.template.types import bare
 
 SIZE_MAX = 256 * 1024
@@ -184,11 +184,16 @@ def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
     for order, name in enumerate(dict.fromkeys(names), 1):
         found = re.fullmatch(r"(DISK|NIC)([0-9]{1,4})", name)
         if not found:
-            raise internal_error("Wrong OS/BOOT value. It must be a list such as disk0,nic0")
+            raise internal_error(
+                "Wrong OS/BOOT value. It must be a list such as disk0,nic0", attribute="OS/BOOT"
+            )
         kind, number = found[1], int(found[2])
         device = next((it for it in devices[kind] if it[f"{kind}_ID"] == str(number)), None)
         if device is None:
-            raise internal_error(f"Wrong OS/BOOT value. Device with {kind}_ID {number} not found")
+            raise internal_error(
+                f"Wrong OS/BOOT value. Device with {kind}_ID {number} not found",
+                attribute="OS/BOOT",
+            )
         device["ORDER"] = str(order)
 
 
@@ -212,11 +217,16 @@ def _common_clusters(vm: Vm) -> list[int]:
             own = {int(oid) for oid in device.get("CLUSTER_ID", "").split(",") if oid}
             subject = f"{holder} for {name} {number}"
             if not own:
-                raise internal_error(f"Missing clusters. {subject} is not in any cluster")
+                raise internal_error(
+                    f"Missing clusters. {subject} is not in any cluster",
+                    attribute=nth(name, number, len(vm.spec.vectors(name))),
+                )
             if common and common.isdisjoint(own):
                 raise internal_error(
                     f"Incompatible clusters in {name}. {subject} is not in the same cluster as the"
-                    f" one used by other VM elements (cluster {','.join(map(str, sorted(common)))})"
+                    f" one used by other VM elements"
+                    f" (cluster {','.join(map(str, sorted(common)))})",
+                    attribute=nth(name, number, len(vm.spec.vectors(name))),
                 )
             common = common & own if common else own
     return sorted(common)

@@ -27,7 +27,7 @@ _CONTROLLER = re.compile(r"(sata|usb|virtio-serial)([0-9])")
 
 def check(_call: Call, vm: Vm) -> None:
     for disk in vm.spec.vectors("DISK"):
-        with checks.within(f"DISK {disk['DISK_ID']}"):
+        with checks.within(f"DISK {disk['DISK_ID']}", is_in_reason=False):
             check_disk(vm, disk)
 
 

@@ -43,7 +43,7 @@ _PCI_DEVICES = (
 
 def check(_call: Call, vm: Vm) -> None:
     if "DATA" in (raw := hardware.effective(vm, "RAW")):
-        with checks.within("RAW"):
+        with checks.inside("RAW"), checks.within("RAW"):
             checks.optional(raw, "TYPE", _TYPE, "")
             if checks.is_yes(raw, "VALIDATE", default=True):
                 checks.required(raw, "DATA", fragments.DOMAIN)

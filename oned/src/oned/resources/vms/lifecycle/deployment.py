@@ -42,7 +42,8 @@ def check_capacity(vm: Vm, host: Host, booked: Capacity | None = None) -> None:
         if needed > left:
             raise action_error(
                 f"virtual machine [{vm.oid}] does not fit in host [{host.oid}]."
-                f" Not enough {name}: {needed}/{left}"
+                f" Not enough {name}: {needed}/{left}",
+                attribute="HOST_ID",
             )
 
 
@@ -55,19 +56,23 @@ def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -
     if not lifecycle.accepts(draft, vm, operation):
         hint = _TOO_LATE if vm.lifecycle_state.is_on_host else ""
         raise action_error(
-            f"Deploy action is not available for state {vm.lifecycle_state.name}{hint}"
+            f"Deploy action is not available for state {vm.lifecycle_state.name}{hint}",
+            attribute="VM_ID",
         )
     if host.state == OFFLINE:
-        raise action_error("Host is offline, cannot use it to deploy VM")
+        raise action_error("Host is offline, cannot use it to deploy VM", attribute="HOST_ID")
     if host.target is None:
-        raise not_supported(f"VM_MAD {host.vm_mad}")
+        raise not_supported(f"VM_MAD {host.vm_mad}", attribute="HOST_ID")
     architectures.check(vm, host)
     if not datastore.is_system:
-        raise action_error(f"datastore [{datastore.oid}] is not a system datastore.")
+        raise action_error(
+            f"datastore [{datastore.oid}] is not a system datastore.", attribute="DATASTORE_ID"
+        )
     if host.cluster_id not in datastore.clusters:
         raise action_error(
             f"datastore [{datastore.oid}] and host [{host.oid}] are not in the same cluster"
-            f" [{host.cluster_id}]."
+            f" [{host.cluster_id}].",
+            attribute="DATASTORE_ID",
         )
     vm.template.remove("SCHED_MESSAGE")
     lifecycle.start(draft, vm, operation, cause=f"deploy by {by}")

@@ -12,6 +12,7 @@ import msgspec
 
 from oned.agent.protocol import Result
 from oned.model.access.callers import SERVER
+from oned.model.calls import wording
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error
 from oned.model.pools import xml
@@ -73,6 +74,8 @@ def wrong_state(action: str, vm: Vm) -> Failure:
         Code.ACTION,
         f'Error performing action "{action}": This action is not available for state'
         f" {vm.lifecycle_state.name}",
+        attribute="VM_ID",
+        reason=wording.in_state(vm.lifecycle_state.name),
     )
 
 

@@ -200,12 +200,15 @@ class Run:
         """
         draft, vm = self.draft, self.vm
         if host.state != MONITORED and fences.load(self.call.reader, host.oid):
-            raise action_error(f"Host [{host.oid}] is fenced: see 'onehost show {host.oid}'")
+            raise action_error(
+                f"Host [{host.oid}] is fenced: see 'onehost show {host.oid}'", attribute="HOST_ID"
+            )
         there = next((each for each in self.placements if each.host_id == host.oid), None)
         if there and there.role == Role.RETIRED:
             raise action_error(
                 f"Host [{host.oid}] has not yet removed an earlier copy of VM [{vm.oid}]:"
-                f" see 'onevm show {vm.oid}'"
+                f" see 'onevm show {vm.oid}'",
+                attribute="HOST_ID",
             )
         if there:
             dedicated = there.booking

@@ -22,5 +22,6 @@ def check(vm: Vm, host: Host) -> None:
     if not runs_on(vm, host):
         raise action_error(
             f"VM [{vm.oid}] is an {ARM if hardware.is_arm(vm) else 'x86'} guest,"
-            f" and host [{host.oid}] has ARCH {host.template.get('ARCH')}"
+            f" and host [{host.oid}] has ARCH {host.template.get('ARCH')}",
+            attribute="HOST_ID",
         )

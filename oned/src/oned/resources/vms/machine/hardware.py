@@ -68,7 +68,9 @@ def check_capacity(given: Template) -> None:
             attributes.SINGLES[name].parse(given.get(name))
         except BadValue as error:
             raise internal_error(
-                f"{name} attribute must be a positive {expected} value. Give {error}"
+                f"{name} attribute must be a positive {expected} value. Give {error}",
+                attribute=name,
+                reason=f"{name} must be {error.brief}",
             ) from None
 
 
@@ -88,7 +90,7 @@ def resolve(vm: Vm, fresh: str) -> None:
         is_given = vm.template.vector(name) is not None or vm.template.values(name) == [""]
         values = next(iter(attributes.take(vm, name)), {})
         if name in completions:
-            with checks.within(name):
+            with checks.inside(name), checks.within(name):
                 completions[name](values)
         if values or is_given:
             vm.spec.set(name, Vector(values))
@@ -275,7 +277,9 @@ def _topology(values: dict[str, str], count: int) -> None:
     numbers = {key: it for key in attributes.TOPOLOGY if (it := int(values.get(key, 0)))}
     numbers = numbers or {"CORES": count}
     if prod(numbers.values()) != count:
-        raise internal_error("Total threads per core and socket needs to match VCPU")
+        raise internal_error(
+            "Total threads per core and socket needs to match VCPU", attribute="VCPU"
+        )
     values |= {key: str(numbers.get(key, 1)) for key in attributes.TOPOLOGY}
 
 
@@ -322,7 +326,8 @@ def check_password(given: Template, stored: Template) -> None:
     for key in password_slips(attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})):
         if key not in (stored.vector("GRAPHICS") or ()):
             raise internal_error(
-                f"GRAPHICS: Unknown attribute {key}. Did you mean PASSWD or RANDOM_PASSWD?"
+                f"GRAPHICS: Unknown attribute {key}. Did you mean PASSWD or RANDOM_PASSWD?",
+                attribute=f"GRAPHICS/{key}",
             )
 
 

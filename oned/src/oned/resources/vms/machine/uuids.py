@@ -35,11 +35,13 @@ def claim(draft: Draft, vm: Vm, uuid: str) -> None:
     call = draft.call
     call.require(Level.SAFEGUARDS, "OS/UUID")
     if not DATA_MIGRATION.is_done(call):
-        raise action_error("OS/UUID works once the zone has indexed its VMs: onezone level")
+        raise action_error(
+            "OS/UUID works once the zone has indexed its VMs: onezone level", attribute="OS/UUID"
+        )
     for other in draft.find(UUIDS, uuid=uuid):
         if other.oid != vm.oid:
             holder = f"VM {other.oid}" if call.author.is_admin else "another VM"
-            raise internal_error(f"OS/UUID {uuid} is in use by {holder}")
+            raise internal_error(f"OS/UUID {uuid} is in use by {holder}", attribute="OS/UUID")
     hardware.set_item(vm, "OS", "UUID", uuid)
     draft.put(UUIDS, VmUuid(vm.oid, uuid))  # for further VMs of this call
 
@@ -48,7 +50,8 @@ def change(draft: Draft, vm: Vm, uuid: str) -> None:
     """Replace the UUID of an existing VM."""
     if vm.lifecycle_state not in _WITHOUT_DOMAIN or "SNAPSHOT" in vm.spec:
         raise internal_error(
-            "OS/UUID cannot be changed while the VM runs or has system snapshots. Power it off"
+            "OS/UUID cannot be changed while the VM runs or has system snapshots. Power it off",
+            attribute="OS/UUID",
         )
     claim(draft, vm, uuid)
     vm.deploy_id = vm.deploy_id and uuid

@@ -99,7 +99,7 @@ def perform(draft: Draft, name: str, oid: int) -> Vm:
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, operation))
     kinds = [each for each in lifecycle.KINDS.values() if name in each.KIND.actions]
     if not kinds:
-        raise action_error(f'Action "{name}" is not supported')
+        raise action_error(f'Action "{name}" is not supported', attribute="ACTION")
     if (vm.lifecycle_state, operation) != (State.DONE, "terminate"):
         _start(draft, draft.update(vm), name, *[it(**it.KIND.actions[name]) for it in kinds])
     return vm
@@ -116,7 +116,7 @@ def _start(draft: Draft, vm: Vm, action: str, *candidates: lifecycle.Operation) 
 
 def _recover(call: Call, oid: int, code: int) -> int:
     if code not in _RECOVERIES:
-        raise action_error("Wrong recovery operation code")
+        raise action_error("Wrong recovery operation code", attribute="OPERATION")
     mode, operation = _RECOVERIES[code]
     action = f"recover --{mode}"
     with Draft(call) as draft:

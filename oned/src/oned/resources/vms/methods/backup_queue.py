@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from oned.model.access.permissions import Right
+from oned.model.calls import wording
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -32,7 +33,7 @@ def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
     datastore = images.datastore_of(call, vm, datastore_id)
     call.authorize(needs(Right.USE, datastore, Datastore.KIND))
     if vm.lifecycle_state not in BackUp.KIND.begins_in:
-        raise _refusal(vm, f"wrong state {vm.lifecycle_state.name}")
+        raise _wrong_state(vm)
     if (former := draft.get(BACKUPS, vm.oid)) and not former.is_waiting:
         raise _refusal(vm, "its last backup is still being stored")
     rows.set_requester(draft, vm.oid, call.caller)
@@ -82,7 +83,7 @@ def _start(draft: Draft, vm: Vm, backup: Backup) -> None:
         cause = f"backup job {backup.job}"
         _apply_job(draft, vm, backup)
     if not lifecycle.accepts(draft, vm, operation := BackUp()):
-        raise _refusal(vm, f"wrong state {vm.lifecycle_state.name}")
+        raise _wrong_state(vm)
     lifecycle.start(draft, vm, operation, cause=cause)
 
 
@@ -107,5 +108,11 @@ def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
     draft.put(BACKUPS, backup._replace(datastore=datastore.oid))
 
 
-def _refusal(vm: Vm, reason: str) -> Failure:
-    return internal_error(f"Could not create a new backup for VM {vm.oid}, {reason}.")
+def _wrong_state(vm: Vm) -> Failure:
+    state = vm.lifecycle_state.name
+    return _refusal(vm, f"wrong state {state}", wording.in_state(state))
+
+
+def _refusal(vm: Vm, cause: str, reason: str = "") -> Failure:
+    text = f"Could not create a new backup for VM {vm.oid}, {cause}."
+    return internal_error(text, attribute="VM_ID", reason=reason)

@@ -41,10 +41,15 @@ def _migrate(  # noqa: PLR0917
     if datastore_id != -1:
         call.load_authorized(Datastore, datastore_id, Right.USE)
     if mode not in MODES:
-        raise action_error(f"The type is {mode}, but must be 0 (save), 1 (poff) or 2 (poff-hard)")
+        raise action_error(
+            f"The type is {mode}, but must be 0 (save), 1 (poff) or 2 (poff-hard)", attribute="TYPE"
+        )
     if evacuation.has_fenced_home(call, vm):
         if datastore_id not in (-1, vm.current_history.ds_id):
-            raise action_error("A VM cannot change its datastore while its host is fenced")
+            raise action_error(
+                "A VM cannot change its datastore while its host is fenced",
+                attribute="DATASTORE_ID",
+            )
         with Draft(call) as draft:
             evacuation.move(draft, draft.update(vm), host, enforce=enforce, by=call.caller.uname)
         return oid

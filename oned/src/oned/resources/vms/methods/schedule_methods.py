@@ -74,7 +74,7 @@ def _load(draft: Draft, oid: int) -> Vm:
 def _find(draft: Draft, oid: int, sched_id: int) -> ScheduledAction:
     found = draft.get(SCHEDULES, oid, sched_id)
     if found is None:
-        raise action_error(f"{NAME} with id = {sched_id} doesn't exist")
+        raise action_error(f"{NAME} with id = {sched_id} doesn't exist", attribute="SCHED_ID")
     return found
 
 

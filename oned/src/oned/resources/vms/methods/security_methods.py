@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from oned.model.access.permissions import Right
+from oned.model.calls import wording
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import WRITTEN, Draft
@@ -94,13 +95,21 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
         rights.append(needs(Right.USE, call.load(SecurityGroup, group_id), SecurityGroup.KIND))
     call.authorize(*rights)
     if (nic := devices.find(vm, "NIC", nic_id)) is None:
-        raise internal_error(f"VM {oid} doesn't have NIC id {nic_id}")
+        raise internal_error(f"VM {oid} doesn't have NIC id {nic_id}", attribute="NIC_ID")
     if vm.lifecycle_state is State.DONE:
-        raise action_error(f"VM {oid} is in wrong state DONE")
+        raise action_error(
+            f"VM {oid} is in wrong state DONE",
+            attribute="VM_ID",
+            reason=wording.in_state(vm.lifecycle_state.name),
+        )
     groups = filtering.group_ids(nic)
     if attaches == (group_id in groups):
         where = "already in" if attaches else "is not in"
-        raise action_error(f"VM {oid} SG {group_id} {where} NIC {nic_id}")
+        raise action_error(
+            f"VM {oid} SG {group_id} {where} NIC {nic_id}",
+            attribute="SECGROUP_ID",
+            reason=f"The NIC {'already has' if attaches else 'does not have'} this security group",
+        )
     with Draft(call) as draft:
         items = security.group_items(call, groups ^ {group_id}, are_own="NETWORK_ID" in nic)
         devices.update_nic(draft.update(vm), nic_id, items)

@@ -23,6 +23,7 @@ from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links, routers, security
 from oned.template import Vector, types
+from oned.template.schema import nth
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 DERIVED = (
@@ -39,12 +40,16 @@ def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
     defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
     for key in _NAMING:
         if key in defaults:
-            raise internal_error(f"Attribute {key} is not allowed inside NIC_DEFAULT.")
+            raise internal_error(
+                f"Attribute {key} is not allowed inside NIC_DEFAULT.",
+                attribute=f"NIC_DEFAULT/{key}",
+            )
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
-    found = [
-        _first(draft, vm, number, nic) for number, nic in enumerate(attributes.take(vm, "NIC"))
-    ]
+    found, wanted = [], attributes.take(vm, "NIC")
+    for number, nic in enumerate(wanted):
+        with checks.inside(nth("NIC", number, len(wanted))):
+            found.append(_first(draft, vm, number, nic))
     devices: list[dict[str, str]] = []
     for given in attributes.take(vm, "PCI"):
         devices.append(_pci(draft, vm, given, found, devices))
@@ -60,7 +65,8 @@ def resolve_another(draft: Draft, vm: Vm, name: str, written: Mapping[str, str])
     """Resolve a validated NIC, PCI or NIC_ALIAS for an existing VM, and take its lease."""
     given = attributes.items(name, written)
     if name == "NIC":
-        return _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), given)
+        with checks.inside(name):
+            return _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), given)
     found, aliases, devices = map(vm.spec.vectors, ("NIC", "NIC_ALIAS", "PCI"))
     if name == "PCI":
         return _pci(draft, vm, given, [*found, *aliases], devices)
@@ -112,6 +118,7 @@ def _next_id(devices: _Nics, key: str) -> int:
     return max((int(device[key]) for device in devices if key in device), default=-1) + 1
 
 
+@checks.inside("PCI")
 def _pci(
     draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, devices: _Nics
 ) -> dict[str, str]:
@@ -124,6 +131,7 @@ def _pci(
     return {key: it for key, it in nic.items() if key in kept or key.startswith(("IP", "NETWORK"))}
 
 
+@checks.inside("NIC_ALIAS")
 def _alias(  # noqa: PLR0917
     draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, aliases: _Nics, devices: _Nics
 ) -> dict[str, str]:
@@ -131,7 +139,8 @@ def _alias(  # noqa: PLR0917
     if carrier is None:
         raise internal_error(
             f"NIC named {given.get('PARENT', '')} not found for alias. Set PARENT to the NAME of a"
-            " NIC, such as NIC0"
+            " NIC, such as NIC0",
+            attribute="PARENT",
         )
     parent = carrier["NIC_ID"]
     number, name = _next_id([*nics, *aliases, *devices], "NIC_ID"), given.get("NAME", "")
@@ -148,7 +157,7 @@ def _first(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str
     nic = {**hardware.section(vm, "NIC_DEFAULT"), **given}
     if not is_automatic(vm, given):
         return _nic(draft, vm, number, given)
-    with checks.within(f"NIC {number}"):
+    with checks.within(f"NIC {number}", is_in_reason=False):
         bandwidth.check(nic)
         requirements.check_nic(nic)
     choice = {key: nic.get(key, "") for key in ("NETWORK_MODE", "SCHED_REQUIREMENTS", "SCHED_RANK")}
@@ -167,7 +176,7 @@ def _nic(
     nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=DERIVED)
     if pci_id:
         nic["PCI_ID"] = pci_id
-    with checks.within(f"NIC {number}"):
+    with checks.within(f"NIC {number}", is_in_reason=False):
         bandwidth.check(nic)
         network = _network(draft, vm, nic)
     nic["NAME"] = _name(nic, number)
@@ -192,9 +201,10 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
     if "NETWORK" not in nic and "NETWORK_ID" not in nic:
         if nic.get("NETWORK_MODE") == "auto":
             raise action_error(
-                "NETWORK_MODE = auto is not for aliases or PCI devices. Name a network"
+                "NETWORK_MODE = auto is not for aliases or PCI devices. Name a network",
+                attribute="NETWORK_MODE",
             )
-        raise not_supported("A NIC without NETWORK or NETWORK_ID")
+        raise not_supported("A NIC without NETWORK or NETWORK_ID", attribute="NETWORK_ID")
     network = draft.edit(Network, references.find_id(draft.call, Network.KIND, nic, vm.uid))
     draft.call.authorize(needs(Right.USE, network, Network.KIND))
     return network

@@ -86,7 +86,9 @@ def group_ids(vm: Vm) -> set[int]:
     connected = (nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" in nic)
     found = {oid for nic in connected for oid in filtering.group_ids(nic)}
     if len(found) > GROUPS_MAX:
-        raise action_error(f"A VM can have at most {GROUPS_MAX} security groups")
+        raise action_error(
+            f"A VM can have at most {GROUPS_MAX} security groups", attribute="SECGROUP_ID"
+        )
     return found
 
 

@@ -36,7 +36,7 @@ class DetachDisk(Operation):
 
     def begin(self, run: Run) -> Next:
         if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
-            raise action_error("VM disk does not exist")
+            raise action_error("VM disk does not exist", attribute="DISK_ID")
         volumes.check_saving(run.call, [disk])
         devices.mark(run.vm, "DISK", self.disk_id)
         run.split_record(_HISTORY_ACTION)

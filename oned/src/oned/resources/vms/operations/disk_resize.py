@@ -36,9 +36,9 @@ class ResizeDisk(DiskChange):
         disk = self.disk(run)
         self.former_mb = int(disk["SIZE"])
         if self.size_mb <= self.former_mb:
-            raise action_error("New disk size has to be greater than current one")
+            raise action_error("New disk size has to be greater than current one", attribute="SIZE")
         if disks.is_read_only(disk):
-            raise action_error("A CD-ROM or read-only disk cannot be resized")
+            raise action_error("A CD-ROM or read-only disk cannot be resized", attribute="DISK_ID")
         if run.began_in is State.RUNNING and not checks.backend(run, disk).can_resize_live:
             raise action_error("The disk's datastore cannot resize it while the VM runs")
         checks.no_system_snapshots(run.vm, "resize a disk")
@@ -74,6 +74,8 @@ def register(registry: Registry) -> None:
 def _resize(call: Call, oid: int, disk_id: int, size: str) -> int:
     call.load_authorized(Vm, oid, right(call, "disk-resize"))
     if (size_mb := SIZE.read(size, None)) is None:
-        raise action_error(f"Disk SIZE is not a valid integer. Give 1 to {SIZE.most} MB")
+        raise action_error(
+            f"Disk SIZE is not a valid integer. Give 1 to {SIZE.most} MB", attribute="SIZE"
+        )
     operation = ResizeDisk(disk_id=disk_id, size_mb=size_mb)
     return start(call, oid, operation, "Could not resize disk for")

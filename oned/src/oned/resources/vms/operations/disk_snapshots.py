@@ -42,13 +42,18 @@ class CreateDiskSnapshot(DiskChange):
     def begin(self, run: Run) -> Next:
         disk, tree = self.disk(run), self.tree(run)
         if "IMAGE_ID" not in disk:
-            raise action_error("Cannot make snapshots on volatile disks")
+            raise action_error("Cannot make snapshots on volatile disks", attribute="DISK_ID")
         if disks.is_read_only(disk):
-            raise action_error("Cannot make snapshots on readonly disks")
+            raise action_error("Cannot make snapshots on readonly disks", attribute="DISK_ID")
         if not (backend := checks.backend(run, disk)).can_snapshot:
-            raise action_error("The disk's datastore does not support snapshots")
+            raise action_error(
+                "The disk's datastore does not support snapshots", attribute="DISK_ID"
+            )
         if "PERSISTENT" in disk and not backend.can_snapshot_persistent:
-            raise action_error("The disk's datastore cannot keep snapshots of a persistent image")
+            raise action_error(
+                "The disk's datastore cannot keep snapshots of a persistent image",
+                attribute="DISK_ID",
+            )
         checks.name(self.name)
         checks.count(run.vm)
         checks.image_rights(run, disk)
@@ -215,6 +220,6 @@ def _rename(call: Call, oid: int, disk_id: int, snapshot_id: int, name: str) -> 
 
 def _require_snapshot(vm: Vm, disk_id: int, snapshot_id: int) -> None:
     if devices.find(vm, "DISK", disk_id) is None:
-        raise action_error("VM disk does not exist")
+        raise action_error("VM disk does not exist", attribute="DISK_ID")
     if snapshot_id not in records.tree(vm, disk_id).ids:
-        raise action_error("Snapshot does not exist")
+        raise action_error("Snapshot does not exist", attribute="SNAPSHOT_ID")

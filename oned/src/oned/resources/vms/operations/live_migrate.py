@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.migration import Arrival
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Failure, action_error
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step
@@ -35,26 +35,29 @@ class LiveMigrate(Move):
         if self.datastore_id != run.placement(Role.HOME).ds_id:
             backend = run.call.load(Datastore, self.datastore_id).backend
             if not backend.can_migrate_live:
-                raise action_error("This datastore's driver cannot move the disks of a running VM")
-            if firmware.state_files(run.vm):
                 raise action_error(
+                    "This datastore's driver cannot move the disks of a running VM",
+                    attribute="LIVE",
+                )
+            if firmware.state_files(run.vm):
+                raise _not_live(
                     "UEFI variables and TPM state cannot move to another datastore while the guest"
-                    " runs. Migrate it without --live"
+                    " runs"
                 )
             if file_images.boot_records(run.vm):  # The running domain would keep their old paths.
-                raise action_error(
-                    "A kernel from KERNEL_DS cannot move to another datastore while the guest runs."
-                    " Migrate it without --live"
+                raise _not_live(
+                    "A kernel from KERNEL_DS cannot move to another datastore while the guest runs"
                 )
             if not orders.is_same_host(run, Role.TARGET):
                 raise action_error(
                     "A live migration cannot change both the host and the system datastore."
-                    " Change one after the other"
+                    " Change one after the other",
+                    attribute="LIVE",
                 )
         if "SNAPSHOT" in run.vm.spec and not orders.is_same_directory(run, Role.TARGET):
-            raise action_error(
-                "A live migration that copies disks would lose the system snapshots inside them."
-                " Migrate without --live, or delete them first"
+            raise _not_live(
+                "A live migration that copies disks would lose the system snapshots inside them",
+                ", or delete them first",
             )
         return self.receive
 
@@ -147,3 +150,9 @@ class LiveMigrate(Move):
 
 def _has_moved(result: Result) -> bool:
     return result.get("details", {}).get("moved") is True
+
+
+def _not_live(cause: str, otherwise: str = "") -> Failure:
+    text = f"{cause}. Migrate it without --live{otherwise}"
+    reason = f"{cause}. Migrate it with a pause{otherwise}"
+    return action_error(text, attribute="LIVE", reason=reason)

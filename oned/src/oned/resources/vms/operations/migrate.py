@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
+from oned.model.calls import wording
 from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step, work
@@ -182,5 +183,9 @@ def choose(vm: Vm, *, live: bool, mode: int) -> Move:
         if state is State.UNKNOWN:
             command = f"onehost fenced {vm.current_history.hid}"
             why = f": the VM may still run on its host. If that is powered off, run '{command}'"
-        raise action_error(f"Migrate action is not available for state {state.name}{why}")
+        raise action_error(
+            f"Migrate action is not available for state {state.name}{why}",
+            attribute="VM_ID",
+            reason=wording.in_state(state.name) + why,
+        )
     return LiveMigrate() if live and state is State.RUNNING else Migrate(mode=mode)

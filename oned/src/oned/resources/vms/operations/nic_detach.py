@@ -31,7 +31,8 @@ class DetachNic(Operation):
             return self._announce(run)
         if devices.find(run.vm, "NIC", self.nic_id) is None:
             raise action_error(
-                f"Could not detach NIC with NIC_ID {self.nic_id}, it does not exist."
+                f"Could not detach NIC with NIC_ID {self.nic_id}, it does not exist.",
+                attribute="NIC_ID",
             )
         devices.mark(run.vm, "NIC", self.nic_id)
         run.split_record(_HISTORY_ACTION)

@@ -6,6 +6,7 @@ from oned.agent.protocol import Result, Work
 from oned.agent.protocol.devices import LimitNic
 from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.access.permissions import Right
+from oned.model.calls import wording
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, unauthorized, wrong_parameter
@@ -105,14 +106,18 @@ def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int
     if devices.find(vm, "NIC_ALIAS", nic_id):
         raise action_error("Action not supported for NIC_ALIAS")
     if (nic := devices.find(vm, "NIC", nic_id)) is None:
-        raise action_error(f"VM {oid}: NIC {nic_id} does not exist")
+        raise action_error(f"VM {oid}: NIC {nic_id} does not exist", attribute="NIC_ID")
     refusal, wanted = f"Error updating NIC ({nic_id}) for VM {oid}", given.accept()
     if (new := wanted.vector("NIC")) is None or len(wanted) != 1:
         raise action_error(f"{refusal}: Wrong NIC definition, give one NIC and nothing else")
     operation = UpdateNic(nic_id, _read(call, nic, new, appends=how == verbs.APPEND))
     with Draft(call) as draft:
         if not lifecycle.accepts(draft, vm, operation):
-            raise action_error(f"{refusal}: Wrong state {vm.lifecycle_state.name}")
+            raise action_error(
+                f"{refusal}: Wrong state {vm.lifecycle_state.name}",
+                attribute="VM_ID",
+                reason=wording.in_state(vm.lifecycle_state.name),
+            )
         lifecycle.start(draft, draft.update(vm), operation)
     return oid
 
@@ -126,8 +131,14 @@ def _read(call: Call, old: Vector, given: Vector, *, appends: bool) -> dict[str,
         if new.get(key) == known.get(key):
             continue
         if {"NIC", "NIC/*", f"NIC/{key}"}.intersection(restricted):  # also to remove a limit
-            raise unauthorized(call.caller.uid, f"NIC includes a restricted attribute NIC/{key}")
+            raise unauthorized(
+                call.caller.uid,
+                f"NIC includes a restricted attribute NIC/{key}",
+                attribute=f"NIC/{key}",
+            )
         if key not in BANDWIDTH_LIMITS:
-            raise action_error(f"Cannot update {key}, only {', '.join(BANDWIDTH_LIMITS)}")
+            raise action_error(
+                f"Cannot update {key}, only {', '.join(BANDWIDTH_LIMITS)}", attribute=f"NIC/{key}"
+            )
     bandwidth.check(new)
     return {key: new[key] for key in BANDWIDTH_LIMITS if key in new}

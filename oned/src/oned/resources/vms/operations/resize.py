@@ -6,6 +6,7 @@ from decimal import Decimal
 
 from oned.agent.protocol import Result, Work, guests
 from oned.model.access.permissions import Right
+from oned.model.calls import wording
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
@@ -64,7 +65,7 @@ class Resize(Operation):
         if self.new == self.old:
             return COMMIT
         if numa.is_pinned(vm) and self.new.cpu not in (self.old.cpu, self.new.vcpus):
-            raise action_error("The CPU of a pinned VM always equals its VCPU")
+            raise action_error("The CPU of a pinned VM always equals its VCPU", attribute="CPU")
         if is_live:
             sizing.check_live(vm, self.new)
         sizing.apply(vm, self.new, is_live=is_live)
@@ -152,7 +153,11 @@ def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int
     operation = Resize(old, _read(call, vm, wanted, old), enforce or not call.caller.is_admin)
     with Draft(call) as draft:
         if not lifecycle.accepts(draft, vm, operation):
-            raise action_error(f"Cannot resize a VM in state {vm.lifecycle_state.name}")
+            raise action_error(
+                f"Cannot resize a VM in state {vm.lifecycle_state.name}",
+                attribute="VM_ID",
+                reason=wording.in_state(vm.lifecycle_state.name),
+            )
         draft.update(vm)
         if "VCPU" in wanted and "VCPU" not in vm.spec:  # Clients read it back, even the default.
             vm.spec.set("VCPU", str(old.vcpus))

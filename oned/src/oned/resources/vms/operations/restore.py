@@ -46,10 +46,14 @@ class RestoreBackup(Operation):
         for number in self.disk_ids:
             if devices.find(vm, "DISK", number) is None:
                 raise action_error(
-                    f"VM disk does not exist: {number}. Restore the others one by one"
+                    f"VM disk does not exist: {number}. Restore the others one by one",
+                    attribute="DISK_ID",
                 )
             if number not in saved & writable:
-                raise action_error(f"Cannot restore disk {number}, it is not part of the backup")
+                raise action_error(
+                    f"Cannot restore disk {number}, it is not part of the backup",
+                    attribute="DISK_ID",
+                )
         for disk in self._disks(run):
             checks.image_rights(run, disk)
         checks.no_system_snapshots(vm, "restore a backup")
@@ -89,7 +93,11 @@ class RestoreBackup(Operation):
         except Failure as failure:
             difference = failure.text
         if difference and not is_chosen:
-            raise action_error(f"{difference}. To overwrite a disk anyway, give its --disk-id")
+            raise action_error(
+                f"{difference}. To overwrite a disk anyway, give its --disk-id",
+                attribute="DISK_ID",
+                reason=f"{difference}. To overwrite a disk anyway, choose it alone",
+            )
         if difference:
             run.log("W", f"{difference}. Disk {self.disk_ids[0]} is overwritten as requested")
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.system_snapshots import SystemSnapshot, Verb
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
@@ -52,7 +52,10 @@ class _SnapshotChange(Operation):
     def mark(self, run: Run, action: str) -> None:
         """Show clients what is being done with the snapshot, if anything."""
         if self.snapshot_id not in _snapshots(run.vm):
-            raise action_error(f"Snapshot {self.snapshot_id} of VM {run.vm.oid} does not exist.")
+            raise action_error(
+                f"Snapshot {self.snapshot_id} of VM {run.vm.oid} does not exist.",
+                attribute="SNAPSHOT_ID",
+            )
         records.edit(run.vm, "SNAPSHOT", self.snapshot_id, ACTION=action, ACTIVE=action and "YES")
 
     def remove(self, run: Run) -> State:
@@ -210,20 +213,22 @@ def _writable(vm: Vm) -> list[Mapping[str, str]]:
 
 
 def _check_supported(run: Run) -> None:
-    advice = "Use onevm disk-snapshot-create instead"
     if firmware.state_files(run.vm) or "PCI" in run.vm.spec:
-        raise action_error(
-            f"A VM with UEFI, a TPM or PCI devices has no system snapshots. {advice}"
-        )
+        raise _unsupported("A VM with UEFI, a TPM or PCI devices has no system snapshots")
     if not _writable(run.vm):
         raise action_error("A system snapshot needs a writable qcow2 disk for the guest's memory")
     for disk in _writable(run.vm):
         disk_format = volumes.reference(run.call, disk)["format"]
         if disk_format not in checks.backend(run, disk).system_snapshot_formats:
-            raise action_error(
+            raise _unsupported(
                 "A system snapshot needs all writable disks to be qcow2 files, but disk"
-                f" {disk['DISK_ID']} is {disk_format}. {advice}"
+                f" {disk['DISK_ID']} is {disk_format}"
             )
+
+
+def _unsupported(cause: str) -> Failure:
+    reason = f"{cause}. Take a disk snapshot instead"
+    return action_error(f"{cause}. Use onevm disk-snapshot-create instead", reason=reason)
 
 
 def register(registry: Registry) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
 from oned.model.access.permissions import Right
+from oned.model.calls import wording
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, wrong_parameter
@@ -69,7 +70,11 @@ def _update(call: Call, oid: int, given: TemplateArgument, how: int) -> int:
         raise wrong_parameter("Wrong update type")
     state = State.STOPPED if stored_files.has_memory(vm) else vm.lifecycle_state.without_backup
     if state.name not in _STATES:
-        raise internal_error(f"configuration cannot be updated in state {state.name}")
+        raise internal_error(
+            f"configuration cannot be updated in state {state.name}",
+            attribute="VM_ID",
+            reason=wording.in_state(state.name),
+        )
     context = hardware.section(vm, "CONTEXT")
     with Draft(call) as draft:
         with store.editing(draft, draft.update(vm)) as run:

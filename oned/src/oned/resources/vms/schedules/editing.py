@@ -54,7 +54,8 @@ def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str])
     """Store an action with the vector's items, if the caller may perform it."""
     call = draft.call
     created = call.now if is_future(vm.stime, call.now) else vm.stime
-    new = reading.read(old, vector, created, call.now)
+    with checks.inside(NAME):
+        new = reading.read(old, vector, created, call.now)
     call.authorize(needs(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))
     if new.action == BACKUP and new.args != old.args:
         _warn_of_datastore(call, new)

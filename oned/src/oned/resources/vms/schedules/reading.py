@@ -46,9 +46,9 @@ def read(
         message="",
     )
     if not new.action:
-        raise internal_error("No ACTION in template for Scheduled Action.")
+        raise internal_error("No ACTION in template for Scheduled Action.", attribute="ACTION")
     if new.time < 0:
-        raise internal_error("No TIME in template for Scheduled Action.")
+        raise internal_error("No TIME in template for Scheduled Action.", attribute="TIME")
     api_call(new)
     if period != Repeat.NONE:
         new = _repeated(new)
@@ -57,28 +57,34 @@ def read(
             return new._replace(time=recurrence.following(new, max(now, old.done)))
         return new
     if "DAYS" in given and "REPEAT" not in given:
-        raise internal_error("DAYS set, but REPEAT is empty")
+        raise internal_error("DAYS set, but REPEAT is empty", attribute="REPEAT")
     if new.time != old.time and now and is_future(old.done, now):
         new = new._replace(done=now)
     if new.time != old.time and not new.is_pending:
-        raise internal_error(f"TIME must be after the action's last run, at {new.done}")
+        raise internal_error(
+            f"TIME must be after the action's last run, at {new.done}", attribute="TIME"
+        )
     return new
 
 
 def _repeated(action: ScheduledAction) -> ScheduledAction:
     if not action.days:
-        raise internal_error("Repeat set, but DAYS are empty")
+        raise internal_error("Repeat set, but DAYS are empty", attribute="DAYS")
     unit, least, most = _DAYS[action.period]
     if not all(least <= int(day) <= most for day in action.days.split(",")):
-        raise internal_error(f"{unit} have to be in [{least},{most}] range")
+        raise internal_error(f"{unit} have to be in [{least},{most}] range", attribute="DAYS")
     if action.period == Repeat.HOURLY and "," in action.days:
-        raise internal_error("DAYS of an hourly action must be one number of hours")
+        raise internal_error(
+            "DAYS of an hourly action must be one number of hours", attribute="DAYS"
+        )
     if action.end_type > End.NEVER and action.end_value < 0:
-        raise internal_error("END_TYPE set, but END_VALUE is empty")
+        raise internal_error("END_TYPE set, but END_VALUE is empty", attribute="END_VALUE")
     if action.end_type == End.NONE and action.end_value > 0:
-        raise internal_error("END_VALUE set, but END_TYPE is empty")
+        raise internal_error("END_VALUE set, but END_TYPE is empty", attribute="END_TYPE")
     if action.done < 0 and not action.is_pending:
-        raise internal_error("END_VALUE ends the action before its first run")
+        raise internal_error(
+            "END_VALUE ends the action before its first run", attribute="END_VALUE"
+        )
     if action.time <= action.done:  # a client sends back the TIME of a run that is over
         return action._replace(time=recurrence.following(action, action.done))
     return action
@@ -99,13 +105,15 @@ def api_call(action: ScheduledAction) -> tuple[str, list[int | str]]:
     names = SNAPSHOT_ACTIONS.get(action.action)
     if names is None:
         if action.args.strip():
-            raise internal_error(f"The action {action.action} takes no ARGS")
+            raise internal_error(f"The action {action.action} takes no ARGS", attribute="ARGS")
         return "one.vm.action", [action.action, action.vm]
     arguments: list[int | str] = [action.vm]
     words = [word.strip() for word in action.args.split(",", len(names) - 1)]
     for name, word in zip(names, [*words, ""], strict=False):
         if name != "name" and not re.fullmatch("[0-9]{1,9}", word):
-            raise internal_error(f"ARGS of {action.action} must be {','.join(names)}")
+            raise internal_error(
+                f"ARGS of {action.action} must be {','.join(names)}", attribute="ARGS"
+            )
         arguments.append(word if name == "name" else int(word))
     return f"one.vm.{action.action.replace('-', '')}", arguments
 
@@ -116,5 +124,5 @@ def _backup_arguments(text: str) -> list[int]:
         return [types.Integer(-1).parse(datastore or "-1"), types.BOOLEAN.parse(reset or "0")]
     except types.BadValue:
         raise internal_error(
-            f"ARGS of {BACKUP} must be datastore_id or datastore_id,reset"
+            f"ARGS of {BACKUP} must be datastore_id or datastore_id,reset", attribute="ARGS"
         ) from None

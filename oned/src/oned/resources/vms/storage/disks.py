@@ -18,6 +18,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import forgotten_guests
 from oned.template import Template
+from oned.template.schema import nth
 from oned.template.types import bare
 
 ATTACHED = "ATTACH_SEQ"
@@ -41,7 +42,8 @@ def resolve(
     disks = []
     written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
     for number, given in enumerate(attributes.take(vm, "DISK")):
-        with checks.within(f"DISK {number}"):
+        vector = nth("DISK", number, len(written))
+        with checks.inside(vector), checks.within(f"DISK {number}", is_in_reason=False):
             disks.append(_disk(draft, vm, number, checks.given(given, without=DERIVED), origin))
     system = [disk for disk in disks if _is_system(draft, disk)][:1]
     cdroms = [disk for disk in disks if is_cdrom(disk)]
@@ -57,6 +59,7 @@ def resolve(
     return disks
 
 
+@checks.inside("DISK")
 def resolve_another(
     draft: Draft, vm: Vm, written: Mapping[str, str], origin: Origin
 ) -> dict[str, str]:
@@ -66,9 +69,11 @@ def resolve_another(
     given = checks.given(attributes.items("DISK", written), without=DERIVED)
     disk = _disk(draft, vm, number, given, origin)
     if "CLONING" in disk:
-        raise internal_error(f"Cannot acquire image {disk['IMAGE_ID']}, it is locked")
+        raise internal_error(
+            f"Cannot acquire image {disk['IMAGE_ID']}, it is locked", attribute="IMAGE_ID"
+        )
     if any(other["TARGET"] == disk.get("TARGET") for other in present):
-        raise internal_error(f"Target {disk['TARGET']} is already in use.")
+        raise internal_error(f"Target {disk['TARGET']} is already in use.", attribute="TARGET")
     _assign_targets(vm, [*present, disk])
     if is_cdrom(disk):
         _check_cdrom(disk)
@@ -89,7 +94,10 @@ def with_context(vm: Vm) -> list[Mapping[str, str]]:
 
 def _check_cdrom(disk: Mapping[str, str]) -> None:
     if disk["TARGET"].startswith("vd"):
-        raise internal_error(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
+        raise internal_error(
+            f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd",
+            attribute="DISK/TARGET",
+        )
 
 
 def _check_read_only(
@@ -101,7 +109,7 @@ def _check_read_only(
     if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
         fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
         if not stays_writable(source):
-            raise internal_error(fault)
+            raise internal_error(fault, attribute="DISK/TARGET")
         disk["READONLY"] = "NO"
         origin.warnings.append(f"READONLY is ignored: {fault}")
 
@@ -167,7 +175,7 @@ def _disk(
         "none",
         "directsync",
     }:
-        raise internal_error("IO=native needs CACHE=none or CACHE=directsync")
+        raise internal_error("IO=native needs CACHE=none or CACHE=directsync", attribute="IO")
     if disk.get("SERIAL", "").lower() == "auto":
         disk["SERIAL"] = f"{vm.oid}-{number}"
     return disk
@@ -177,10 +185,11 @@ def _volatile(disk: dict[str, str], origin: Origin) -> None:
     kind = disk["TYPE"] = bare(disk.get("TYPE", ""))
     if kind.lower() not in {"fs", "swap"}:
         raise internal_error(
-            f"Unknown disk type {kind[:20]}. Set IMAGE, IMAGE_ID, TYPE=fs or TYPE=swap"
+            f"Unknown disk type {kind[:20]}. Set IMAGE, IMAGE_ID, TYPE=fs or TYPE=swap",
+            attribute="TYPE",
         )
     if "SIZE" not in disk:
-        raise internal_error("A volatile disk needs a SIZE in MB")
+        raise internal_error("A volatile disk needs a SIZE in MB", attribute="SIZE")
     if file_system := attributes.FILE_SYSTEM.read(disk.get("FORMAT", ""), ""):
         del disk["FORMAT"]  # its meaning before OpenNebula 6
         disk.setdefault("FS", file_system)
@@ -201,9 +210,12 @@ def _assign_targets(vm: Vm, disks: list[dict[str, str]]) -> None:
         free = (prefix + letter for letter in ascii_lowercase if prefix + letter not in taken)
         target = disk["TARGET"] = disk.get("TARGET") or next(free)
         if target in taken:
-            raise internal_error(f"Two disks have defined the same target {target}")
+            raise internal_error(
+                f"Two disks have defined the same target {target}", attribute="DISK/TARGET"
+            )
         if bus(vm, disk) == "ide" and target[2] not in _IDE_LETTERS:
             raise internal_error(
-                f"IDE has only hda to hdd, not {target}: set DEV_PREFIX to sd or vd"
+                f"IDE has only hda to hdd, not {target}: set DEV_PREFIX to sd or vd",
+                attribute="DISK/TARGET",
             )
         taken.add(target)

@@ -48,7 +48,7 @@ def resolve_boot(draft: Draft, vm: Vm, origin: Origin) -> None:
     """Take the images that a new VM's KERNEL_DS and INITRD_DS name."""
     system = dict(section(vm, "OS"))
     for use, kind in _BOOT_TYPES.items():
-        with checks.within(f"OS/{use}_DS"):
+        with checks.inside(f"OS/{use}_DS"), checks.within(f"OS/{use}_DS"):
             references = list(_references(vm, system.get(f"{use}_DS", "")))
             if not references:
                 continue
@@ -89,7 +89,7 @@ def resolve_context(draft: Draft, vm: Vm, text: str) -> str:
     """Make the images in a FILES_DS the VM's context files. Return it as OpenNebula shows it."""
     held = {it["IMAGE_ID"]: it for it in _records(vm, _CONTEXT)}
     wanted: dict[str, Vector] = {}
-    with checks.within("CONTEXT/FILES_DS"):
+    with checks.inside("CONTEXT/FILES_DS"), checks.within("CONTEXT/FILES_DS"):
         for reference in _references(vm, text):
             record = held.get(reference.get("IMAGE_ID", "")) or _take(draft, vm, reference)
             wanted[record["IMAGE_ID"]] = record

@@ -68,7 +68,8 @@ def check(draft: Draft, image_id: int) -> None:
         ):
             raise internal_error(
                 f"Cannot acquire image {image_id}, {may_write}. Run 'virsh destroy {name}' on host"
-                f" {host.oid}, and then: onehost forceupdate {host.oid}"
+                f" {host.oid}, and then: onehost forceupdate {host.oid}",
+                attribute="IMAGE_ID",
             )
         elif domains is None:
             doubtful.append(guest)

@@ -52,7 +52,8 @@ def make(draft: Draft, vm: Vm, host: Host, former: str = "", *, keeps_memory: bo
         return _fit(draft.call, vm, host, rows, fixed).to_json()
     except fitting.NoFit as reason:
         raise action_error(
-            f"virtual machine [{vm.oid}] does not fit in host [{host.oid}]. {reason}"
+            f"virtual machine [{vm.oid}] does not fit in host [{host.oid}]. {reason}",
+            attribute="HOST_ID",
         ) from None
 
 

@@ -104,15 +104,19 @@ def _complete_topology(vm: Vm, default_sockets: int) -> int:
     if cores and not threads:
         threads, rest = divmod(vcpus, sockets * cores)
         if rest:
-            raise internal_error("VCPU is not multiple of the total number of cores")
+            raise internal_error(
+                "VCPU is not multiple of the total number of cores", attribute="VCPU"
+            )
         if threads.bit_count() != 1:
             raise internal_error("Computed number of threads is not power of 2")
     if not cores and vcpus % sockets:
-        raise internal_error("VCPU is not multiple of the number of NUMA nodes")
+        raise internal_error("VCPU is not multiple of the number of NUMA nodes", attribute="VCPU")
     threads = threads or 1
     cores = cores or vcpus // sockets // threads
     if sockets * cores * threads != vcpus:
-        raise internal_error("Total threads per core and socket needs to match VCPU")
+        raise internal_error(
+            "Total threads per core and socket needs to match VCPU", attribute="VCPU"
+        )
     for key, count in zip(attributes.TOPOLOGY, (sockets, cores, threads), strict=True):
         hardware.set_item(vm, "TOPOLOGY", key, str(count))
     return sockets
@@ -123,9 +127,11 @@ def _given_cells(given: list[dict[str, str]], vcpus: int, memory_mb: int) -> lis
         raise internal_error("Each NUMA_NODE needs TOTAL_CPUS and MEMORY")
     cells = [CellSize(int(it["TOTAL_CPUS"]), int(it["MEMORY"]) * 1024) for it in given]
     if sum(it.cpus for it in cells) != vcpus:
-        raise internal_error("Total CPUS of NUMA nodes is different from VM VCPU")
+        raise internal_error("Total CPUS of NUMA nodes is different from VM VCPU", attribute="VCPU")
     if sum(it.memory_kb for it in cells) != memory_mb * 1024:
-        raise internal_error("Total MEMORY of NUMA nodes is different from VM MEMORY")
+        raise internal_error(
+            "Total MEMORY of NUMA nodes is different from VM MEMORY", attribute="MEMORY"
+        )
     return cells
 
 
@@ -133,14 +139,18 @@ def _split(vcpus: int, memory_mb: int, count: int) -> list[CellSize]:
     if count > CELLS_MAX:
         raise internal_error(f"A pinned VM has a NUMA node per socket, and at most {CELLS_MAX}")
     if memory_mb % count:
-        raise internal_error("MEMORY is not multiple of the number of NUMA nodes")
+        raise internal_error(
+            "MEMORY is not multiple of the number of NUMA nodes", attribute="MEMORY"
+        )
     return [CellSize(vcpus // count, memory_mb // count * 1024)] * count
 
 
 def _scale(name: str, parts: list[int], total: int) -> list[int]:
     scaled = [part * total // sum(parts) for part in parts]
     if sum(scaled) != total:
-        raise action_error(f"{name} = {total} cannot be divided in the ratio of the NUMA nodes")
+        raise action_error(
+            f"{name} = {total} cannot be divided in the ratio of the NUMA nodes", attribute=name
+        )
     return scaled
 
 
@@ -149,7 +159,10 @@ def _store(vm: Vm, cells: list[CellSize]) -> None:
     vm.spec.remove("NUMA_NODE")
     for cpus, memory_kb in cells:
         if wanted.page_kb and memory_kb % wanted.page_kb:
-            raise internal_error("The MEMORY of each NUMA node must be a multiple of HUGEPAGE_SIZE")
+            raise internal_error(
+                "The MEMORY of each NUMA node must be a multiple of HUGEPAGE_SIZE",
+                attribute="MEMORY",
+            )
         if cpus % wanted.threads:
             raise internal_error("The CPUs of each NUMA node must be a multiple of THREADS")
         vm.spec.add("NUMA_NODE", Vector({"TOTAL_CPUS": str(cpus), "MEMORY": str(memory_kb)}))

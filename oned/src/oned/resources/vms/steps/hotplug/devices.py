@@ -140,7 +140,8 @@ def check_hotpluggable(vm: Vm, disk: Mapping[str, str]) -> None:
     if bus in {"ide", "sata"} and vm.current_history.vm_mad != DUMMY:
         raise action_error(
             f"{disk['TARGET']} is on {bus.upper()}, and only virtio and SCSI disks can be attached"
-            " or detached while the VM runs. Power it off first"
+            " or detached while the VM runs. Power it off first",
+            attribute="DISK/TARGET",
         )
 
 
@@ -190,15 +191,19 @@ def _check_count(vm: Vm, name: Name, limit: int) -> None:
 def _check_cluster(vm: Vm, device: Mapping[str, str], subject: str) -> None:
     cluster = vm.current_history.cid
     if str(cluster) not in device.get("CLUSTER_ID", "").split(","):
-        raise action_error(f"{subject} is not part of cluster [{cluster}]")
+        raise action_error(
+            f"{subject} is not part of cluster [{cluster}]",
+            attribute="IMAGE_ID" if "IMAGE_ID" in device else "NETWORK_ID",
+        )
 
 
 def check_space(call: Call, vm: Vm, disk: Mapping[str, str], datastore: Datastore) -> None:
     if reason := volumes.lack_of_space([disk], datastore):
-        raise action_error(reason)
+        raise action_error(reason, attribute="DISK/SIZE")
     host, needed = call.load(Host, vm.current_history.hid), volumes.host_mb([disk], datastore)
     if host.share["MAX_DISK"] and needed > host.free.disk_mb:
         raise action_error(
             f"Not enough space on host [{host.oid}]: the disk needs {needed} MB,"
-            f" and {host.free.disk_mb} MB are free"
+            f" and {host.free.disk_mb} MB are free",
+            attribute="DISK/SIZE",
         )

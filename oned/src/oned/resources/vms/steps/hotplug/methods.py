@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from oned.model.access.permissions import Right
+from oned.model.calls import wording
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error
@@ -13,6 +14,7 @@ from oned.model.calls.registry import Parameter, Registry, integer
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import verbs
 from oned.model.tables.levels import Level
+from oned.model.vm_states import State
 from oned.resources.vms import attributes, lifecycle
 from oned.resources.vms.definition.allocation import RESOURCE
 from oned.resources.vms.lifecycle import Operation
@@ -50,7 +52,11 @@ def start(call: Call, oid: int, operation: Operation, refusal: str) -> int:
     with Draft(call) as draft:
         vm = draft.edit(Vm, oid)
         if not lifecycle.accepts(draft, vm, operation):
-            raise action_error(f"{refusal} VM {oid}, wrong state {vm.lifecycle_state.name}.")
+            text = f"{refusal} VM {oid}, wrong state {vm.lifecycle_state.name}."
+            reason = wording.in_state(vm.lifecycle_state.name)
+            if operation.KIND.begins_in == (State.POWEROFF,):
+                reason = "Power the VM off first"
+            raise action_error(text, attribute="VM_ID", reason=reason)
         try:
             lifecycle.start(draft, vm, operation)
         except Failure as failure:

@@ -23,31 +23,42 @@ from oned.resources.vms.storage import volumes
 def check_target(call: Call, vm: Vm, host: Host, datastore: Datastore) -> None:
     now = vm.current_history
     if host.state == OFFLINE:
-        raise action_error("Host is offline, cannot use it to deploy VM")
+        raise action_error("Host is offline, cannot use it to deploy VM", attribute="HOST_ID")
     if host.target is None:
-        raise not_supported(f"VM_MAD {host.vm_mad}")
+        raise not_supported(f"VM_MAD {host.vm_mad}", attribute="HOST_ID")
     if (host.oid, datastore.oid) == (now.hid, now.ds_id):
-        raise action_error(f"VM is already running on host [{now.hid}] and datastore [{now.ds_id}]")
+        raise action_error(
+            f"VM is already running on host [{now.hid}] and datastore [{now.ds_id}]",
+            attribute="HOST_ID",
+        )
     architectures.check(vm, host)
     clusters = spec.clusters(call, vm)
     if clusters is not None and host.cluster_id not in clusters:
         raise action_error(
             f"Cannot migrate VM [{vm.oid}] to host [{host.oid}]. Host is in cluster"
-            f" [{host.cluster_id}], and VM requires to be placed on cluster [{_ids(clusters)}]"
+            f" [{host.cluster_id}], and VM requires to be placed on cluster [{_ids(clusters)}]",
+            attribute="HOST_ID",
         )
     if not datastore.is_system:
-        raise action_error(f"datastore [{datastore.oid}] is not a system datastore.")
+        raise action_error(
+            f"datastore [{datastore.oid}] is not a system datastore.", attribute="DATASTORE_ID"
+        )
     if datastore.oid != now.ds_id and not datastore.backend.can_migrate:
-        raise action_error("System datastore migration not supported by driver")
+        raise action_error(
+            "System datastore migration not supported by driver", attribute="DATASTORE_ID"
+        )
     if datastore.backend != call.load(Datastore, now.ds_id).backend:
-        raise action_error("Cannot migrate to a system datastore with a different driver")
+        raise action_error(
+            "Cannot migrate to a system datastore with a different driver", attribute="DATASTORE_ID"
+        )
     if reason := volumes.incompatibility(vm.spec.vectors("DISK"), datastore):
-        raise action_error(reason)
+        raise action_error(reason, attribute="DATASTORE_ID")
     if host.cluster_id not in datastore.clusters:
         raise action_error(
             f"Cannot migrate VM [{vm.oid}] to host [{host.oid}] and system datastore"
             f" [{datastore.oid}]. Host is in cluster [{host.cluster_id}], and the datastore is in"
-            f" cluster [{_ids(datastore.clusters)}]"
+            f" cluster [{_ids(datastore.clusters)}]",
+            attribute="HOST_ID",
         )
 
 
@@ -56,7 +67,9 @@ def check_hypervisor(vm: Vm, host: Host, *, keeps_memory: bool) -> None:
     old, new = vm.current_history.vm_mad, host.vm_mad
     if old != new and (keeps_memory or DUMMY in (old, new)):
         hint = "" if DUMMY in (old, new) else ", unless the VM is powered off"
-        raise action_error(f"Cannot migrate from VM_MAD {old} to VM_MAD {new}{hint}")
+        raise action_error(
+            f"Cannot migrate from VM_MAD {old} to VM_MAD {new}{hint}", attribute="HOST_ID"
+        )
 
 
 def check_capacity(vm: Vm, host: Host, datastore: Datastore) -> None:
@@ -65,7 +78,7 @@ def check_capacity(vm: Vm, host: Host, datastore: Datastore) -> None:
     if datastore.oid != vm.current_history.ds_id and (
         lack := volumes.lack_of_space(vm.spec.vectors("DISK"), datastore)
     ):
-        raise action_error(lack)
+        raise action_error(lack, attribute="DATASTORE_ID")
 
 
 @contextmanager

@@ -29,7 +29,7 @@ class DiskChange(Operation):
 
     def disk(self, run: Run) -> Vector:
         if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
-            raise action_error("VM disk does not exist")
+            raise action_error("VM disk does not exist", attribute="DISK_ID")
         return disk
 
     def tree(self, run: Run) -> Tree:

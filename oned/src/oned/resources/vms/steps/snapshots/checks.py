@@ -24,7 +24,8 @@ def name(text: str) -> None:
     if len(text) > _NAME_MAX or not text.isprintable() or "]]>" in text:
         raise action_error(
             f"The name of a snapshot must be one line of at most {_NAME_MAX} characters,"
-            " without ]]>"
+            " without ]]>",
+            attribute="NAME",
         )
 
 
@@ -38,7 +39,8 @@ def no_system_snapshots(vm: Vm, action: str) -> None:
     if "SNAPSHOT" in vm.spec:
         raise action_error(
             f"Cannot {action} while the VM has system snapshots, which are stored inside its"
-            f" disks. Delete them first: onevm snapshot-delete {vm.oid} ID"
+            f" disks. Delete them first: onevm snapshot-delete {vm.oid} ID",
+            reason=f"Cannot {action} while the VM has system snapshots. Delete them first",
         )
 
 
