@@ -9,7 +9,7 @@ MUTANTS = (
     Mutant(
         "powered-off-vm-counts-as-running",
         "A VM that is off does not count in the running quotas.",
-        (Edit(HOLDINGS, "if vm.lifecycle_state.counts_as_running:", "if True:"),),
+        (Edit(HOLDINGS, "if standing.is_running:", "if True:"),),
         runs=CLOUD,
     ),
     Mutant(

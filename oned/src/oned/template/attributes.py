@@ -38,7 +38,7 @@ class Vector(Mapping[str, str]):
     first one counts, as in OpenNebula.
     """
 
-    __slots__ = ("_lines", "_values", "_xml")
+    __slots__ = ("_hash", "_lines", "_values", "_xml")
 
     def __init__(
         self,
@@ -52,13 +52,13 @@ class Vector(Mapping[str, str]):
             check_value(value)
             self._values.setdefault(normal_item_name(name), value)
         self._lines = dict(lines or {})
-        self._xml = ""
+        self._xml, self._hash = "", 0
 
     @classmethod
     def stored(cls, values: dict[str, str]) -> Vector:
         """Build a vector from stored items, without validating them again."""
         vector = cls.__new__(cls)
-        vector._values, vector._lines, vector._xml = values, {}, ""  # noqa: SLF001 - its own class
+        vector._values, vector._lines, vector._xml, vector._hash = values, {}, "", 0  # noqa: SLF001
         return vector
 
     def __getitem__(self, name: str) -> str:
@@ -91,7 +91,9 @@ class Vector(Mapping[str, str]):
         return isinstance(other, Vector) and self._values == other._values
 
     def __hash__(self) -> int:
-        return hash(frozenset(self._values.items()))
+        if not self._hash:
+            self._hash = hash(frozenset(self._values.items()))
+        return self._hash
 
     def __repr__(self) -> str:
         return f"Vector({self._values!r})"

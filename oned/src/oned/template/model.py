@@ -150,6 +150,11 @@ class Template:
                 return value
         return default
 
+    def pick(self, names: Iterable[str]) -> dict[str, str]:
+        """Like ``get`` for many upper-case names, of which few occur. Empty values are left out."""
+        present = filter(self._attributes.__contains__, names)
+        return {name: value for name in present if (value := self.get(name))}
+
     def vector(self, name: str) -> Vector | None:
         """The first vector of ``name``, if there is one."""
         for _, value, _ in self._named(name):
@@ -203,6 +208,8 @@ class Template:
 
     def copy(self) -> Template:
         """An independent template with the same attributes."""
+        if "_attributes" not in self.__dict__:  # It is not parsed yet.
+            return Template.from_stored_xml(self._xml or "")
         copy = Template()
         copy._attributes, copy._xml, self._unshared = self._attributes.copy(), self._xml, set()
         return copy

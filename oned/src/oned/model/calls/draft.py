@@ -61,15 +61,23 @@ DELETED = Reactions()
 WRITTEN = Reactions()
 """An object is about to be stored. A reaction may run twice, and edits no other object."""
 
-_DERIVED: dict[type[PoolObject], list[tuple[Layout, Callable[[Call, Any], Row | None]]]] = {}
+_Derived = tuple[Layout, Callable[[Call, Any], Row | None], Callable[[Any], bool] | None]
+_DERIVED: dict[type[PoolObject], list[_Derived]] = {}
 
 
-def derive(model: type[T], table: Table[R], build: Callable[[Call, T], R | None]) -> None:
+def derive(
+    model: type[T],
+    table: Table[R],
+    build: Callable[[Call, T], R | None],
+    *,
+    unless: Callable[[T], bool] | None = None,
+) -> None:
     """Keep a row of ``table``, keyed by the object's id, in step with every write of an object.
 
-    The row is deleted with its object, or when ``build`` returns None.
+    The row is deleted with its object, or when ``build`` returns None. ``unless`` tells that
+    an object's change cannot affect the row.
     """
-    _DERIVED.setdefault(model, []).append((table, build))
+    _DERIVED.setdefault(model, []).append((table, build, unless))
 
 
 def save(call: Call, *changed: PoolObject) -> None:
@@ -250,9 +258,15 @@ class Draft:
                 self.delete(REFERENCES, relation, owner.oid, member)
 
     def _set_derived(self, model: type[PoolObject], oid: int, found: PoolObject | None) -> None:
-        for table, build in _DERIVED.get(model, ()):
-            if self.call.has(table.level):
-                self._set(table, (oid,), None if found is None else build(self.call, found))
+        for table, build, unless in _DERIVED.get(model, ()):
+            if self.call.has(table.level) and not (found and unless and unless(found)):
+                row = None if found is None else build(self.call, found)
+                self._set(table, (oid,), row, is_new=self.is_new(model, oid))
+
+    def is_new(self, model: type[PoolObject], oid: int) -> bool:
+        """Whether this draft inserts the object, so that no stored row is about it."""
+        write = self._writes[model.KIND.rows].get((oid,))
+        return write is not None and write.before is None
 
     def new_id(self, table: str) -> int:
         """Allocate an id from a counter."""

@@ -7,16 +7,21 @@ from collections.abc import Mapping
 from oned.model.calls.failures import internal_error
 
 _RATES = {"average": "AVG_BW", "peak": "PEAK_BW", "burst": "PEAK_KB"}
+_ITEMS = {
+    f"{direction.upper()}_{suffix}": (direction, rate)
+    for direction in ("inbound", "outbound")
+    for rate, suffix in _RATES.items()
+}
 
 
 def limits(nic: Mapping[str, str]) -> dict[str, dict[str, int]]:
     """Return the limits that are set, by libvirt's names for directions and rates."""
     found: dict[str, dict[str, int]] = {}
-    for direction in ("inbound", "outbound"):
-        for rate, suffix in _RATES.items():
-            # A NIC stored at level 3 may have any word for "off".
-            if (text := nic.get(f"{direction.upper()}_{suffix}", "")).isdecimal() and int(text):
-                found.setdefault(direction, {})[rate] = int(text)
+    for key in filter(nic.keys().__contains__, _ITEMS):
+        # A NIC stored at level 3 may have any word for "off".
+        if (text := nic[key]).isdecimal() and int(text):
+            direction, rate = _ITEMS[key]
+            found.setdefault(direction, {})[rate] = int(text)
     return found
 
 

@@ -43,7 +43,7 @@ def of(network: Network, range_id: int) -> dict[str, str]:
 
 
 def _of_network(network: Network) -> dict[str, str]:
-    given = {name: network.template.get(name) for name in drivers.INHERITED}
+    given = network.template.pick(drivers.INHERITED)
     given |= {"VN_MAD": network.vn_mad, "BRIDGE": network.bridge, "PHYDEV": network.phydev}
     return _canonical(given | {"VLAN_ID": network.vlan_id, "OUTER_VLAN_ID": network.outer_vlan_id})
 

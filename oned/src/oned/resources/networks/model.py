@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import MutableSequence, Sequence
+from collections.abc import Collection, MutableSequence, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple, Self
 
@@ -159,6 +159,15 @@ class Network(Member):
             if "/" in address and (subnet := NETWORK_ADDRESS.read(address, None)):
                 return str(subnet.netmask)
         return LINK.canonical({name: text})[name] if text else ""
+
+    def attributes(self, range_id: int, names: Collection[str]) -> dict[str, str]:
+        """Like ``attribute`` for many names, of which few have a value. The others are left out."""
+        found = self.find_range(range_id)
+        given = {*self.template.names(), *DERIVED, *(found.attributes if found else ())}
+        given |= {"VLAN_ID"} if self.vlan_id else set()
+        given |= {"NETWORK_MASK"} if "NETWORK_ADDRESS" in given else set()
+        present = filter(given.__contains__, names)
+        return {name: text for name in present if (text := self.attribute(range_id, name))}
 
     def _given(self, range_id: int, name: str) -> str:
         found = self.find_range(range_id)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
-from typing import Any, ClassVar
+from functools import cache
+from typing import Any, ClassVar, Self
 
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
@@ -22,6 +23,7 @@ from oned.model.pools.elements import (
 )
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.xml import Body
+from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import snapshot_tree
@@ -101,6 +103,11 @@ def _template(name: str, tag: str) -> Element:
     return Element(name, tag, lambda value: value.to_xml(tag), lambda body: body.template(tag))
 
 
+@cache
+def _state(state: int, lcm_state: int) -> State:
+    return State((state, lcm_state))
+
+
 @dataclass(slots=True, kw_only=True)
 class Vm(PoolObject):
     """A virtual machine.
@@ -110,6 +117,7 @@ class Vm(PoolObject):
         template: its USER_TEMPLATE, which ``update`` changes.
         record: its last history record; None until it is deployed.
         snapshots: those of its disks, by DISK_ID. System snapshots are in ``spec``.
+        loaded_as: see ``keeps_spec``. None has all of its derived rows built again.
     """
 
     KIND: ClassVar[Kind] = Kind(
@@ -144,11 +152,30 @@ class Vm(PoolObject):
     snapshots: dict[int, snapshot_tree.Tree] = field(default_factory=dict)
     backups: backup_settings.Backups = backup_settings.NO_BACKUPS
     egid: int = -1
+    loaded_as: tuple[object, ...] | None = field(default=None, compare=False, repr=False)
+
+    @classmethod
+    def load(cls, reader: Reader, oid: int) -> Self | None:
+        if vm := super(Vm, cls).load(reader, oid):  # A dataclass with slots needs the arguments.
+            vm.loaded_as = vm._outline()  # noqa: SLF001  # its own class
+        return vm
+
+    def keeps_spec(self) -> bool:
+        """Whether the rows that are derived from ``spec`` still hold. Most changes leave it alone.
+
+        After one answer False, all are: the draft may have been given other rows.
+        """
+        if self.loaded_as and self.loaded_as != self._outline():
+            self.loaded_as = None
+        return self.loaded_as is not None
+
+    def _outline(self) -> tuple[object, ...]:
+        return self.oid, self.spec.to_xml(), self.lifecycle_state is State.DONE, self.unknown_xml
 
     @property
     def lifecycle_state(self) -> State:
         """STATE and LCM_STATE as one."""
-        return State((self.state, self.lcm_state))
+        return _state(self.state, self.lcm_state)
 
     @property
     def current_history(self) -> HistoryRecord:

@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import lru_cache
 from importlib import import_module
+from itertools import chain
 from pkgutil import iter_modules
 
 from oned.model.calls.call import Call
@@ -34,8 +36,10 @@ from oned.resources.vms.attributes.level3 import REFUSED
 from oned.resources.vms.attributes.topic import Topic, merge
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector, warnings
+from oned.template.attributes import Value
 from oned.template.schema import Fault, InvalidAttribute, Repeated, Schema, Values
 from oned.template.types import bare
+from oned.template.xml import element
 
 __all__ = [
     "CPUS_MAX",
@@ -51,6 +55,9 @@ __all__ = [
 
 REPEATS_MAX = 32
 """More of one vector than a VM can have. It bounds work that comes before their count."""
+
+_REMEMBERED, _REMEMBERED_LENGTH = 512, 4096
+"""How many checks of values are kept, and of what length: most VMs repeat those of others."""
 
 _GRAPHICS = ("TYPE", "LISTEN", "PASSWD", "RANDOM_PASSWD")
 _REQUIREMENTS = ("SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS")
@@ -151,9 +158,10 @@ def _review(vm: Vm, stored: tuple[Template, ...], *, again: Fault) -> list[str]:
 
 def _check_inherited(given: Template) -> None:
     """Refuse the bad items of NIC_DEFAULT that a NIC would get."""
+    if not (defaults := given.vector("NIC_DEFAULT")):
+        return
     nics = [nic for nic in given.vectors("NIC") if items("NIC", nic)][:REPEATS_MAX]
-    defaults = (given.vector("NIC_DEFAULT") or {}).items()
-    inherited = {key: it for key, it in defaults if not all(nic.get(key) for nic in nics)}
+    inherited = {key: it for key, it in defaults.items() if not all(nic.get(key) for nic in nics)}
     with checks.inside("NIC_DEFAULT"), checks.within("NIC_DEFAULT"):
         checks.validate(VECTORS["NIC"], inherited, new=Fault.VALUE)
 
@@ -164,10 +172,24 @@ def doubts(template: Template, *applied: Template) -> list[str]:
 
 
 def _declared(template: Template) -> Template:
-    names = filter(VM.concerns, template.names())
+    """The attributes that may be refused, or get a warning."""
+    names = [it for it in filter(VM.concerns, template.names()) if _is_doubtful(template, it)]
     return Template.stored(
         it for name in names for it in template.attributes(name) if not _declines(it)
     )
+
+
+def _is_doubtful(template: Template, name: str) -> bool:
+    values = template.values(name)
+    length = sum([len(element(name, it)) for it in values])
+    return length > _REMEMBERED_LENGTH or _has_findings(name, *values)
+
+
+@lru_cache(maxsize=_REMEMBERED)
+def _has_findings(name: str, *values: Value) -> bool:
+    """Stored values only excuse findings, so an attribute without any is fine on every object."""
+    alone = Template.stored(Attribute(name, it) for it in values)
+    return any(any(schema.warnings(alone, also=Fault.ANY)) for schema in (VM, _NO_LABELS))
 
 
 def _declines(attribute: Attribute) -> bool:
@@ -178,15 +200,26 @@ def _declines(attribute: Attribute) -> bool:
 
 def items(name: str, vector: Mapping[str, str]) -> dict[str, str]:
     """The items of a validated vector that have a value, in canonical form."""
-    fields, values = VECTORS[name].fields, VECTORS[name].canonical(vector)
+    if not vector:
+        return {}
+    is_short = sum(map(len, chain(vector.keys(), vector.values()))) <= _REMEMBERED_LENGTH
+    return dict((_remembered_items if is_short else _items)(name, tuple(vector.items())))
+
+
+def _items(name: str, given: tuple[tuple[str, str], ...]) -> dict[str, str]:
+    fields, values = VECTORS[name].fields, VECTORS[name].canonical(dict(given))
     if not any(map(bare, values.values())):
         return {}
     return {key: it for key, it in values.items() if (it if key in fields else bare(it))}
 
 
+_remembered_items = lru_cache(maxsize=_REMEMBERED)(_items)
+
+
 def take(vm: Vm, name: str) -> list[dict[str, str]]:
     """Remove the vectors ``name`` from the user's template, and return those that count."""
-    given = vm.template.attributes(name)
+    if not (given := vm.template.attributes(name)):
+        return []
     vectors = vm.template.vectors(name)[: None if name in _ALL.most else 1]
     vm.template.remove(name)
     for each in given:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from decimal import Decimal
 from math import ceil
+from typing import NamedTuple
 
 from oned.model.calls.draft import Draft
 from oned.model.common.usage import Usage, charge, refund
@@ -16,6 +17,7 @@ from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import volumes
 from oned.resources.vms.storage.disks import total_mb
+from oned.template import Template
 
 _REFERENCES = (
     ("DISK", "IMAGE", "RVMS"),
@@ -25,51 +27,71 @@ _REFERENCES = (
 )
 
 
+class _Standing(NamedTuple):
+    """All that a VM's usage depends on, besides its ``spec``."""
+
+    exists: bool
+    is_running: bool
+    clusters: tuple[str, ...]
+
+
 def capacity(vm: Vm) -> Capacity:
     """Return its needs on a host that stores all of its files."""
-    return Capacity(
-        cpu=ceil(Decimal(vm.spec.get("CPU")) * 100),
-        memory_kb=int(vm.spec.get("MEMORY")) * 1024,
-        disk_mb=sum(total_mb(disk) for disk in volumes.files(vm.spec.vectors("DISK"))),
-    )
+    disk_mb = sum(map(total_mb, volumes.files(vm.spec.vectors("DISK"))))
+    return Capacity(_hundredths(vm.spec), int(vm.spec.get("MEMORY")) * 1024, disk_mb)
+
+
+def _hundredths(spec: Template) -> int:
+    return ceil(Decimal(spec.get("CPU")) * 100)
 
 
 def usage(vm: Vm) -> Usage:
     """What it counts for in the quotas of its user and its group."""
-    if not vm.lifecycle_state.exists:
+    return _usage(_standing(vm), vm.spec)
+
+
+def _standing(vm: Vm) -> _Standing:
+    state = vm.lifecycle_state
+    clusters = ("", str(vm.current_history.cid)) if state.is_on_host else ("",)
+    return _Standing(state.exists, state.counts_as_running, clusters)
+
+
+def _usage(standing: _Standing, spec: Template) -> Usage:
+    if not standing.exists:
         return {}
-    needs = capacity(vm)
+    disks = spec.vectors("DISK")
     amounts: dict[str, Decimal | int] = {
         "VMS": 1,
-        "CPU": Decimal(needs.cpu) / 100,
-        "MEMORY": needs.memory_kb // 1024,
+        "CPU": Decimal(_hundredths(spec)) / 100,
+        "MEMORY": int(spec.get("MEMORY")),
     }
-    if devices := vm.spec.vectors("PCI"):
+    if devices := spec.vectors("PCI"):
         amounts.update(Counter("PCI_NIC" if pci.is_nic(it) else "PCI_DEV" for it in devices))
-    if vm.lifecycle_state.counts_as_running:
+    if standing.is_running:
         amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
-    amounts["SYSTEM_DISK_SIZE"] = volumes.system_mb(vm.spec.vectors("DISK")) + sum(
-        int(snapshot["SYSTEM_DISK_SIZE"]) for snapshot in vm.spec.vectors("SNAPSHOT")
+    amounts["SYSTEM_DISK_SIZE"] = volumes.system_mb(disks) + sum(
+        int(snapshot["SYSTEM_DISK_SIZE"]) for snapshot in spec.vectors("SNAPSHOT")
     )
-    clusters = ("", str(vm.current_history.cid)) if vm.lifecycle_state.is_on_host else ("",)
     references = Counter(
         (section, vector[f"{section}_ID"], metric)
         for device, section, metric in _REFERENCES
-        for vector in vm.spec.vectors(device)
+        for vector in spec.vectors(device)
         if f"{section}_ID" in vector and interfaces.is_counted(vector)
     )
-    for disk in filter(volumes.is_cloned_beside_image, vm.spec.vectors("DISK")):
+    for disk in filter(volumes.is_cloned_beside_image, disks):
         references["DATASTORE", disk["DATASTORE_ID"], "SIZE"] += total_mb(disk)
-    own = {("VM", key, name): amount for key in clusters for name, amount in amounts.items()}
+    own = {("VM", key, name): it for key in standing.clusters for name, it in amounts.items()}
     return {**own, **references}
 
 
 @contextmanager
 def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
     """Charge or refund the difference that changes of the VM inside this block make."""
-    before = usage(vm)
+    standing, spec = _standing(vm), vm.spec.copy()
     yield
-    after = usage(vm)
+    if _standing(vm) == standing and vm.spec.to_xml() == spec.to_xml():
+        return  # as after most steps of an operation
+    before, after = _usage(standing, spec), usage(vm)
     difference = {key: after.get(key, 0) - before.get(key, 0) for key in {**before, **after}}
     charge(draft, vm.uid, vm.gid, {key: it for key, it in difference.items() if it}, check=check)
 

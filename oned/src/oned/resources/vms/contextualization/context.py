@@ -174,6 +174,5 @@ def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
     own = {key: nic.get(key, "") for key in _OF_NIC}
     own["IP6"] = own["IP6"] or nic.get("IP6_GLOBAL", "")
     own["VROUTER_IP6"] = nic.get("VROUTER_IP6_GLOBAL", own["VROUTER_IP6"])
-    return own | {
-        key: nic.get(name) or network.attribute(range_id, name) for key, name in _OF_NETWORK.items()
-    }
+    given = network.attributes(range_id, _OF_NETWORK.values()) | checks.given(nic)
+    return own | {key: given.get(name, "") for key, name in _OF_NETWORK.items()}

@@ -54,7 +54,8 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
         origin.warnings.append("SPARSE = NO has no effect until all servers of the zone know it")
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
-    submit(draft, vm, readiness(call, vm), cause=f"created by {call.author.uname}")
+    state = _readiness(vm, [draft.edit(Image, oid) for oid in _image_ids(vm)])
+    submit(draft, vm, state, cause=f"created by {call.author.uname}")
     transitions.warn(draft, vm, *origin.log_lines())
     return vm
 
@@ -68,12 +69,18 @@ def submit(draft: Draft, vm: Vm, state: State, *, cause: str) -> None:
 
 def readiness(call: Call, vm: Vm) -> State:
     """Return the state that a new VM's images allow."""
+    images = Image.load_all(call.reader, ids := _image_ids(vm))
+    return _readiness(vm, images, lacks_some=len(images) < len(ids))
+
+
+def _image_ids(vm: Vm) -> set[int]:
     ids = {int(disk["IMAGE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk}
-    ids.update(file_images.image_ids(vm))
-    images = Image.load_all(call.reader, ids)
+    return ids.union(file_images.image_ids(vm))
+
+
+def _readiness(vm: Vm, images: list[Image], *, lacks_some: bool = False) -> State:
     if any(image.has_failed for image in images):
         return State.CLONING_FAILURE
-    # One that is not in the table yet is cloned by this very call.
-    if len(images) < len(ids) or any(image.is_locked for image in images):
+    if lacks_some or any(image.is_locked for image in images):
         return State.CLONING
     return State.HOLD if vm.spec.get("SUBMIT_ON_HOLD") else State.PENDING

@@ -28,7 +28,7 @@ _KEY = "AS_WRITTEN"
 def record(vm: Vm, given: Template, secrets: Collection[str]) -> None:
     """Record how ``given`` spells the items of ``vm.spec``, except at the paths ``secrets``."""
     spellings: dict[str, str] = {}
-    for name in attributes.VECTORS:
+    for name in filter(set(given.names()).__contains__, attributes.VECTORS):
         vectors = given.vectors(name)
         if name not in attributes.SECTIONS:
             vectors = [vector for vector in vectors if attributes.items(name, vector)]

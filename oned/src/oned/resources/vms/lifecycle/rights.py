@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
+from itertools import cycle
 
 from oned.model.access.permissions import Right
 from oned.model.accounts.groups import Group
@@ -11,6 +13,7 @@ from oned.model.calls.call import Call
 
 _ADMIN_UNLESS_NAMED = ("migrate", "resched", "backup", "restore")
 """An oned.conf that does not name these must not open them to every owner."""
+_LISTS = {f"VM_{it.name}_OPERATIONS": it for it in (Right.ADMIN, Right.MANAGE, Right.USE)}
 
 
 def right(call: Call, operation: str) -> Right:
@@ -20,17 +23,21 @@ def right(call: Call, operation: str) -> Right:
 
 def rights(call: Call, operations: Iterable[str]) -> dict[str, Right]:
     """Like ``right``, for several operations."""
-    order = (Right.ADMIN, Right.MANAGE, Right.USE)
     holders = call.peek(User, call.caller.uid), call.peek(Group, call.caller.gid)
     configured = call.config.vm_operations
-    named: dict[str, Right] = {}
-    for lists in (
-        *([it.template.get(f"VM_{r.name}_OPERATIONS") for r in order] for it in holders if it),
-        [configured.admin, configured.manage, configured.use],
-    ):
-        for needed, names in zip(order, lists, strict=True):
-            for name in names.lower().replace(",", " ").split():
-                named.setdefault(name, needed)
-    named = dict.fromkeys(_ADMIN_UNLESS_NAMED, Right.ADMIN) | named
-    named["unresched"] = named["resched"]
+    named = _named(
+        *(it.template.get(name) for it in holders if it for name in _LISTS),
+        *(configured.admin, configured.manage, configured.use),
+    )
     return {it: named.get(it, Right.MANAGE) for it in operations}
+
+
+@lru_cache(maxsize=16)
+def _named(*lists: str) -> Mapping[str, Right]:
+    """Read each holder's lists, which come in the order of ``_LISTS``. The first mention counts."""
+    named: dict[str, Right] = {}
+    for needed, names in zip(cycle(_LISTS.values()), lists):
+        for name in names.lower().replace(",", " ").split():
+            named.setdefault(name, needed)
+    named = dict.fromkeys(_ADMIN_UNLESS_NAMED, Right.ADMIN) | named
+    return named | {"unresched": named["resched"]}

@@ -76,8 +76,8 @@ def check_capacity(given: Template) -> None:
 
 def resolve(vm: Vm, fresh: str) -> None:
     """Move the validated attributes to ``vm.spec``; ``fresh`` is the call's random text."""
-    for name, kind in attributes.SINGLES.items():
-        if value := kind.canonical(vm.template.get(name)):
+    for name, text in vm.template.pick(attributes.SINGLES).items():
+        if value := attributes.SINGLES[name].canonical(text):
             vm.spec.set(name, value)
             vm.template.remove(name)
     uuid, password = (sha256(f"{use} {vm.oid} {fresh}".encode()).digest() for use in ("id", "key"))
@@ -86,7 +86,8 @@ def resolve(vm: Vm, fresh: str) -> None:
         "TOPOLOGY": lambda values: _topology(values, vcpus(vm)),
         "GRAPHICS": lambda values: complete_graphics(values, urlsafe_b64encode(password).decode()),
     }
-    for name in attributes.SECTIONS:
+    present = {*vm.template.names(), *completions}
+    for name in filter(present.__contains__, attributes.SECTIONS):
         is_given = vm.template.vector(name) is not None or vm.template.values(name) == [""]
         values = next(iter(attributes.take(vm, name)), {})
         if name in completions:
@@ -116,9 +117,9 @@ def section(vm: Vm, name: str) -> Vector:
 def effective(vm: Vm, name: str) -> dict[str, str]:
     """A section with its pinned defaults, and without the items that are turned off."""
     found, own = pinned_defaults(vm, name), vm.spec.vector(name)
-    if own:
+    if own is not None:
         found.update(own.items())
-    return without_disabled(name, found)
+    return found and without_disabled(name, found)
 
 
 def without_disabled(name: str, items: Mapping[str, str]) -> dict[str, str]:
@@ -227,13 +228,13 @@ _PLATFORM_ITEMS = ("ARCH", "MACHINE", "FIRMWARE", "FIRMWARE_SECURE")
 
 
 def _platform(vm: Vm) -> _Platform:
-    return _derive_platform(*map(section(vm, "OS").get, (_DEFAULTS, *_PLATFORM_ITEMS)))
+    return _derive_platform(section(vm, "OS"))
 
 
-@lru_cache(maxsize=64)  # one domain asks dozens of times
-def _derive_platform(defaults: str | None, *values: str | None) -> _Platform:
-    own = {key: it for key, it in zip(_PLATFORM_ITEMS, values, strict=True) if it}
-    system = {**_parse_defaults(defaults or "", "OS"), **own}
+@lru_cache(maxsize=16)  # one domain asks dozens of times
+def _derive_platform(given: Vector) -> _Platform:
+    own = {key: it for key, it in given.items() if it and key in _PLATFORM_ITEMS}
+    system = {**_parse_defaults(given.get(_DEFAULTS, ""), "OS"), **own}
     arm, machine = implies_arm(system), system.get("MACHINE", "")
     loader = system.get("FIRMWARE", "UEFI" if arm else "BIOS")
     if loader != "UEFI" and not loader.startswith("/"):  # level 3 stores any spelling of BIOS

@@ -67,5 +67,5 @@ def _index(draft: Draft, oid: int) -> None:
         draft.put(UUIDS, row)
 
 
-derive(Vm, UUIDS, _row)
+derive(Vm, UUIDS, _row, unless=Vm.keeps_spec)
 DATA_MIGRATION = DataMigration("vm-uuids", Level.SAFEGUARDS, Vm.KIND.rows, _index)

@@ -180,11 +180,11 @@ def _common_length(one: str, other: str) -> int:
 
 
 def _derive_rows(draft: Draft, oid: int) -> None:
-    draft.edit(Vm, oid)
+    draft.edit(Vm, oid).loaded_as = None
 
 
 derive(Vm, SHORT_FORMS, lambda _call, vm: ShortForm(vm.oid, short(vm)))
-derive(Vm, SPELLINGS, _spelling)
+derive(Vm, SPELLINGS, _spelling, unless=Vm.keeps_spec)
 DATA_MIGRATION = DataMigration("vm-short-forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
 # The short forms gain aliases and PCI NICs, and volatile disks their datastore.
 DataMigration("vm-devices", Level.SAFEGUARDS, Vm.KIND.rows, _derive_rows)

@@ -39,18 +39,23 @@ def _update_rows(draft: Draft, vm: Vm) -> None:
     """Older VMs join the default group here too, when level 4's data migrations write them."""
     if not draft.call.has(MEMBERS.level):
         return
+    body = security.ports(vm) if vm.record else ""
+    if body or not vm.keeps_spec():
+        _update_members(draft, vm)
+        if vm.record:
+            _update_ports(draft, vm, body)
+
+
+def _update_members(draft: Draft, vm: Vm) -> None:
     groups = set() if vm.lifecycle_state is State.DONE else security.group_ids(vm)
     stored = {row.group_id for row in draft.find(MEMBERS, vm=vm.oid)}
     for oid in sorted(stored - groups):
         draft.delete(MEMBERS, vm.oid, oid)
     for oid in sorted(groups - stored):
         draft.put(MEMBERS, Member(vm.oid, oid), is_new=True)
-    if vm.record:
-        _update_ports(draft, vm)
 
 
-def _update_ports(draft: Draft, vm: Vm) -> None:
-    body = security.ports(vm)
+def _update_ports(draft: Draft, vm: Vm, body: str) -> None:
     placements = draft.find(PLACEMENTS, vm=vm.oid) if body else []
     hosts = {each.host_id for each in placements if not each.is_stored}
     rows = draft.find(PORTS, vm=vm.oid)

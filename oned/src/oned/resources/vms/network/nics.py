@@ -12,7 +12,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported
 from oned.model.common import checks, references
-from oned.model.pools import objects
 from oned.resources.networks import bandwidth, definitions, leases, ranges
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes
@@ -194,7 +193,7 @@ def release(draft: Draft, vm: Vm) -> None:
 def networks(call: Call, vm: Vm) -> list[Network]:
     """Those of a VM, without any that was deleted after its range was removed by force."""
     oids = sorted({int(nic["NETWORK_ID"]) for nic in with_aliases(vm)})
-    return [call.view(Network, it) for it in oids if objects.exists(call.reader, Network.KIND, it)]
+    return [network for oid in oids if (network := call.peek(Network, oid))]
 
 
 def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
@@ -221,7 +220,7 @@ def _address(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dic
 
 def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
     address = routers.connect(draft, vm, nic) or _address(draft, network, vm, nic)
-    inherited = {key: network.attribute(int(address["AR_ID"]), key) for key in INHERITED}
+    inherited = network.attributes(int(address["AR_ID"]), INHERITED)
     if network.is_reservation:
         inherited["PARENT_NETWORK_ID"] = str(network.parent_id)
     if "IP6" in address:  # Terraform reads these back. They are not leased, and have no effect.

@@ -12,7 +12,6 @@ from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
-from oned.model.pools import objects
 from oned.model.tables.levels import Level
 from oned.resources.networks import drivers, filtering
 from oned.resources.networks.filtering import FILTERS, GROUPS, GROUPS_MAX, IP_FILTER, MAC_FILTER
@@ -36,8 +35,8 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
         return {**nic, GROUPS: str(DEFAULT)}
     leased = network.find_range(range_id := int(nic["AR_ID"]))
     found = dict(nic)
-    for key in FILTERS:
-        if key not in given and types.BOOLEAN.read(network.attribute(range_id, key), False):
+    for key, text in network.attributes(range_id, FILTERS).items():
+        if key not in given and types.BOOLEAN.read(text, False):
             found[key] = "YES"
     named = filtering.group_ids(network.template)
     named |= filtering.group_ids(leased.attributes if leased else {})
@@ -51,7 +50,7 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
 
 
 def existing(call: Call, ids: Iterable[int]) -> set[int]:
-    return {oid for oid in ids if objects.exists(call.reader, SecurityGroup.KIND, oid)}
+    return {oid for oid in ids if call.peek(SecurityGroup, oid)}
 
 
 def group_items(call: Call, groups: set[int], *, are_own: bool) -> dict[str, str]:

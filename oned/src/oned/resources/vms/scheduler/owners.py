@@ -20,7 +20,7 @@ _STEERING = ("SCHED_REQUIREMENTS", "SCHED_RANK", "SCHED_DS_REQUIREMENTS", "SCHED
 
 def of(call: Call, vm: Vm) -> Caller:
     """Return the owner, with only one group if the VM or this call comes from a token for it."""
-    user = User.load(call.reader, vm.uid)
+    user = call.peek(User, vm.uid)
     groups = frozenset(user.groups if user else ())
     owner = Caller(vm.uid, vm.gid, vm.uname, vm.gname, groups, umask=0)
     return callers.limited(owner, callers.group_for(call, vm))
