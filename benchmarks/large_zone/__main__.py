@@ -1,4 +1,4 @@
-"""Measures a zone while it grows, or compares its CPU time with that of an earlier commit."""
+"""Measures a zone while it grows, or compares its CPU time or speed with an earlier commit's."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ import tempfile
 from pathlib import Path
 
 from benchmarks import machine
-from benchmarks.large_zone import paired, report, stages, workload
+from benchmarks.large_zone import paired, report, speed, stages, workload
 from benchmarks.tables import Table
+from benchmarks.targets import Values
 from lab import history, results
 from lab.processes import BenchmarkError
 
@@ -21,7 +22,20 @@ def compare_cpu(commit: str, *, hosts: int, vms: int) -> Table:
         history.extract(commit, Path(folder), "oned/src")
         old, new = paired.run((Path(folder), history.ROOT), hosts=hosts, vms=vms)
     title = f"CPU ms of three servers for each call, {hosts:,} hosts and {vms:,} VMs"
-    table = Table(title, ("call", commit, "this code", "ratio"))
+    return _ratios(Table(title, ("call", commit, "this code", "ratio")), old, new)
+
+
+def compare_speed(commit: str, directory: Path, size: stages.Size) -> Table:
+    """Time this code and an earlier commit on copies of a zone, which stays in ``directory``."""
+    seed = directory / f"{commit}-{size.hosts}-{size.vms}"
+    with tempfile.TemporaryDirectory(prefix="oned-earlier-") as folder:
+        history.extract(commit, Path(folder), "oned/src")
+        old, new = speed.run((Path(folder), history.ROOT), seed, size)
+    title = f"Three servers, {size.hosts:,} hosts and {size.vms:,} VMs"
+    return _ratios(Table(title, ("figure", commit, "this code", "ratio")), old, new)
+
+
+def _ratios(table: Table, old: Values, new: Values) -> Table:
     for name, cost in new.items():
         table.add(name, f"{old[name]:.3g}", f"{cost:.3g}", f"{cost / old[name]:.2f}")
     return table
@@ -34,10 +48,11 @@ def main() -> None:
     parser.add_argument("--kills", type=int, default=7, help="for each failover: %(default)s")
     parser.add_argument("--keep", type=Path, help="a directory from which a later run continues")
     parser.add_argument("--again", action="store_true", help="measure the kept full zone again")
-    parser.add_argument("--against", default="e20b589", help="the commit for --cpu: %(default)s")
+    parser.add_argument("--against", default="e20b589", help="for --cpu, --speed: %(default)s")
     how = parser.add_mutually_exclusive_group()
     how.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     how.add_argument("--cpu", action="store_true", help="compare CPU time, on a busy machine")
+    how.add_argument("--speed", action="store_true", help="compare rates, on a quiet machine")
     asked = parser.parse_args()
     if asked.vms < paired.TURNS or min(asked.hosts, asked.kills) < 1:
         parser.error(f"it needs at least {paired.TURNS} VMs, one host and one kill")
@@ -54,6 +69,9 @@ def main() -> None:
         directory.mkdir(parents=True, exist_ok=True)
         where = machine.describe(directory, machine.pin(2))
         size = stages.Size(asked.hosts, asked.vms, asked.kills)
+        if asked.speed:
+            print(*where.lines(), "", compare_speed(asked.against, directory, size), sep="\n")
+            return
         figures = stages.run(directory, size, again=asked.again)
     print(text := "\n".join([*where.lines(), "", str(report.table(figures))]))
     if asked.write_table:

@@ -106,11 +106,11 @@ def _steps(size: Size) -> Iterator[tuple[str, Callable[[_Zone], Values]]]:
     for fifth in range(1, FIFTHS + 1):
         vms = size.vms * fifth // FIFTHS
         if not (stage := {1: SMALL, FIFTHS: FULL}.get(fifth)):
-            yield f"grow {fifth}", partial(_grow, vms=vms)
+            yield f"grow {fifth}", partial(grow, vms=vms)
         else:
-            yield f"create {fifth}", partial(_create, vms=vms)
-            yield f"start {fifth}", partial(_start, vms=vms)
-            yield f"{stage} rest", partial(_rest, seconds=size.rest_seconds)
+            yield f"create {fifth}", partial(create, vms=vms)
+            yield f"start {fifth}", partial(start, vms=vms)
+            yield f"{stage} rest", partial(rest, seconds=size.rest_seconds)
             yield f"{stage} reads", partial(_read, vms=vms, size=size)
             yield f"{stage} backup", _back_up
             yield f"{stage} fsck", _check
@@ -123,7 +123,7 @@ def _add_hosts(zone: _Zone, hosts: int) -> Values:
     return {}
 
 
-def _create(zone: _Zone, vms: int) -> Values:
+def create(zone: Oned, vms: int) -> Values:
     """Create VMs on hold, while all earlier ones run and are monitored."""
     leader = Leader(zone)
     # A new leader first contacts every host, which would slow down only some of the fifths.
@@ -131,7 +131,7 @@ def _create(zone: _Zone, vms: int) -> Values:
     return {"rate": workload.allocate(leader, vms - leader.select(f"count(*) FROM {VMS}"))}
 
 
-def _start(zone: _Zone, vms: int) -> Values:
+def start(zone: Oned, vms: int) -> Values:
     leader, started = Leader(zone), time.monotonic()
     missing = vms - leader.select(f"count(*) FROM {VMS} WHERE {RUNNING}")
     held = leader.column(f"oid FROM {VMS} WHERE state = {_HOLD}")
@@ -140,7 +140,7 @@ def _start(zone: _Zone, vms: int) -> Values:
     return {"rate": missing / (time.monotonic() - started)}
 
 
-def _grow(zone: _Zone, vms: int) -> Values:
+def grow(zone: Oned, vms: int) -> Values:
     """Create VMs that start at once, which takes less time than releasing them."""
     leader, started = Leader(zone), time.monotonic()
     missing = vms - leader.select(f"count(*) FROM {VMS}")
@@ -149,14 +149,14 @@ def _grow(zone: _Zone, vms: int) -> Values:
     return {"rate": missing / (time.monotonic() - started)}
 
 
-def _cpu_percent(zone: _Zone, seconds: float) -> float:
+def _cpu_percent(zone: Oned, seconds: float) -> float:
     leader = [zone.pids()[zone.leader()]]
     before = cpu_seconds(leader)
     time.sleep(seconds)
     return 100 * (cpu_seconds(leader) - before) / seconds
 
 
-def _rest(zone: _Zone, seconds: float) -> Values:
+def rest(zone: Oned, seconds: float) -> Values:
     return {"cpu": _cpu_percent(zone, seconds)}
 
 

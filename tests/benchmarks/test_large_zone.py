@@ -4,9 +4,10 @@ import json
 
 import pytest
 
-from benchmarks.large_zone import paired, report, stages, workload
+from benchmarks.large_zone import paired, report, speed, stages, workload
 from lab.history import ROOT
 from lab.processes import BenchmarkError
+from oned.storage.inspection import read_only
 
 SIZE = stages.Size(hosts=5, vms=50, kills=1, rest_seconds=0.1)
 
@@ -44,3 +45,13 @@ def test_cpu_time_is_measured_for_each_call(monkeypatch):
     (costs,) = paired.run([ROOT], hosts=5, vms=paired.TURNS)
     assert len(costs) == 5
     assert all(cost > 0 for cost in costs.values())
+
+
+@pytest.mark.integration
+def test_speed_is_measured_on_a_copy_of_the_kept_zone(tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", "")  # restored afterwards
+    (figures,) = speed.run([ROOT], tmp_path / "seed", SIZE)
+    assert figures["VMs created a second"] > 0 < figures["VMs started a second"]
+    with read_only(tmp_path / "seed" / "server-0" / "var" / "one.db") as seed:
+        assert seed.execute("SELECT count(*) FROM vm_pool").fetchall() == [(45,)]
+    assert [it.name for it in tmp_path.iterdir()] == ["seed"]
