@@ -197,8 +197,9 @@ def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple
         return name
     if name in _OTHER_DRIVERS or (datastore.is_backup and name in DS_MADS):
         choices = f"{Type(datastore.type).name} takes {', '.join(supported)}"
-        raise not_supported(f"{choices}: {attribute} {name}")
-    raise internal_error(f'{attribute} named "{name[:64]}" is not defined in oned.conf')
+        raise not_supported(f"{choices}: {attribute} {name}", attribute=attribute)
+    text = f'{attribute} named "{name[:64]}" is not defined in oned.conf'
+    raise internal_error(text, attribute=attribute)
 
 
 def _check_base_path(datastore: Datastore) -> None:
