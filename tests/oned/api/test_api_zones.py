@@ -83,7 +83,8 @@ async def test_a_server_begins_with_the_items_of_opennebulas_schema(one, databas
     await one("zone.addserver", 0, server(1, ENDPOINT_PEER="10.0.0.2:7000", ENDPOINT_GRPC=""))
     shown = etree.fromstring(zones.shown(Zone.load(database, 0).body()))
     added = shown.find("SERVER_POOL")[-1]
-    assert [item.tag for item in added] == ["ENDPOINT", "ID", "NAME", "ENDPOINT_PEER"]
+    tags = [item.tag for item in added]
+    assert tags == ["ENDPOINT", "ID", "NAME", "ENDPOINT_GRPC", "ENDPOINT_PEER"]
 
 
 async def test_server_ids_are_not_reused(one, database):

@@ -75,13 +75,11 @@ class Zone(PoolObject):
 
 @lru_cache(maxsize=8)  # Clients poll their zone.
 def shown(body: str) -> str:
-    """Order each server's items as OpenNebula's schema does. Others follow if they have a value."""
+    """Order each server's items as OpenNebula's schema does. The others follow by name."""
 
     def names(server: Mapping[str, str]) -> list[str]:
-        others = (name for name in sorted(server) if server[name])
-        return [
-            name for name in dict.fromkeys(("ENDPOINT", "ID", "NAME", *others)) if name in server
-        ]
+        ordered = dict.fromkeys(("ENDPOINT", "ID", "NAME", *sorted(server)))
+        return [name for name in ordered if name in server]
 
     servers = Zone.parse(body).servers
     return body.replace(_write_servers(servers), _write_servers(servers, names))

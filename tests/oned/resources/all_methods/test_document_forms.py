@@ -84,11 +84,6 @@ def test_the_vm_of_an_accounting_record_has_what_the_schema_requires(zone):
     assert zone.read("vmpool.accounting -2 -1 -1", path) == "local"
 
 
-def test_a_range_has_its_derived_items_only_in_the_network_itself(zone):
-    derived = "count(.//AR/MAC_END | .//AR/IP_END | .//AR/USED_LEASES)"
-    assert [zone.read(it, derived) for it in ("vnpool.info -2 0 0", "vn.info 0")] == ["0", "3"]
-
-
 @pytest.mark.parametrize(
     "text",
     [

@@ -31,22 +31,19 @@ def all_in_list(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
     def render(own: Call) -> Steps[list[str]]:
         found = []
         for body in bodies:
-            found.append((yield from summary(own, Network.parse(body), brief=True)))  # noqa: PERF401
+            found.append((yield from summary(own, Network.parse(body))))  # noqa: PERF401
         return found
 
     return call.sliced(("networks", *oids), render)
 
 
-def summary(call: Call, network: Network, *, brief: bool = False) -> Steps[str]:
-    """Render a network with only the number of its leases.
-
-    ``brief`` ranges have no derived items, which OpenNebula's schema of the list lacks.
-    """
+def summary(call: Call, network: Network) -> Steps[str]:
+    """Render a network with only the number of its leases."""
     ranges, used = [], 0
     for each in network.ranges:
         stored = StoredLeases(call, network.oid, each)
         used += (count := stored.count())
-        ranges.append(f"<AR>{_items(stored)}</AR>" if brief else _range(stored, count))
+        ranges.append(_range(stored, count))
         yield 2 * QUERY + count // UNPARSED
     return (yield from _network(call, network, "".join(ranges), used, set()))
 
@@ -150,16 +147,12 @@ def _leases(of: Range, used: list[tuple[int, int]]) -> str:
     return "".join(parts)
 
 
-def _items(stored: StoredLeases) -> str:
+def _range(stored: StoredLeases, used: int, leases: str = "") -> str:
     of = stored.range
     values = of.values() | {"NEXT_INDEX": str(stored.next_index())}
     values["SHARED"] = "YES" if of.is_shared else "NO"
-    return "".join([element(*item) for item in sorted(values.items())])
-
-
-def _range(stored: StoredLeases, used: int, leases: str = "") -> str:
-    ends = "".join([element(*item) for item in _ends(stored.range)])
-    return f"<AR>{_items(stored)}{ends}<USED_LEASES>{used}</USED_LEASES>{leases}</AR>"
+    items = "".join([element(*item) for item in (*sorted(values.items()), *_ends(of))])
+    return f"<AR>{items}<USED_LEASES>{used}</USED_LEASES>{leases}</AR>"
 
 
 def _ends(of: Range) -> Iterator[tuple[str, str]]:
