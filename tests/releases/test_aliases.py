@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import inspect
 import pkgutil
 import re
 import subprocess
@@ -18,6 +19,7 @@ from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.vms.model import Vm
 from onezone_operator import compat as operator_aliases
+from tools.releases import python_names
 
 
 def python(*arguments: str) -> str:
@@ -76,6 +78,18 @@ def test_every_public_name_of_a_release_is_still_there(commit, source, tmp_path)
     assert not lost, "keep them, or add them to oned.compat.moved_names"
 
 
+@pytest.mark.parametrize("commit", list(history.RELEASES.values())[1:])
+@pytest.mark.parametrize("source", ["oned/src", "operator/src"])
+def test_a_star_still_imports_what_a_module_without_a_list_defined(commit, source, tmp_path):
+    assert not [
+        f"{name}:{each}"
+        for name, path in modules(commit, source, tmp_path)
+        if "__all__" not in (defined := set(defined_names(path)))
+        for each in sorted(defined - python_names.starred(name))
+        if not each.startswith("_")
+    ]
+
+
 def test_helpers_without_a_successor_still_work():
     checks, text = import_module("oned.methods.checks"), import_module("oned.template.text")
     assert (text.quoted('a "b"'), checks.integer({"CPU": " 2"}, "CPU")) == (r'"a \"b\""', 2)
@@ -96,9 +110,14 @@ def test_helpers_without_a_successor_still_work():
 def test_each_alias_is_the_current_object():
     for former, current in (ALIASES | lab_aliases.ALIASES | operator_aliases.ALIASES).items():
         module, _, name = former.partition(":")
-        if "." in name:
+        if "(" in name:
+            function = pkgutil.resolve_name(former.partition("(")[0])
+            assert current in inspect.signature(function).parameters, former
+        elif "." in name and ":" in current:
+            assert pkgutil.resolve_name(former) is pkgutil.resolve_name(current), former
+        elif "." in name:
             owner = pkgutil.resolve_name(former.rpartition(".")[0])
-            assert hasattr(owner, current), former
+            assert hasattr(owner, current) or current in inspect.signature(owner).parameters, former
         elif current and name != "*":
             found = pkgutil.resolve_name(former) if name else import_module(module)
             assert found is pkgutil.resolve_name(current), former
@@ -121,7 +140,7 @@ def test_the_project_uses_no_former_path():
     former = (ALIASES | lab_aliases.ALIASES | operator_aliases.ALIASES).keys()
     about_them = (
         *("compat", "test_aliases.py", "moved_modules.py", "test_upgrade_", "versions.md"),
-        "e2e/releases.py",
+        *("e2e/releases.py", "full_zone.py", "upgrade-notes.md", "test_former_calls.py"),
     )
     files = subprocess.check_output(
         ["git", "ls-files", "*.py", "*.md", "*.toml", "Makefile"], cwd=history.ROOT, text=True

@@ -1,16 +1,23 @@
-"""Keeps the import paths of earlier releases working. The project itself uses none of them.
+"""Keeps the Python names of earlier releases working. The project itself uses none of them.
 
 A package that has former paths calls ``install`` at the end of its ``__init__``.
 """
 
 from __future__ import annotations
 
+import inspect
 import sys
+from collections.abc import Callable
+from functools import wraps
 from pkgutil import resolve_name
+from typing import Any, TypeVar, cast
+
+_F = TypeVar("_F", bound=Callable[..., Any])
 
 _MOVED = {
     "aliases": "compat",
     "handlers.leadership": "handlers.lease_holder",
+    "handlers.leadership:Leadership": "handlers.lease_holder:LeaseHolder",
     "kube.ports": "kube.interface",
     "models.backups:Bootstrap": "models.bootstrap:Bootstrap",
     "models.onezone:Amounts": "models.scheduling:Amounts",
@@ -33,15 +40,21 @@ _MOVED = {
     "reconcile.fencing": "reconcile.servers.fencing",
     "reconcile.forced_bootstrap": "reconcile.bootstrap.forced_bootstrap",
     "reconcile.founding": "reconcile.bootstrap.forced_bootstrap",
+    "reconcile.founding:Founding": "reconcile.bootstrap.forced_bootstrap:ForcedBootstrap",
+    "reconcile.founding:plan_founding": (
+        "reconcile.bootstrap.forced_bootstrap:plan_forced_bootstrap"
+    ),
     "reconcile.hibernation": "reconcile.servers.hibernation",
     "reconcile.importing": "reconcile.bootstrap.importing",
     "reconcile.leadership": "reconcile.leader_election",
     "reconcile.level": "reconcile.servers.level",
     "reconcile.membership": "reconcile.servers.membership",
     "reconcile.notices": "reconcile.reporting.notices",
+    "reconcile.notices:notice_of_step": "compat:notice_of_step",
     "reconcile.policies": "reconcile.objects.policies",
     "reconcile.recovery": "reconcile.bootstrap.point_in_time",
     "reconcile.restore": "reconcile.bootstrap.restore",
+    "reconcile.restore:founding_text": "reconcile.bootstrap.restore:forced_bootstrap_text",
     "reconcile.rollout": "reconcile.servers.rollout",
     "reconcile.routing": "reconcile.servers.routing",
     "reconcile.schedule": "reconcile.backup.schedule",
@@ -49,6 +62,9 @@ _MOVED = {
     "reconcile.seed:initial_replicas": "reconcile.servers.membership:initial_replicas",
     "reconcile.sources": "reconcile.bootstrap.restore_sources",
     "reconcile.status": "reconcile.reporting.status",
+    "reconcile.steps:awaited": "compat:awaited",
+    "reconcile.steps:describe": "compat:describe",
+    "reconcile.steps:is_change": "compat:is_change",
     "reconcile.upgrade": "reconcile.servers.upgrade",
     "reconcile.volumes": "reconcile.servers.volumes",
     "reconcile.volumes:VolumesVerdict": "reconcile.verdict:Verdict",
@@ -73,3 +89,46 @@ def install(package: str = "onezone_operator") -> None:
         else:
             sys.modules[module] = target
             setattr(sys.modules[parent], last, target)
+
+
+def takes_address_type(function: _F) -> _F:
+    """Accept the keyword ``address_type``, which has become a field of the argument ``zone``."""
+
+    @wraps(function)
+    def call(zone: Any, *arguments: Any, address_type: str = "", **keywords: Any) -> Any:
+        if address_type:
+            zone = zone.model_copy(update={"address_type": address_type})
+        return function(zone, *arguments, **keywords)
+
+    present = inspect.signature(function)
+    added = inspect.Parameter("address_type", inspect.Parameter.KEYWORD_ONLY, default="")
+    vars(call)["__signature__"] = present.replace(parameters=[*present.parameters.values(), added])
+    return cast("_F", call)
+
+
+def takes_founding(function: _F) -> _F:
+    """Accept ``founding`` for the keyword ``forced_bootstrap``."""
+
+    @wraps(function)
+    def call(*arguments: Any, **keywords: Any) -> Any:
+        renamed = {"forced_bootstrap": keywords.pop("founding")} if "founding" in keywords else {}
+        return function(*arguments, **keywords, **renamed)
+
+    vars(call)["former_keywords"] = {"founding": "forced_bootstrap"}
+    return cast("_F", call)
+
+
+def awaited(step: Any) -> Any:
+    return step.awaited
+
+
+def describe(step: Any) -> Any:
+    return step.sentence
+
+
+def notice_of_step(step: Any) -> Any:
+    return step.notice
+
+
+def is_change(step: Any) -> bool:
+    return not isinstance(step, resolve_name("onezone_operator.reconcile.steps:Rest"))

@@ -1,8 +1,10 @@
 """Keeps the Python import paths of earlier releases working. The project itself uses none of them.
 
 moved_modules   generated from git's renames by ``make generate``
-moved_names     classes, functions and constants that moved or were renamed; written by hand
+moved_names     names, members and keywords that moved or were renamed; written by hand
 retired         released names that have no successor
+members         the same for members of classes
+addresses       the same for the floating IP
 storage         the same for storage backends
 finder          the import hook that serves both tables
 

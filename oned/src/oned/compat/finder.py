@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from functools import wraps
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import CodeType, ModuleType
+from typing import Any
 
 
 class AliasFinder:
@@ -22,7 +24,9 @@ class AliasFinder:
             "old.package": ""               a package whose modules went to different places
             "module:old": "other:new"       a name in a module
             "package:*": "other"            a module that became a package, and where its names are
-            "module:Class.old": "new"       an attribute of a class
+            "module:Class.old": "new"       a member of a class
+            "module:Class.old": "other:new" the same, served by a function or a property
+            "module:name(old)": "new"       a keyword of a function or a constructor
     """
 
     def __init__(self, aliases: Mapping[str, str]) -> None:
@@ -62,12 +66,14 @@ class AliasFinder:
 
     def _add_attributes(self, module: ModuleType) -> None:
         attributes = self._attributes[module.__name__]
+        names = [it for it in attributes if it.isidentifier() and ":" in attributes[it]]
 
         def look_up(name: str) -> object:
             if name in attributes:
-                owner, _, attribute = attributes[name].partition(":")
-                found = import_module(owner)
-                return getattr(found, attribute) if attribute else found
+                return _resolve(attributes[name])
+            if name == "__all__":
+                successor = [import_module(attributes["*"])] if "*" in attributes else []
+                return [it for each in (module, *successor) for it in _public(each)] + names
             if "*" in attributes and not name.startswith("__"):
                 # `from package import submodule` asks for the attribute before it imports.
                 if not PathFinder.find_spec(name, module.__path__):
@@ -75,14 +81,55 @@ class AliasFinder:
             raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
 
         vars(module)["__getattr__"] = look_up
+        if "__all__" in vars(module):
+            vars(module)["__all__"] = [*module.__all__, *names]
         for former, current in attributes.items():
-            class_name, _, name = former.rpartition(".")
-            if class_name:
-                setattr(getattr(module, class_name), name, _forward(current))
+            if "(" in former:
+                _accept_keyword(module, *former.removesuffix(")").split("("), current=current)
+            elif "." in former:
+                class_name, name = former.split(".")
+                setattr(getattr(module, class_name), name, _Member(current))
 
 
-def _forward(name: str) -> property:
-    return property(lambda self: getattr(self, name))
+def _resolve(path: str) -> Any:
+    owner, _, name = path.partition(":")
+    return getattr(import_module(owner), name) if name else import_module(owner)
+
+
+def _public(module: ModuleType) -> list[str]:
+    return vars(module).get("__all__") or [it for it in vars(module) if not it.startswith("_")]
+
+
+class _Member:
+    """A former member: another one of its class, or a function or property in a module."""
+
+    def __init__(self, current: str) -> None:
+        self._current = current
+
+    def __get__(self, instance: object, owner: type) -> object:
+        if ":" in self._current:
+            return _resolve(self._current).__get__(instance, owner)
+        return getattr(owner if instance is None else instance, self._current)
+
+    def __set__(self, instance: object, value: object) -> None:
+        if ":" in self._current:
+            raise AttributeError("this attribute is computed, and cannot be set")
+        setattr(instance, self._current, value)
+
+
+def _accept_keyword(module: ModuleType, name: str, former: str, *, current: str) -> None:
+    """Wrap a function or constructor, which must therefore not be on a hot path."""
+    found = getattr(module, name)
+    owner, name = (found, "__init__") if isinstance(found, type) else (module, name)
+    function = getattr(owner, name)
+
+    @wraps(function)
+    def call(*arguments: object, **keywords: object) -> object:
+        renamed = {current: keywords.pop(former)} if former in keywords else {}
+        return function(*arguments, **keywords, **renamed)
+
+    vars(call)["former_keywords"] = {former: current}
+    setattr(owner, name, call)
 
 
 def _alias_spec(former: str, current: str) -> ModuleSpec | None:

@@ -25,7 +25,7 @@ from oned.model.tables import attributes, levels, orders, rows
 from oned.model.tables.entry import Reader, Statement
 from oned.resources.apps import files
 from oned.resources.datastores import Datastore
-from oned.resources.images.attributes import SIZE
+from oned.resources.images.attributes import SIZE, stays_writable
 from oned.resources.markets.model import App, Marketplace
 from oned.resources.networks import Network, bridges, views
 from oned.resources.networks.attributes import LINK
@@ -108,6 +108,13 @@ def check_link(values: Template | Mapping[str, str]) -> None:
     checks.validate(LINK, values)
 
 
+def check_read_only(new: Iterable[Mapping[str, str]], old: Iterable[Mapping[str, str]]) -> None:
+    if sum(map(stays_writable, new)) > sum(map(stays_writable, old)):
+        raise internal_error(
+            "A read-only DISK needs DEV_PREFIX=vd. For a CD-ROM, write READONLY=YES"
+        )
+
+
 def refuse_later(values: Template | Mapping[str, str], *keys: str, **only: str) -> None:
     fields = dict.fromkeys(keys, UNSUPPORTED) | {key: Unsupported(it) for key, it in only.items()}
     checks.validate(Schema(fields), values)
@@ -133,8 +140,8 @@ def network_switch(template: Template) -> dict[str, str]:
     return {"NETWORK": dict(template.vector("CONTEXT") or {}).get("NETWORK", "")}
 
 
-def extents(of: Network) -> Extents:
-    return {(each.id, bridges.of(of, each)): each.size for each in of.ranges}
+def extents(network: Network) -> Extents:
+    return {(each.id, bridges.of(network, each)): each.size for each in network.ranges}
 
 
 def overlapping(ranges: Iterable[Range], own: Range) -> Iterator[tuple[Range, int]]:

@@ -79,8 +79,8 @@ class ZoneView:
     next: str
     waiting_for: str | None
     planned_by: str
-    level: str | None
-    servers: tuple[ServerView, ...]
+    level: str | None = None
+    servers: tuple[ServerView, ...] = ()
     federation: str | None = None
     standby: str | None = None
     fitness: str | None = None

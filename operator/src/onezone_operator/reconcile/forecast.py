@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 from functools import singledispatch
 from typing import Any
 
-from onezone_operator import naming
+from onezone_operator import compat, naming
 from onezone_operator.models.observed import (
     SERVER_DAYS,
     Manifest,
@@ -64,6 +64,7 @@ _CERTIFICATE = timedelta(days=SERVER_DAYS)
 _NEW = "forecast"
 
 
+@compat.takes_address_type
 def forecast(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[Step, ...]:
     """Return the steps until the operator is done, or waits for something external."""
     steps: list[Step] = []

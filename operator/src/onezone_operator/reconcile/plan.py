@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from datetime import datetime
 from functools import partial
 
-from onezone_operator import naming
+from onezone_operator import compat, naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.activation import advice, is_inactive
@@ -99,6 +99,7 @@ _UNCLEAR = frozenset({Health.SPLIT, Health.UNCERTAIN})
 """While the zone's state is unclear, not even a pod that seems broken is deleted."""
 
 
+@compat.takes_address_type
 def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     """Choose the next step. ``zone.spec.image`` must be set, and ``now`` is in UTC."""
     if zone.is_deleted:

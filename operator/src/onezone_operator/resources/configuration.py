@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from onezone_operator import naming
+from onezone_operator import compat, naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.zone_config import Setting, parse_settings
@@ -147,6 +147,7 @@ def config_digest(zone: OneZone) -> str:
     return digest(build_oned_conf(zone))
 
 
+@compat.takes_founding
 def build_config_map(zone: OneZone, *, bootstrap: str, forced_bootstrap: str = "") -> Manifest:
     """Build the ConfigMap.
 

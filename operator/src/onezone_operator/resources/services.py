@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from onezone_operator import naming
+from onezone_operator import compat, naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata
@@ -116,6 +116,7 @@ def build_console_service(zone: OneZone, *, ready_only: bool) -> Manifest:
     }
 
 
+@compat.takes_address_type
 def build_leader_slice(zone: OneZone) -> Manifest:
     """The leader's EndpointSlice without its endpoints, which belong to the leader's hook."""
     metadata = build_metadata(zone, naming.leader_slice_name(zone.name))
