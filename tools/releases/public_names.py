@@ -2,7 +2,7 @@
 
 tests/releases/names has one file for each release, with the names that it added. Running this
 appends new names to the file of the current version; it never removes one. A line is a group, a
-colon, and the names in that group.
+colon, and the names in that group. It also writes the records of ``released`` that are missing.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import re
 import tomllib
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -32,14 +31,14 @@ from onezone_operator.plugin import main as plugin
 from onezone_operator.reconcile.steps import Step
 from tools import commands
 from tools.docs import conditions, monitoring
+from tools.releases import released
+from tools.releases.records import Names, read, render
 
 ROOT = commands.ROOT
 RECORDS = ROOT / "tests" / "releases" / "names"
 DISTRIBUTIONS = (ROOT / "oned", ROOT / "operator")
 
 Groups = Iterator[tuple[str, Iterable[object]]]
-Names = set[tuple[str, str]]
-"""Pairs of group and name."""
 
 _SERVING = ("api.channels.onegate", "api", "telemetry", "server.enrolment", "node.transport")
 """Packages of oned that serve HTTP. A route is recorded under the first one that contains it."""
@@ -67,15 +66,7 @@ def present() -> Names:
 
 def recorded() -> Names:
     """The public names of all releases."""
-    lines = (line for path in RECORDS.glob("*.txt") for line in path.read_text().splitlines())
-    groups = (line.split(": ") for line in lines)
-    return {(group, name) for group, names in groups for name in names.split()}
-
-
-def render(names: Names) -> str:
-    """The names in the format of the files."""
-    groups = groupby(sorted(names), key=lambda pair: pair[0])
-    return "".join(f"{group}: {' '.join(name for _, name in pairs)}\n" for group, pairs in groups)
+    return set().union(*map(read, RECORDS.glob("*.txt")))
 
 
 def _methods() -> Groups:
@@ -130,7 +121,7 @@ def _sources() -> Groups:
         for path in source.rglob("*.py"):
             package = ".".join(path.parent.relative_to(source).parts)
             if path.stem == "__init__":
-                yield f"import {package}", getattr(importlib.import_module(package), "__all__", ())
+                yield f"import {package}", vars(importlib.import_module(package)).get("__all__", ())
             parent, _, last = f"{package}.{path.stem}".removesuffix(".__init__").rpartition(".")
             yield f"import {parent}".strip(), [last]
             texts = _strings(path)
@@ -231,3 +222,4 @@ def record() -> None:
 
 if __name__ == "__main__":
     record()
+    released.record()
