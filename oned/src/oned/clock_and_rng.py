@@ -11,7 +11,6 @@ from uuid import UUID
 
 
 def _token(size: int) -> str:
-    """Like ``secrets.token_hex``, but faster, because every API call needs one."""
     return os.urandom(size).hex()
 
 

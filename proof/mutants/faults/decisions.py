@@ -16,9 +16,9 @@ MUTANTS = (
         "No decision rests on a row that is about to change.",
         (
             Edit(
-                CHANGES,
-                "        changing = partial(self._pending.first, ticket=hold.ticket)\n",
-                "        changing = lambda keys: None\n",
+                FACTS,
+                "self._pending.first(keys, ticket=self._hold.ticket)",
+                "self._pending.first((), ticket=self._hold.ticket)",
             ),
         ),
     ),
@@ -28,22 +28,21 @@ MUTANTS = (
         (
             Edit(
                 CHANGES,
-                "            change = self._propose(decision)\n",
-                "            await asyncio.sleep(0.01)\n"
-                "            change = self._propose(decision)\n",
+                "            change, call = self._propose(",
+                "            await asyncio.sleep(0.01)\n            change, call = self._propose(",
             ),
         ),
     ),
     Mutant(
         "absence-not-tracked",
         "A decision also rests on what it did not find, such as a free name.",
-        (Edit(FACTS, "self.rest_on(*rows.read(", "answer and self.rest_on(*rows.read("),),
+        (Edit(FACTS, "self.rest_on(rows.read(", "answer and self.rest_on(rows.read("),),
         runs=f"{_TEST}a_rename_waits_for_a_name_that_it_did_not_find",
     ),
     Mutant(
         "caller-not-tracked",
         "A decision rests on the row of its caller.",
-        (Edit(CHANGES, 'Key(users.KIND.table, "oid", caller.uid), zone', "zone"),),
+        (Edit(CHANGES, 'Key(_USERS, "oid", caller.uid), zone.row', "zone.row"),),
         runs=f"{_TEST}a_user_who_goes_creates_nothing",
     ),
     Mutant(
@@ -55,13 +54,13 @@ MUTANTS = (
     Mutant(
         "only-the-main-object-tracked",
         "No method chooses locks: every row that it reads counts.",
-        (Edit(FACTS, "self.rest_on(*rows.read(", "self._answers or self.rest_on(*rows.read("),),
+        (Edit(FACTS, "self.rest_on(rows.read(", "self._answers or self.rest_on(rows.read("),),
         runs=f"{_TEST}a_rename_waits_for_a_name_that_it_did_not_find",
     ),
     Mutant(
         "room-not-kept",
         "Bytes in flight are bounded.",
-        (Edit(CHANGES, "hold.keep_room(change)", "pass"),),
+        (Edit(CHANGES, "hold.keep_room(change[0])", "pass"),),
         runs=f"{_TEST}bytes_in_flight_are_bounded",
     ),
     Mutant(

@@ -101,8 +101,8 @@ class Database:
     def configuration(self) -> Configuration:
         return self.members
 
-    def table_version(self, table: str) -> int:
-        return self.versions[table]
+    def table_version(self, *names: str) -> int:
+        return sum(self.versions[name] for name in names)
 
     def propose(self, change, *, term, configuration=None) -> asyncio.Future[None]:
         return asyncio.ensure_future(self._replicate(change, term, configuration))

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from oned.api import plain_calls
+from oned.api import simple_calls
 from oned.api.xmlrpc import (
     LIMITS,
     Fault,
@@ -267,8 +267,8 @@ def test_an_xml_template_in_a_string_is_no_markup():
 
 def test_the_fast_path_agrees_with_the_xml_parser_on_every_edit_of_a_call():
     body = xmlrpc.client.dumps(('a<&lt;"\n', "", -214748364, True), "one.x.y").encode()
-    assert plain_calls.read(body, 4) == ("one.x.y", ('a<&lt;"\n', "", -214748364, True))
-    assert plain_calls.read(body, 3) is None
+    assert simple_calls.read(body, 4) == ("one.x.y", ('a<&lt;"\n', "", -214748364, True))
+    assert simple_calls.read(body, 3) is None
     pieces = [bytes([byte]) for byte in range(256)]
     pieces += [
         b"",
@@ -284,5 +284,5 @@ def test_the_fast_path_agrees_with_the_xml_parser_on_every_edit_of_a_call():
     for at in range(len(body) + 1):
         for piece in pieces:
             for edited in (body[:at] + piece + body[at:], body[:at] + piece + body[at + 1 :]):
-                if plain := plain_calls.read(edited, 4):
+                if plain := simple_calls.read(edited, 4):
                     assert repr(MethodCall(*plain)) == repr(parse_call(edited, Limits()))

@@ -2,7 +2,7 @@
 
 No method is implemented here: those are in ``oned.resources``.
 
-server          listening, routes and shutdown; ``plain_http`` parses the usual request itself
+server          listening, routes and shutdown; ``simple_http`` parses the usual request itself
 http_calls      requests and answers of calls; ``bodies`` reads them within a memory budget
 dispatcher      the way of a call through ``steps``: start here
 xmlrpc          the codec; ``long_answers`` and ``listings`` stream large responses

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import closing
+from functools import partial
 from typing import Any, Protocol
 
 import structlog
-from aiohttp import HttpVersion11, web
+from aiohttp import web
 
 from oned.api.bodies import SMALL, Bodies, Refused
 from oned.api.dispatcher import Dispatcher
@@ -21,9 +22,8 @@ from oned.api.forwarding import (
     STALE,
 )
 from oned.api.long_answers import Streamed
-from oned.api.plain_http import PlainConnection
 from oned.api.services import Services
-from oned.api.short_response import ShortResponse
+from oned.api.simple_http import SimpleConnection
 from oned.api.steps.request import Envelope
 from oned.api.xmlrpc import write_fault
 from oned.errors import StorageError
@@ -62,22 +62,23 @@ class _SetBusy(Protocol):
 
 
 class HttpCalls:
-    """The calls in progress, whether they came through aiohttp or a ``PlainConnection``.
-
-    ``set_busy`` keeps a connection from being evicted: see ``oned.net.listener``.
+    """The calls in progress, whether they came through aiohttp or a ``SimpleConnection``.
 
     Attributes:
         body_max: bytes of a request's body.
         is_stopping: once it is set, each answer closes its connection.
+        set_busy: keeps a connection from being evicted. It is the listener's, once that exists.
     """
 
-    def __init__(self, services: Services, dispatcher: Dispatcher, set_busy: _SetBusy) -> None:
+    set_busy: _SetBusy
+
+    def __init__(self, services: Services, dispatcher: Dispatcher) -> None:
         limits = services.config.xmlrpc
         self.body_max = min(limits.message_size, BODY_MAX)
         self.is_stopping = False
         self._database, self._turns = services.database, services.turns
         self._rejected = services.metrics.reject
-        self._dispatcher, self._set_busy = dispatcher, set_busy
+        self._dispatcher = dispatcher
         self._bodies = Bodies(self.body_max, limits.timeout_seconds, self._check_long_call)
         self._in_progress: set[asyncio.Task[Any]] = set()
         self._all_answered = asyncio.Event()
@@ -103,32 +104,28 @@ class HttpCalls:
             response.force_close()
         return response
 
-    async def handle_plain(self, connection: PlainConnection, body: bytes) -> None:
+    async def handle_simple(self, connection: SimpleConnection, body: bytes) -> None:
         """Like ``handle``, for a request that needs none of its checks."""
         task, turns = asyncio.current_task(), self._turns
         assert task is not None
         self._in_progress.add(task)
-        self._set_busy(connection.handler, is_busy=True)
+        self.set_busy(connection.handler, is_busy=True)
         work = Work(turns.account(connection.address), address=connection.address)
         try:
-            answer = await turns.run(work, self._call_plain(connection, Envelope(body, work)))
+            answer = await turns.run(work, self._dispatcher.answer(Envelope(body, work)))
+            if not isinstance(answer, bytes):
+                with closing(answer):
+                    if not await turns.run(
+                        work, self._send_long(answer, connection.prepare, connection)
+                    ):
+                        connection.abort()
         finally:
-            self._set_busy(connection.handler, is_busy=False)
+            self.set_busy(connection.handler, is_busy=False)
             self._answered(task)
         if self.is_stopping or self._database.is_removed:
             connection.stays_open = False
-        if answer is not None:
-            connection.respond(answer)
-
-    async def _call_plain(self, connection: PlainConnection, envelope: Envelope) -> bytes | None:
-        """Return a call's answer, or None if it was long and has been streamed."""
-        answer = await self._dispatcher.answer(envelope)
         if isinstance(answer, bytes):
-            return answer
-        with closing(answer):
-            if not await self._send_long(answer, connection.prepare(), connection):
-                connection.abort()
-        return None
+            connection.respond(answer)
 
     async def wait_until_answered(self) -> None:
         """Wait until no call is in progress. Set ``is_stopping`` first."""
@@ -177,7 +174,7 @@ class HttpCalls:
         headers = request.headers
         consistency = headers.get(CONSISTENCY_HEADER, "").lower()
         protocol = request.protocol
-        self._set_busy(protocol, is_busy=True)
+        self.set_busy(protocol, is_busy=True)
         try:
             envelope = Envelope(
                 body,
@@ -190,16 +187,14 @@ class HttpCalls:
             if not isinstance(answer, bytes):
                 with closing(answer):
                     return await self._stream(request, answer)
-            if request.version == HttpVersion11:
-                return ShortResponse(answer)
             return _response(answer)
         finally:
-            self._set_busy(protocol, is_busy=False)
+            self.set_busy(protocol, is_busy=False)
 
     async def _stream(self, request: web.BaseRequest, answer: Streamed) -> web.StreamResponse:
         response = web.StreamResponse()
         response.content_type = _CONTENT_TYPE
-        if not await self._send_long(answer, response.prepare(request), response):
+        if not await self._send_long(answer, partial(response.prepare, request), response):
             response.force_close()
             if request.transport is not None:
                 request.transport.abort()
@@ -208,8 +203,8 @@ class HttpCalls:
     async def _send_long(
         self,
         answer: Streamed,
-        headers_sent: Awaitable[object],
-        response: web.StreamResponse | PlainConnection,
+        send_headers: Callable[[], Awaitable[object]],
+        response: web.StreamResponse | SimpleConnection,
     ) -> bool:
         """Stream a long answer, generating it only as fast as the client reads.
 
@@ -225,7 +220,7 @@ class HttpCalls:
                     await pause()
 
         try:
-            await headers_sent
+            await send_headers()
             await answer.write(send)
             async with asyncio.timeout(STALL_SECONDS):
                 await response.write_eof()

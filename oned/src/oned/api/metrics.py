@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 
+from oned.telemetry import tallies
+
 CALL_SECONDS = (
     *(0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05),
     *(0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0),
@@ -21,13 +23,13 @@ class Metrics:
     """
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
-        self._calls = Counter(
+        self._calls = tallies.Counter(
             "oned_calls",
             "XML-RPC calls by method and outcome.",
             ("method", "outcome"),
             registry=registry,
         )
-        self._call_seconds = Histogram(
+        self._call_seconds = tallies.Histogram(
             "oned_call_seconds",
             "Duration of XML-RPC calls.",
             ("method",),
@@ -57,8 +59,7 @@ class Metrics:
             "Size of the last backup that this server sent completely.",
             registry=registry,
         )
-        # labels() takes a lock and checks its arguments: too slow for every call.
-        self._series: dict[tuple[str, str], tuple[Counter, Histogram]] = {}
+        self._series: dict[tuple[str, str], tuple[tallies.Series, tallies.Series]] = {}
 
     def call(self, method: str, outcome: str, seconds: float) -> None:
         """Record a call. ``method`` must be a registered name, to bound the number of series."""
@@ -67,7 +68,7 @@ class Metrics:
             series = self._calls.labels(method, outcome), self._call_seconds.labels(method)
             self._series[method, outcome] = series
         counter, histogram = series
-        counter.inc()
+        counter.observe(seconds)
         histogram.observe(seconds)
 
     def reject(self, reason: str) -> None:

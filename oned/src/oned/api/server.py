@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import structlog
 from aiohttp import web
 
-from oned.api import ldap_logins, plain_http
+from oned.api import ldap_logins, simple_http
 from oned.api.bodies import SMALL
 from oned.api.channels import backups, tunnels, uploads
 from oned.api.channels.onegate import routes
@@ -22,8 +22,8 @@ from oned.api.dispatcher import Dispatcher
 from oned.api.forwarding import Forwarder
 from oned.api.http_calls import NOT_RUN, HttpCalls
 from oned.api.metrics import Metrics
-from oned.api.plain_http import PlainConnection
 from oned.api.services import Services
+from oned.api.simple_http import SimpleConnection
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.model.calls.registry import Registry
@@ -32,7 +32,7 @@ from oned.net.tls import Certificates
 from oned.resources.catalogue import all_methods
 from oned.transactions.database import ReplicatedDatabase
 
-PATH = plain_http.PATH
+PATH = simple_http.PATH
 
 STOP_SECONDS = 2.0
 """How long shutdown waits for calls in progress before it answers them with an error."""
@@ -117,8 +117,8 @@ class ApiServer:
             services, registry, self._dispatcher, self._forwarder, self._tunnels, uploading
         )
         self._rejected = services.metrics.reject
-        self._calls = HttpCalls(services, self._dispatcher, self._set_busy)
-        self._plain: set[PlainConnection] = set()
+        self._calls = HttpCalls(services, self._dispatcher)
+        self._simple: set[SimpleConnection] = set()
         self._shared_port_lock = asyncio.Lock()
         self._runner: web.ServerRunner | None = None
         self._listener: Listener | None = None
@@ -157,13 +157,14 @@ class ApiServer:
             rejected=self._rejected,
             until_due=self._turns.until_due,
             front=partial(
-                PlainConnection,
-                answer=self._calls.handle_plain,
-                opened=self._plain,
+                SimpleConnection,
+                answer=self._calls.handle_simple,
+                connections=self._simple,
                 body_max=min(SMALL, self._calls.body_max),
                 idle_seconds=limits.keepalive_timeout_seconds,
             ),
         )
+        self._calls.set_busy = self._listener.set_busy
         await self._listener.start()
         await self._onegate.start()
         await self._listener.share(wanted=not self._database.is_removed)
@@ -193,7 +194,7 @@ class ApiServer:
                     self._listener.stop()
             self._tunnels.stop()
             await self._drain_calls()
-            for connection in list(self._plain):
+            for connection in list(self._simple):
                 connection.close()
             await self._onegate.stop()
             await self._runner.cleanup()
@@ -213,7 +214,7 @@ class ApiServer:
                 # The HTTP server has no event for this. Count polls rather than seconds, so that
                 # requests are still read when the loop is slow.
                 for _ in range(_LINGER_POLLS):
-                    if server is None or not (server.connections or self._plain):
+                    if server is None or not (server.connections or self._simple):
                         break
                     await asyncio.sleep(_POLL_SECONDS)
                 await self._calls.wait_until_answered()
@@ -232,15 +233,11 @@ class ApiServer:
         route = self._routes.get("/" + request.path[1:].partition("/")[0])
         if route is None:
             return web.Response(status=404, text=f"Calls are taken at {PATH}\n", headers=NOT_RUN)
-        self._set_busy(request.protocol, is_busy=True)
+        self._calls.set_busy(request.protocol, is_busy=True)
         try:
             return await route(request)
         finally:
-            self._set_busy(request.protocol, is_busy=False)
-
-    def _set_busy(self, protocol: object, *, is_busy: bool) -> None:
-        assert self._listener is not None
-        self._listener.set_busy(protocol, is_busy=is_busy)
+            self._calls.set_busy(request.protocol, is_busy=False)
 
 
 def _request(message: Any, payload: Any, protocol: Any, writer: Any, task: Any) -> web.BaseRequest:

@@ -1,11 +1,7 @@
-"""The HTTP response of an ordinary call, written in one piece.
-
-With ``web.Response``, a read that aiohttp serves costs 15 % more CPU time.
-"""
+"""The HTTP response of a call that ``simple_http`` serves."""
 
 from __future__ import annotations
 
-from aiohttp import web
 from aiohttp.helpers import rfc822_formatted_time
 
 from oned.model.calls.replies import headers_of
@@ -26,22 +22,3 @@ def whole(answer: bytes, *, stays_open: bool) -> bytes:
         for name, value in headers_of(answer):
             headers += f"\r\n{name}: {value}".encode()
     return head(headers, stays_open=stays_open) + answer
-
-
-class ShortResponse(web.StreamResponse):
-    """An XML answer to an HTTP/1.1 request, without the cost of building headers one by one."""
-
-    def __init__(self, answer: bytes) -> None:
-        super().__init__()
-        self._answer = answer
-
-    async def prepare(self, request: web.BaseRequest) -> None:
-        """Send it, and wait while the client is not reading."""
-        if self._keep_alive is None:
-            self._keep_alive = request.keep_alive
-        answer, self._answer = self._answer, b""
-        await request.writer.write(whole(answer, stays_open=self._keep_alive))
-        await request.writer.drain()
-
-    async def write_eof(self, data: bytes = b"") -> None:
-        """Do nothing: ``prepare`` has sent everything."""

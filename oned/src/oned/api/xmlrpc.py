@@ -16,7 +16,7 @@ from typing import Any
 from lxml import etree
 from msgspec import Struct
 
-from oned.api import plain_calls
+from oned.api import simple_calls
 from oned.model.calls.registry import MULTICALL
 from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 from oned.template.markup import has_more_tags
@@ -82,9 +82,9 @@ def parse_call(body: bytes, limits: Limits = LIMITS) -> MethodCall:
     Raises:
         Fault: PARSE, TYPE or LIMIT; nothing else.
     """
-    if limits is LIMITS and (plain := plain_calls.read(body, limits.parameters)):
-        if plain[0] != MULTICALL:
-            return MethodCall(*plain)
+    if limits is LIMITS and (simple := simple_calls.read(body, limits.parameters)):
+        if simple[0] != MULTICALL:
+            return MethodCall(*simple)
     _check(body, limits)
     try:
         root = etree.fromstring(body, _PARSER)

@@ -104,6 +104,8 @@ MODULES = {
     "oned.api.onegate.updates": "oned.api.channels.onegate.updates",
     "oned.api.onegate.views": "oned.api.channels.onegate.views",
     "oned.api.pending": "oned.transactions.row_locks",
+    "oned.api.plain_calls": "oned.api.simple_calls",
+    "oned.api.plain_http": "oned.api.simple_http",
     "oned.api.pools": "oned.model.common.lists",
     "oned.api.ports": "oned.transactions.database",
     "oned.api.publisher": "oned.api.channels.publisher",

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from prometheus_client import CollectorRegistry, Counter, Histogram
 
+from oned.telemetry import tallies
+
 WRITE_SECONDS = (
     *(0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05),
     *(0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0),
@@ -20,30 +22,30 @@ class Metrics:
     """
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
-        self._commit_seconds = Histogram(
+        self._commit_seconds = tallies.Histogram(
             "oned_commit_seconds",
             "Time from the proposal of a write until it is applied on this server.",
             buckets=WRITE_SECONDS,
             registry=registry,
-        )
-        self._write_seconds = Histogram(
+        ).labels()
+        self._write_seconds = tallies.Histogram(
             "oned_write_seconds",
             "Duration of one database write, including fsync.",
             buckets=WRITE_SECONDS,
             registry=registry,
-        )
+        ).labels()
         self._fsync_seconds = Histogram(
             "oned_fsync_seconds",
             "Duration of one sync of the database to disk.",
             buckets=WRITE_SECONDS,
             registry=registry,
         )
-        self._batch = Histogram(
+        self._batch = tallies.Histogram(
             "oned_write_batch_entries",
             "Log entries in one database write.",
             buckets=BATCH_ENTRIES,
             registry=registry,
-        )
+        ).labels()
         self._elections = Counter(
             "oned_elections",
             "Elections this server stood in, by outcome.",

@@ -313,8 +313,11 @@ class Node:
     def configuration(self) -> Configuration:
         return self._replica.core.configuration
 
-    def table_version(self, table: str) -> int:
-        return self._replica.store.table_versions[table]
+    def table_version(self, *tables: str) -> int:
+        versions, total = self._replica.store.table_versions, 0
+        for table in tables:
+            total += versions[table]
+        return total
 
     def status(self) -> RaftStatus:
         return self._report.of_raft()
@@ -324,7 +327,8 @@ class Node:
         core = self._replica.core
         if is_confirmed and not (core.applied >= core.commit and core.lease_read(self._now())):
             return False
-        return core.is_leading and self._report.serves()
+        is_leading = core.is_leading and core.serving
+        return is_leading and self._status.is_working and not self._removal.is_removed
 
     @property
     def term(self) -> Term:
@@ -346,7 +350,7 @@ class Node:
         core = self._replica.core
         if not core.is_leading or core.term != term:
             raise NotLeader("this server does not lead")
-        if self._status.database != "ok":
+        if not self._status.is_working:
             raise NotLeader("the database of this server cannot be written")
         if configuration is not None and not core.keeps_quorum(self._now(), configuration):
             raise MembershipPending(

@@ -9,8 +9,9 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Protocol
+
+from msgspec import Struct
 
 from oned.errors import (
     Busy,
@@ -47,8 +48,7 @@ class Propose(Protocol):
     ) -> asyncio.Future[None]: ...
 
 
-@dataclass(slots=True)
-class Proposal:
+class Proposal(Struct, eq=False):
     """A change with a waiting caller. It is valid only in ``term``."""
 
     data: bytes
@@ -161,11 +161,11 @@ class PendingProposals:
             return
         now = self._now()
         for number in range(first, last + 1):
-            proposal = self._in_flight.pop(Index(number), None)
+            proposal = self._in_flight.pop(index := Index(number), None)
             if proposal is None:
                 continue
             commit(now - proposal.since)
-            proposal.tell(rejected.get(Index(number)))
+            proposal.tell(rejected.get(index))
 
     def _decide(
         self,

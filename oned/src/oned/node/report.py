@@ -48,7 +48,7 @@ class Report:
 
     def serves(self) -> bool:
         """Whether this server may answer from its tables."""
-        is_usable = self._status.database == "ok" and not self._removal.is_removed
+        is_usable = self._status.is_working and not self._removal.is_removed
         return self._replica.core.serving and is_usable
 
     def of_raft(self) -> RaftStatus:

@@ -53,6 +53,11 @@ class ServerStatus:
             case _:
                 return "damaged"
 
+    @property
+    def is_working(self) -> bool:
+        """Whether ``database`` is ``ok``."""
+        return self.trouble is None and self._now() < self.stuck_at
+
     def is_stuck(self, now: float) -> bool:
         """Whether a database operation has missed its deadline."""
         return now >= self.stuck_at

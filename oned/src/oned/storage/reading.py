@@ -9,11 +9,13 @@ from typing import Any
 
 from oned.errors import DatabaseDamaged, DatabaseFailed, StorageError
 from oned.model.tables.entry import STAMP_BYTES, Row, Stamp, Value, stamp_of
+from oned.model.tables.table import OF_OBJECTS
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage import records
 from oned.storage.engine import Connection, DriverError, Engine, translated
 from oned.storage.inspection import read_only
 from oned.storage.log_outline import LogOutline
+from oned.storage.recent_rows import RecentRows
 from oned.storage.server_state import ServerState
 
 
@@ -30,12 +32,20 @@ class Reading:
     _reader: Connection
     _engine: Engine
     _outline: LogOutline
+    _recent: RecentRows
     _spare: list[Connection]
     """Idle connections that scans can reuse."""
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
         """All rows of a SELECT on this server's tables, at its applied index."""
-        return self._read(sql, parameters)
+        if (layout := OF_OBJECTS.get(sql)) is None:
+            return self._read(sql, parameters)
+        recent = self._recent  # before the read: another thread may replace the content
+        if (row := recent[layout.name].get(parameters[0])) is not None:
+            return [row]
+        if found := self._read(sql, parameters):
+            recent.keep(layout, found[0])
+        return found
 
     def _read(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Any]:
         try:

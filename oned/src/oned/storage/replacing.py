@@ -17,6 +17,7 @@ from oned.storage.engine import (
     CHECKPOINT_BYTES,
 )
 from oned.storage.log_outline import LogOutline
+from oned.storage.recent_rows import RecentRows
 from oned.storage.server_state import ServerState
 from oned.storage.writing import Writing
 
@@ -163,6 +164,7 @@ class Replacing(Writing):
         """Update the in-memory state and the mirror after the content was replaced."""
         self.state = after
         self._has_other_voters = self._others_vote()
+        self._recent = RecentRows()
         self.table_versions.update(tables.REPLICATED.keys())
         if self._mirror is not None:
             self._mirror.fill(self.state)

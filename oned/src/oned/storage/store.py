@@ -30,6 +30,7 @@ from oned.storage.engine import (
 )
 from oned.storage.mirror import Mirror
 from oned.storage.purging import PURGE_BYTES, Purging
+from oned.storage.recent_rows import RecentRows
 from oned.storage.replacing import BOOTSTRAP_INDEX, Replacing
 
 __all__ = ["BOOTSTRAP_INDEX", "PURGE_BYTES", "Store"]
@@ -66,13 +67,14 @@ class Store(Purging, Replacing):
         self._new_engine = engine
         self.path = path
         self._mirror = mirror
-        self.table_versions: Counter[str] = Counter()
+        self.table_versions = Counter(dict.fromkeys(tables.REPLICATED, 0))
         self.followed: frozenset[str] = frozenset()
         self.trouble = lambda _error: None
         self._open()
 
     def _open(self) -> None:
         self._wal_bytes = 0
+        self._recent = RecentRows()
         self._must_sync = True
         self._engine = self._new_engine(self.path)
         self._note_file = NoteFile(self.path)
@@ -134,6 +136,7 @@ class Store(Purging, Replacing):
 
     def close(self) -> None:
         """Close the database. Idempotent."""
+        self._recent = RecentRows()
         if self._mirror is not None:
             self._mirror.close()
         self._engine.close()

@@ -12,6 +12,7 @@ from oned.errors import (
     DatabaseFailed,
     StorageError,
 )
+from oned.model.tables.entry import Statement
 from oned.raft.types import Entry
 from oned.raft.writes import Write
 from oned.storage import levels, records, server_state
@@ -89,6 +90,7 @@ class Writing(Reading):
         """
         applied = Applied()
         steps: list[Step] = []
+        executed: list[Statement] = []
         before = self.state
         after = before if write.hard_state is None else before.with_hard_state(write.hard_state)
         pending = deque(self._unapplied)
@@ -100,13 +102,14 @@ class Writing(Reading):
                     pending.pop()
             if write.entries:
                 now = int(self._sources.wall())
-                rows = (records.row(entry, now) for entry in write.entries)
+                rows = [records.row(entry, now) for entry in write.entries]
                 self._writer.executemany(records.INSERT, rows)
                 pending.extend(write.entries)
             if write.apply_to > before.applied:
                 while pending and pending[0].index <= write.apply_to:
                     entry = pending.popleft()
                     statements = apply_entry(self._writer, entry, self.followed, applied)
+                    executed += statements
                     size += len(entry.data) + PAGE
                     if self._mirror is not None:
                         steps.append(Step(entry.index, entry.term, entry.configuration, statements))
@@ -116,6 +119,7 @@ class Writing(Reading):
                     after = self._with_level(after)
             after = self._save(after)
         self.state, self._unapplied = after, pending
+        self._recent.follow(executed)
         if self._mirror is not None:
             self._must_sync |= write.must_sync
             self._mirror.add(steps)
@@ -128,11 +132,13 @@ class Writing(Reading):
         """Update what is kept in memory about the log, after a committed write."""
         if write.truncate_from is not None:
             self._outline.truncate(write.truncate_from)
+        may_change_voters = write.truncate_from is not None
         for entry in write.entries:
             size, has_configuration = len(entry.data), entry.configuration is not None
+            may_change_voters |= has_configuration
             self._outline.append(entry.index, size, has_configuration=has_configuration)
             self._wal_bytes += size
-        if write.truncate_from is not None or any(e.configuration for e in write.entries):
+        if may_change_voters:
             self._has_other_voters = self._others_vote()
 
     def sync(self) -> None:

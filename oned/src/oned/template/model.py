@@ -16,7 +16,7 @@ from oned.template.attributes import (
     too_many_names,
 )
 from oned.template.compat import ceiling
-from oned.template.text import assignment, parse_text, stripped
+from oned.template.text import assignment, is_xml, parse_text
 from oned.template.xml import element, parse_stored, parse_xml
 
 _SEARCHES_MAX = 16
@@ -61,8 +61,9 @@ class Template:
 
     def read(self, text: str, *, literal: bool = False) -> Iterator[None]:
         """Parse ``text`` into this template. Yields after each attribute, for pauses."""
-        self.notes = notes = list[str]()
-        if stripped(text).startswith("<"):
+        notes: list[str] = []
+        self.notes = notes
+        if is_xml(text):
             for name, value, line in parse_xml(text, notes):
                 self.add(name, value, line=line)
                 yield

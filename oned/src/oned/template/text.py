@@ -31,8 +31,10 @@ WHITESPACE = f"{_SPACES}\r\n"
 """Includes the no-break and zero-width spaces of text copied from web pages."""
 
 _LEADING_WHITESPACE = re.compile(f"[{WHITESPACE}]*")
+_XML_START = re.compile(f"[{WHITESPACE}]*+<")
 _BLANKS = re.compile(rf"[{WHITESPACE}]*(?:#[^\n]*[{WHITESPACE}]*){{0,256}}")
 """The engine keeps state for each repetition, so comments are skipped in batches."""
+_BLANK_STARTS = frozenset(f"{WHITESPACE}#")
 
 _EQUAL = re.compile(rf'=[{_SPACES}]*|(?P<json>:=)[{_SPACES}]*(?=")')
 BARE = re.compile(r"[^=#\s,\[\]]+")
@@ -89,6 +91,11 @@ def stripped(text: str) -> str:
     return _LEADING_WHITESPACE.sub("", text, count=1)
 
 
+def is_xml(text: str) -> bool:
+    """Whether the first visible character is ``<``."""
+    return _XML_START.match(text) is not None
+
+
 def repeated_item(vector: str, name: str) -> str:
     """The warning for a vector that gives one item two values."""
     return f"{vector.upper()} has two different values for {name}: the first one counts."
@@ -104,8 +111,7 @@ def parse_text(
     Raises:
         TemplateError: with what was found and expected, line and columns.
     """
-    parser = _TextParser(_folded(text), literal=literal, notes=notes)
-    return (attribute for attribute, _, _ in parser.attributes())
+    return _TextParser(_folded(text), literal=literal, notes=notes).attributes()
 
 
 def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
@@ -119,11 +125,11 @@ def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
     text, source = _folded(text), _folded(source)
     wanted = {name.upper(): "" for name in names}
     kept = frozenset(wanted)
-    for attribute, start, end in _TextParser(source, literal=True).attributes():
+    for attribute, start, end in _TextParser(source, literal=True).spans():
         if (name := attribute.name.upper()) in kept:
             wanted[name] += f"{source[start:end]}\n"
     made, at = [], 0
-    for attribute, start, end in _TextParser(text, literal=True).attributes():
+    for attribute, start, end in _TextParser(text, literal=True).spans():
         if (name := attribute.name.upper()) in kept:
             made += [text[at:start], wanted.pop(name, "").removesuffix("\n")]
             at = end
@@ -146,23 +152,26 @@ class _TextParser:
         self._notes = [] if notes is None else notes
         self._literal = literal
         self._last_value = slice(0, 0)
-        self._at = 0
+        self._at = self._start = 0
         self._counted = (0, 1)
         self._names = 0
 
-    def attributes(self) -> Iterator[tuple[Attribute, int, int]]:
+    def spans(self) -> Iterator[tuple[Attribute, int, int]]:
         """Yield each attribute with its start and end offsets."""
+        return ((each, self._start, self._at) for each in self.attributes())
+
+    def attributes(self) -> Iterator[Attribute]:
         self._skip_blanks()
         while self._at < len(self._text):
             # Take the line now, because lines are counted forward only once.
-            start, line = self._at, self._line(self._at)
+            self._start, line = self._at, self._line(self._at)
             value: Value
             if simple := self._simple():
                 name, value = simple
             else:
                 name = self._name("VARIABLE")
                 value = self._value(name)
-            yield Attribute(name, value, line), start, self._at
+            yield Attribute(name, value, line)
             self._skip_blanks()
 
     def _simple(self) -> tuple[str, str] | None:
@@ -294,10 +303,11 @@ class _TextParser:
         return bool(equal["json"])
 
     def _skip_blanks(self) -> None:
-        while match := _BLANKS.match(self._text, self._at):
-            self._at = match.end()
-            if not self._text.startswith("#", self._at):
-                return
+        text = self._text
+        while text[self._at : self._at + 1] in _BLANK_STARTS and (
+            blanks := _BLANKS.match(text, self._at)
+        ):
+            self._at = blanks.end()
 
     def _line(self, position: int) -> int:
         """Line of ``position``, counted on from the last one asked for."""

@@ -8,7 +8,7 @@ so the reads are still current when it is applied.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Hashable
+from collections.abc import Awaitable, Callable, Hashable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
@@ -17,10 +17,11 @@ from msgspec import Struct
 
 from oned.agent.protocol import Query, Result
 from oned.errors import Busy, NotLeader, ProposalError, TemplateError
-from oned.model import activation, standby, zones
+from oned.model import activation, standby
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
 from oned.model.calls.call import Call
+from oned.model.calls.effects import Effect
 from oned.model.calls.failures import Failure, internal_error, zone_disabled
 from oned.model.calls.registry import Method
 from oned.model.calls.slices import Unfinished
@@ -43,7 +44,7 @@ from oned.transactions.outbox import Outbox
 from oned.transactions.readers import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
 from oned.transactions.reservations import CHANGE_MAX, Hold, WriteBudget, change_limit
 from oned.transactions.row_locks import NO_TICKET, Pending
-from oned.transactions.services import TransactionServices
+from oned.transactions.services import TransactionServices, ZoneState
 from oned.transactions.slicing import LongWork
 from oned.transactions.throttle import BULK, Throttle, characters
 
@@ -58,10 +59,14 @@ ASKING_SECONDS = 25.0
 
 _POLL_SECONDS = 0.05
 
+_USERS = users.KIND.table
 _MEMBERSHIP = Key(attributes.TABLE, "name", membership.NAME)
 _OF_FEDERATION = (_MEMBERSHIP, *(Key(it.name) for it in (LOG, CLEANUPS, JOBS, PROGRESS)))
 
 Forward = Callable[[Method, list[Any], Callable[[], Caller]], Awaitable[bytes | None]]
+
+_Change = tuple[asyncio.Future[None], asyncio.Future[None]]
+"""The outcome of a change, and the future on which its call waits for that."""
 
 _HARMLESS = (activation.SURVEY, standby.ARCHIVE_QUERY)
 """The queries of a zone that is not active."""
@@ -83,6 +88,16 @@ class Decision(Struct, frozen=True):
     size: int = 0
     error: Exception | None = None
     event: CallEvent | None = None
+
+
+class _Queued(Struct, frozen=True):
+    """What a call keeps while its change is replicated. The decision's objects are freed first."""
+
+    change: _Change | None
+    answer: bytes
+    warnings: Sequence[str]
+    effect: Effect | None
+    event: CallEvent | None
 
 
 async def _ask_without_driver(target: Target, _query: Query, _uid: int) -> Result:
@@ -148,7 +163,7 @@ class Changes:
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
         """
-        if self.services.phase is activation.Phase.ASKING and caller is not SERVER:
+        if caller is not SERVER and self.services.zone.value.phase is activation.Phase.ASKING:
             await self._wait_while_asking(method)
             caller = authenticate()
         if method.at_master and self.forward and self.services.membership.epoch:
@@ -159,22 +174,24 @@ class Changes:
         if self.outbox.wants(method.name):
             request = Request(method, tuple(arguments), arguments)
         try:
-            decision = await self._commit(method, arguments, caller, authenticate, request)
-            if (
-                decision.event and decision.call.changes
-            ):  # The entry already contains the hooks' jobs.
-                self.outbox.publish(decision.event)
-                request = None
-            effect = decision.call.effect
+            queued = await self._queue(method, arguments, caller, authenticate, request)
+            if queued.change:
+                outcome, ended = queued.change
+                await ended
+                outcome.result()
+                if queued.event:  # The entry already contains the hooks' jobs.
+                    self.outbox.publish(queued.event)
+                    request = None
+            effect = queued.effect
             answer = None if effect is None else await self.effects.carry_out(effect)
         except (Failure, TemplateError) as error:
             if request:
                 await self.report(request.failed(self.outbox.view(), error), caller)
             raise
-        if request and decision.event:
-            await self.report(decision.event, caller)
-        response = decision.answer if answer is None else self.services.encode(answer)
-        return with_warnings(response, decision.call.warnings)
+        if request and queued.event:
+            await self.report(queued.event, caller)
+        response = queued.answer if answer is None else self.services.encode(answer)
+        return with_warnings(response, queued.warnings) if queued.warnings else response
 
     async def _wait_while_asking(self, method: Method) -> None:
         """Wait until a restored zone knows its phase, so that calls run, and run their hooks."""
@@ -193,15 +210,15 @@ class Changes:
             with suppress(Failure, ProposalError):  # the call's own answer must still be sent
                 await self.carry_out(method, [], caller, lambda: caller)
 
-    async def _commit(
+    async def _queue(
         self,
         method: Method,
         arguments: list[Any],
         caller: Caller,
         authenticate: Callable[[], Caller],
         request: Request | None,
-    ) -> Decision:
-        """Decide until nothing conflicts, and wait until the change is applied."""
+    ) -> _Queued:
+        """Decide until nothing conflicts, and queue the change."""
         replies: dict[str, Result] = {}
         hold = Hold(self._pending, self._write_budget, self._throttle, caller)
         with LongWork(self.services, caller.uid) as long_work, hold:
@@ -240,12 +257,10 @@ class Changes:
                 caller = authenticate()
             else:
                 raise Busy("what this call is about changes all the time, try again")
-            change = self._propose(decision)
+            change, call = self._propose(decision), decision.call
             if change is not None:
-                hold.keep_room(change)
-        if change is not None:
-            await _wait_for(change)
-        return decision
+                hold.keep_room(change[0])
+        return _Queued(change, decision.answer, call.warnings, call.effect, decision.event)
 
     def _hot_row(
         self, method: Method, arguments: list[Any], caller: Caller, hold: Hold
@@ -267,28 +282,27 @@ class Changes:
         long_work: LongWork,
     ) -> Decision | Key | NeedsHostQuery | Bulky | Unfinished:
         """Run the handler once. Return its decision, or the reason to wait and retry."""
-        services = self.services
-        if not services.database.leads():
+        services, database = self.services, self.services.database
+        if not database.leads():
             raise NotLeader("leadership was lost while the call waited")
-        term, own = services.database.term, services.membership
-        zone = Key(zones.KIND.table, "oid", own.zone_id)
-        if (level_change := services.database.level_change()) is not None:
-            self._pending.touch([zone], level_change)  # every decision depends on this row
-            return zone
-        if (current := (term, services.level, own.epoch)) != self._ids_valid_in:
+        term, zone = database.term, services.zone.value
+        own = zone.membership
+        if (level_change := database.level_change()) is not None:
+            self._pending.touch([zone.row], level_change)
+            return zone.row
+        if (current := (term, zone.level, own.epoch)) != self._ids_valid_in:
             # Earlier ids are applied or lost by now. A new level or epoch moves the counters.
             self._ids_valid_in, self._ids = current, {}
-        changing = partial(self._pending.first, ticket=hold.ticket)
         facts = TrackedReader(
-            services, self._ids, changing, replies, is_throttled=hold.is_throttled
+            services, self._ids, self._pending, hold, replies=replies, zone_id=own.zone_id
         )
-        call = long_work.join(services.call(method.name, caller, facts))
+        call = long_work.attempt(method.name, caller, facts, zone)
         try:
-            facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone, _MEMBERSHIP)
-            check_zone(services, method)
+            facts.rest_on((Key(_USERS, "oid", caller.uid), zone.row, _MEMBERSHIP))
+            check_zone(services, method, zone)
             result = method.handler(call, *arguments)
             call.warn(*templates.notes(arguments))
-            check_orders(call, services.phase)
+            check_orders(call, zone.phase)
             answer = services.encode(result)
             size = _checked_size(call, facts)
             if own.epoch:
@@ -299,7 +313,7 @@ class Changes:
         except Contended as contended:
             return contended.key
         except NeedsHostQuery as needed:
-            if services.phase is activation.Phase.ACTIVE or needed.query["query"] in _HARMLESS:
+            if zone.phase is activation.Phase.ACTIVE or needed.query["query"] in _HARMLESS:
                 return needed
             return Decision(call.again(), term, error=activation.refusal(services.database.reader))
         except (Bulky, Unfinished) as reason:
@@ -310,7 +324,7 @@ class Changes:
             return Bulky(size)
         return Decision(call, term, answer, size, event=event)
 
-    def _propose(self, decision: Decision) -> asyncio.Future[None] | None:
+    def _propose(self, decision: Decision) -> _Change | None:
         """Queue the change of a decision, if it has one.
 
         Raises:
@@ -328,11 +342,11 @@ class Changes:
         self._throttle.record(call.caller, decision.size)
         # Not a set: waiters wake in this order, which must be deterministic.
         touched = {key: None for each in call.changes for key in rows.written(each)}
-        self._pending.touch(touched, change)
+        ended = self._pending.touch(touched, change)
         if call.membership is not membership.ALONE or call.replicates:
             if any(key in touched for key in _OF_FEDERATION):
                 change.add_done_callback(lambda _: self.federation_changed())
-        return change
+        return change, ended
 
 
 def _checked_size(call: Call, facts: TrackedReader) -> int:
@@ -353,11 +367,11 @@ def _add_record(call: Call) -> int:
     return sum(characters(each.parameters) for each in added)
 
 
-def check_zone(services: TransactionServices, method: Method) -> None:
+def check_zone(services: TransactionServices, method: Method, zone: ZoneState) -> None:
     """Refuse a method that a disabled or read-only zone does not run."""
-    if services.zone_disabled and not method.when_disabled:
+    if zone.is_disabled and not method.when_disabled:
         raise zone_disabled()
-    if services.is_read_only and method.name not in standby.ALLOWED:
+    if zone.is_read_only and method.name not in standby.ALLOWED:
         raise activation.refusal(services.database.reader)
 
 
@@ -371,14 +385,3 @@ def check_orders(call: Call, phase: activation.Phase) -> None:
 def _conflict_group(method: Method, arguments: list[Any], caller: Caller) -> Hashable:
     """Group the calls that probably need the same rows: same method, user and object ids."""
     return method.name, caller.uid, *[each for each in arguments if isinstance(each, int)]
-
-
-async def _wait_for(change: asyncio.Future[None]) -> None:
-    """Wait for a change, without cancelling it if its call is cancelled.
-
-    ``asyncio.shield`` would do, but newer Pythons log an error if the change then fails.
-    """
-    ended = change.get_loop().create_future()
-    change.add_done_callback(lambda _: None if ended.done() else ended.set_result(None))
-    await ended
-    change.result()

@@ -42,8 +42,8 @@ class ReplicatedDatabase(Protocol):
         """The latest configuration in the log, committed or not."""
         ...
 
-    def table_version(self, table: str) -> int:
-        """Return a counter that grows whenever the table changes, for cache validation."""
+    def table_version(self, *tables: str) -> int:
+        """Return a counter that grows whenever one of the tables changes, to validate caches."""
         ...
 
     def propose(

@@ -78,8 +78,9 @@ class Account:
         return self.used * math.exp2((self.at - now) / HALF_LIFE_SECONDS)
 
     def add(self, seconds: float, now: float, weight: int = 1) -> None:
-        self.used = self.used_at(now) + weight * seconds
-        self.at = now
+        if now - self.at > BATCH_SECONDS:  # Usage decays in steps, which changes it by under 1 %.
+            self.used, self.at = self.used_at(now), now
+        self.used += weight * seconds
         self.turn += (seconds - self.turn) / 4
 
 
@@ -223,7 +224,8 @@ class Turns:
             rested = max(self._rest_until, started) + weight * seconds / GREEDY_SHARE
             self._rest_until = min(rested, self.favour_until)
         self._spent += seconds
-        self._end_round()
+        if not self._round_ends:
+            self._end_round()
         return seconds
 
     def _end_round(self) -> None:

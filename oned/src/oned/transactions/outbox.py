@@ -53,7 +53,8 @@ class Outbox:
 
     def wants(self, method: str) -> bool:
         """Whether a hook or the listener needs the event of a call."""
-        return method in self.triggers or bool(self.listener and self.listener.wants(method))
+        is_hooked = method in self.hooks.value and method in self.triggers
+        return is_hooked or bool(self.listener and self.listener.wants(method))
 
     def view(self) -> Call:
         """Return a call for rendering events. Its reads are not tracked for conflicts."""

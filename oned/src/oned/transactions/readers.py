@@ -6,7 +6,7 @@ each missing row would take quadratic time: 70 ms for a typical VM, and seconds 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Generator, Mapping
+from collections.abc import Generator, Iterable, Mapping
 from functools import cached_property
 
 from oned.agent.protocol import Query, Result
@@ -14,13 +14,15 @@ from oned.model.access.rules import TABLE as RULES
 from oned.model.access.rules import Rules
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import rows
-from oned.model.tables.entry import Row, Statement, Value
+from oned.model.tables.entry import Row, Value
 from oned.model.tables.orders import Target
 from oned.model.tables.rows import Key
+from oned.transactions.reservations import Hold
+from oned.transactions.row_locks import Pending
 from oned.transactions.services import TransactionServices
 from oned.transactions.throttle import BULK, characters
 
-_ALL_RULES = Key(RULES)
+_ALL_RULES = (Key(RULES),)
 
 
 class Current:
@@ -82,42 +84,41 @@ class TrackedReader:
     Args:
         services: provides the database.
         ids: the last id that this leader allocated, by table.
-        changing: returns one of the given rows that has a pending change, if any.
+        pending: the rows that changes in flight touch.
+        hold: what the call has waited for. If it is throttled, the decision ends with ``Bulky``
+            before it parses a very large object.
         replies: what hosts have answered to this call, by ``NeedsHostQuery.key``.
-        is_throttled: the decision ends with ``Bulky`` before it parses a very large object.
+        zone_id: this zone's.
     """
 
     def __init__(
         self,
         services: TransactionServices,
         ids: Mapping[str, int],
-        changing: Callable[[Collection[Key]], Key | None],
-        replies: Mapping[str, Result],
+        pending: Pending,
+        hold: Hold,
         *,
-        is_throttled: bool,
+        replies: Mapping[str, Result],
+        zone_id: int,
     ) -> None:
         self.observed = services.observed
-        self._is_throttled = is_throttled
-        self._replies = replies
-        self._changing = changing
-        self._services = services
-        self._rules = services.rules
-        self._ids = ids
+        self._services, self._ids, self._replies, self._zone_id = services, ids, replies, zone_id
+        self._pending, self._hold = pending, hold
+        self._rules: Rules | None = None
         self._answers: dict[tuple[str, Row], list[Row]] = {}
 
-    def rest_on(self, *keys: Key) -> None:
+    def rest_on(self, keys: Iterable[Key]) -> None:
         """Raise ``Contended`` if any of these rows has a pending change."""
-        if (key := self._changing(keys)) is not None:
+        if (key := self._pending.first(keys, ticket=self._hold.ticket)) is not None:
             raise Contended(key)
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
-        answer = self._answers.get((sql, parameters))
+        answer = self._answers.get(question := (sql, parameters))
         if answer is None:
-            question = Statement(sql, parameters)
             answer = self._services.database.reader.rows(sql, parameters)
-            if self._is_throttled and answer and (size := characters(answer[0])) > BULK:
+            if self._hold.is_throttled and answer and (size := characters(answer[0])) > BULK:
                 raise Bulky(size)
-            self.rest_on(*rows.read(question, answer))
+            self.rest_on(rows.read(question, answer))
             self._answers[question] = answer
         return answer
 
@@ -131,7 +132,9 @@ class TrackedReader:
 
     @property
     def rules(self) -> Rules:
-        self.rest_on(_ALL_RULES)
+        if self._rules is None:
+            self.rest_on(_ALL_RULES)
+            self._rules = self._services.rules_of(self._zone_id)
         return self._rules
 
     @cached_property

@@ -82,14 +82,22 @@ class Pending:
         key = self._conflicts.get(kind)
         return key if key in self._queues else None
 
-    def touch(self, keys: Collection[Key], change: asyncio.Future[None]) -> None:
-        """Remember what a change touches until it has an outcome, even if the call is cancelled."""
+    def touch(self, keys: Collection[Key], change: asyncio.Future[None]) -> asyncio.Future[None]:
+        """Remember what a change touches until it has an outcome.
+
+        Returns:
+            A future that is done then. Cancelling it does not cancel the change.
+        """
         changes = self._changes
         for key in keys:
             changes[key] = changes.get(key, 0) + 1
-        change.add_done_callback(partial(self._release, keys))
+        ended = change.get_loop().create_future()
+        change.add_done_callback(partial(self._release, keys, ended))
+        return ended
 
-    def _release(self, keys: Collection[Key], change: asyncio.Future[None]) -> None:
+    def _release(
+        self, keys: Collection[Key], ended: asyncio.Future[None], change: asyncio.Future[None]
+    ) -> None:
         if not change.cancelled():
             change.exception()  # its caller may be gone, and asyncio would log it as an error
         for key in keys:
@@ -97,6 +105,8 @@ class Pending:
                 self._changes[key] = left
             elif key in self._queues:
                 self._wake(key)
+        if not ended.done():
+            ended.set_result(None)
 
     async def turn(self, key: Key, ticket: float = 0) -> None:
         """Wait until ``key`` is free, and lock it. Release it with ``leave``.

@@ -6,6 +6,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Generic, TypeVar
 
+from msgspec import Struct
+
 from oned.clock_and_rng import Sources
 from oned.config import Config
 from oned.model import activation, standby, zones
@@ -21,6 +23,7 @@ from oned.model.federation.membership import Membership
 from oned.model.observed import Observed
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
+from oned.model.tables.rows import Key
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.fair_scheduling import Turns
 from oned.transactions.streams import NoStreams, Streams
@@ -30,22 +33,53 @@ T = TypeVar("T")
 
 
 class Followed(Generic[T]):
-    """A cached value that is read again when its table changes."""
+    """A cached value that is read again when one of its tables changes."""
 
     def __init__(
-        self, database: ReplicatedDatabase, table: str, read: Callable[[Reader], T]
+        self, database: ReplicatedDatabase, table: str, read: Callable[[Reader], T], *others: str
     ) -> None:
         self._database = database
-        self._table = table
+        self._tables = (table, *others)
         self._read = read
         self._found: tuple[int, T] | None = None
 
     @property
     def value(self) -> T:
-        version = self._database.table_version(self._table)
+        version = self._database.table_version(*self._tables)
         if self._found is None or self._found[0] != version:
             self._found = version, self._read(self._database.reader)
         return self._found[1]
+
+
+class ZoneState(Struct, frozen=True):
+    """What every call needs to know about its zone. It is read again only after a change.
+
+    Attributes:
+        membership: the zone's ID, and its role in a federation.
+        row: the zone's own row, on which every decision depends.
+        phase: ACTIVE, unless the zone was imported or copied, and may not contact its hosts yet.
+        is_read_only: it is a standby, or has handed over to one.
+        is_disabled: an administrator has told it to refuse changes.
+    """
+
+    membership: Membership
+    row: Key
+    level: int
+    phase: activation.Phase
+    is_read_only: bool
+    is_disabled: bool
+
+    @classmethod
+    def read(cls, reader: Reader) -> ZoneState:
+        own, phase = membership.read(reader), activation.phase(reader)
+        return cls(
+            own,
+            Key(zones.KIND.table, "oid", own.zone_id),
+            levels.of(reader),
+            phase,
+            is_read_only=phase is activation.Phase.INACTIVE and standby.is_read_only(reader),
+            is_disabled=zones.is_disabled(reader, own.zone_id),
+        )
 
 
 class TransactionServices:
@@ -79,58 +113,49 @@ class TransactionServices:
         self.turns = Turns(sources.now)
         self.vault = Vault(keys)
         self.sources = sources
-        self._membership = Followed(database, attributes.TABLE, membership.read)
-        self._follow_zone(zones.LOCAL_ZONE)
-        self._level = Followed(database, attributes.TABLE, levels.of)
-        self._phase = Followed(database, attributes.TABLE, activation.phase)
-        self._read_only = Followed(database, attributes.TABLE, standby.is_read_only)
-
-    def _follow_zone(self, zone_id: int) -> None:
-        self._followed_zone = zone_id
-        self._rules = Followed(
-            self.database, rules.TABLE, lambda tables: Rules.read(tables, zone_id=zone_id)
-        )
-        self._disabled = Followed(
-            self.database, zones.KIND.table, lambda tables: zones.is_disabled(tables, zone_id)
-        )
+        self.zone = Followed(database, attributes.TABLE, ZoneState.read, zones.KIND.table)
+        self._rules = Followed(database, rules.TABLE, self._read_rules)
+        self._rules_of = zones.LOCAL_ZONE
 
     @property
     def membership(self) -> Membership:
-        """The zone's ID, and its role in a federation."""
-        return self._membership.value
+        return self.zone.value.membership
 
     @property
     def zone_id(self) -> int:
         """The zone's ID, which changes when it joins a federation."""
-        return self._membership.value.zone_id
+        return self.zone.value.membership.zone_id
 
     @property
     def rules(self) -> Rules:
         """The access rules at the applied index."""
-        if self.zone_id != self._followed_zone:
-            self._follow_zone(self.zone_id)
+        return self.rules_of(self.zone_id)
+
+    def rules_of(self, zone_id: int) -> Rules:
+        """Like ``rules``, for a caller that knows this zone's ID."""
+        if zone_id != self._rules_of:
+            self._rules = Followed(self.database, rules.TABLE, self._read_rules)
+            self._rules_of = zone_id
         return self._rules.value
+
+    def _read_rules(self, reader: Reader) -> Rules:
+        return Rules.read(reader, zone_id=self._rules_of)
 
     @property
     def zone_disabled(self) -> bool:
-        """Whether this zone refuses changes."""
-        if self.zone_id != self._followed_zone:
-            self._follow_zone(self.zone_id)
-        return self._disabled.value
+        return self.zone.value.is_disabled
 
     @property
     def level(self) -> int:
-        return self._level.value
+        return self.zone.value.level
 
     @property
     def phase(self) -> activation.Phase:
-        """ACTIVE, unless the zone was imported or copied, and may not contact its hosts yet."""
-        return self._phase.value
+        return self.zone.value.phase
 
     @property
     def is_read_only(self) -> bool:
-        """Whether the zone is a standby, or has handed over to one."""
-        return self.phase is activation.Phase.INACTIVE and self._read_only.value
+        return self.zone.value.is_read_only
 
     def check_level(self, method: Method) -> None:
         """Refuse a call that not all servers of the zone could carry out yet.
@@ -145,17 +170,25 @@ class TransactionServices:
         """The zone's time, in seconds since the epoch."""
         return int(self.sources.wall())
 
-    def call(self, method: str, caller: Caller, facts: Facts) -> Call:
-        """Create a call with the current time and a new random token."""
+    def call(
+        self,
+        method: str,
+        caller: Caller,
+        facts: Facts,
+        zone: ZoneState | None = None,
+        fresh: Callable[[], str] | None = None,
+    ) -> Call:
+        """Create a call with the current time, and by default with new random digits."""
+        zone, sources = zone or self.zone.value, self.sources
         return Call(
             method=method,
             caller=caller,
             facts=facts,
             servers=self.database,
             config=self.config,
-            now=self.now(),
-            level=self.level,
-            member=self.membership,
-            is_time_sure=self.sources.is_sure,
-            fresh=self.sources.token(32),
+            now=int(sources.wall()),
+            level=zone.level,
+            member=zone.membership,
+            is_time_sure=sources.is_sure,
+            fresh=fresh or sources.token(32),
         )

@@ -7,12 +7,12 @@ from collections.abc import Awaitable, Callable, Hashable, Iterator
 from typing import Any, Self, TypeVar, cast
 
 from oned.model.access.callers import Caller
-from oned.model.calls.call import Call
+from oned.model.calls.call import Call, Facts
 from oned.model.calls.failures import Failure
 from oned.model.calls.slices import Paced, Steps, Unfinished
 from oned.transactions.fair_scheduling import pause
 from oned.transactions.readers import Current
-from oned.transactions.services import TransactionServices
+from oned.transactions.services import TransactionServices, ZoneState
 
 T = TypeVar("T")
 
@@ -24,17 +24,24 @@ class _NeedsLock(Unfinished):
 class LongWork:
     """Context manager for the long work of one call, over all attempts of its decision."""
 
+    _slot: asyncio.Semaphore | None = None
+    _has_lock = _has_ended = False
+    _digits = ""
+
     def __init__(self, services: TransactionServices, uid: int) -> None:
         self._services, self._turns, self._uid = services, services.turns, uid
         self._results: dict[Hashable, Any] = {}
-        self._slot: asyncio.Semaphore | None = None
-        self._has_lock, self._has_ended, self._fresh = False, False, ""
 
-    def join(self, call: Call) -> Call:
-        """Make ``call`` the next attempt. Attempts share ``fresh``, so that their keys match."""
-        call.fresh = self._fresh = self._fresh or call.fresh
+    def attempt(self, method: str, caller: Caller, facts: Facts, zone: ZoneState) -> Call:
+        """Create the call for the next attempt."""
+        call = self._services.call(method, caller, facts, zone, self._fresh)
         call.long_work = self
         return call
+
+    def _fresh(self) -> str:
+        """Attempts share their random digits, so that the keys of their work match."""
+        self._digits = self._digits or self._services.sources.token(32)
+        return self._digits
 
     def result(
         self, call: Call, key: Hashable, work: Callable[[Call], Steps[T]], *, is_exclusive: bool
@@ -98,7 +105,7 @@ async def read(
     """Run a read on the current tables, and repeat it once its long work is done."""
     with LongWork(services, caller.uid) as long_work:
         while True:
-            call = long_work.join(services.call(method, caller, Current(services)))
+            call = long_work.attempt(method, caller, Current(services), services.zone.value)
             try:
                 return await attempt(call)
             except Unfinished as unfinished:

@@ -56,7 +56,7 @@ async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
         call.reader, call.charges, failure = _WithoutHosts(services), [], None
         try:
             services.check_level(method)
-            check_zone(services, method)
+            check_zone(services, method, services.zone.value)
             method.handler(call, *arguments)
             check_orders(call, services.phase)
         except (_NeedsHost, ProposalError):

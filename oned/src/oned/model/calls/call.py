@@ -117,7 +117,7 @@ class Call:
         servers: its servers.
         config: oned.conf.
         now: seconds since the epoch.
-        fresh: 64 random hexadecimal digits, for one secret.
+        fresh: 64 random hexadecimal digits, for one secret; or a function that makes them.
         level: the zone's level, if the caller has it cached.
         member: the zone's membership, likewise.
         is_time_sure: whether ``now`` may decide what cannot be undone.
@@ -136,7 +136,7 @@ class Call:
     """
 
     __slots__ = (
-        *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
+        *("caller", "changes", "config", "configuration", "_fresh", "ids", "method", "now"),
         *("_level", "_views", "author", "effect", "long_work", "reader", "servers", "warnings"),
         *("_membership", "charges", "is_time_sure", "replicates"),
     )
@@ -150,7 +150,7 @@ class Call:
         servers: Servers,
         config: Config,
         now: int,
-        fresh: str = "",
+        fresh: str | Callable[[], str] = "",
         level: int | None = None,
         member: Membership | None = None,
         is_time_sure: Callable[[], bool] = lambda: True,
@@ -165,7 +165,7 @@ class Call:
         self.servers = servers
         self.config = config
         self.now = now
-        self.fresh = fresh
+        self._fresh = fresh
         self.changes: tuple[Statement, ...] = ()
         self.configuration: Configuration | None = None
         self.ids: dict[str, int] = {}
@@ -174,6 +174,15 @@ class Call:
         self.warnings: Sequence[str] = ()
         self.charges: list[Charge] | None = None
         self._views: dict[tuple[type[PoolObject], int], PoolObject | None] = {}
+
+    @property
+    def fresh(self) -> str:
+        """The call's random digits. Most calls never need them."""
+        return self._fresh if isinstance(self._fresh, str) else self._fresh()
+
+    @fresh.setter
+    def fresh(self, digits: str) -> None:
+        self._fresh = digits
 
     def again(self) -> Call:
         """Return a copy of the call without its changes."""
@@ -184,7 +193,7 @@ class Call:
             servers=self.servers,
             config=self.config,
             now=self.now,
-            fresh=self.fresh,
+            fresh=self._fresh,
             level=self._level,
             member=self._membership,
             is_time_sure=self.is_time_sure,
@@ -292,7 +301,7 @@ class Call:
         Raises:
             Failure: AUTHORIZATION, naming each right that is missing.
         """
-        rules, is_removal = self.rules, self.method.endswith(_REMOVALS)
+        rules, is_removal = self.reader.rules, self.method.endswith(_REMOVALS)
         missing = [
             check
             for check in wanted

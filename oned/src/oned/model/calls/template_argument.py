@@ -41,7 +41,7 @@ class TemplateArgument:
         """
         if isinstance(self._found, TemplateError):
             raise self._found
-        return Template.stored(self._found)
+        return self._found.copy()
 
     def accept(self, *, prefix: str = "") -> Template:
         """See ``read``; a bad template is an INTERNAL failure."""

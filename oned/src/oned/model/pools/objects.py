@@ -35,7 +35,6 @@ MODELS: dict[ObjectType, type[PoolObject]] = {}
 _COLUMNS = ("name", "body", "uid", "gid", "owner_u", "group_u", "other_u")
 _CACHED_LENGTH_MAX = 16 * 1024
 _PARSED_WHOLE_MAX = 4096
-_HEADER = ("oid", "uid", "gid", "owner_u", "group_u", "other_u")
 
 
 @dataclass(frozen=True)
@@ -289,13 +288,11 @@ def exists(reader: Reader, kind: Kind, oid: int) -> bool:
 
 def read_body(reader: Reader, kind: Kind, oid: int) -> tuple[Header, str] | None:
     """Columns and body of one object, without parsing it: what an ``info`` needs."""
-    found = reader.rows(*rows.select(kind.table, *_HEADER, "body", by="oid")(oid))
-    return (_header(found[0]), str(found[0][6])) if found else None
-
-
-def _header(row: Row) -> Header:
-    oid, uid, gid, owner_u, group_u, other_u = (int(column or 0) for column in row[:6])
-    return Header(oid, uid, gid, Permissions(owner_u << 8 | group_u << 5 | other_u << 2))
+    if (row := kind.rows.read(reader, (oid,))) is None:
+        return None
+    uid, gid, owner_u, group_u, other_u = [int(column or 0) for column in row[3:8]]
+    permissions = Permissions(owner_u << 8 | group_u << 5 | other_u << 2)
+    return Header(oid, uid, gid, permissions), str(row[2])
 
 
 def named(reader: Reader, kind: Kind, name: str, uid: int = NO_OID) -> int | None:

@@ -7,7 +7,7 @@ has to parse SQL.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cache
 from operator import itemgetter
@@ -141,22 +141,25 @@ def foreign(table: str, sql: str) -> Form:
     return _FORMS.setdefault(sql, Form(sql, table))
 
 
-def written(statement: Statement) -> Iterator[Key]:
+def written(statement: Statement) -> list[Key]:
     """What a statement of this module changes."""
-    form = _FORMS[statement.sql]
-    yield Key(form.table)
+    sql, parameters = statement
+    form = _FORMS[sql]
+    keys = [Key(form.table)]
     for column, value_in in form.given:
-        yield Key(form.table, column, value_in(statement.parameters))
+        keys.append(Key(form.table, column, value_in(parameters)))
+    return keys
 
 
-def read(question: Statement, answer: Iterable[Row]) -> Iterator[Key]:
+def read(question: tuple[str, Row], answer: Iterable[Row]) -> list[Key]:
     """What a ``SELECT`` of this module looked at: the rows asked for, and those found."""
-    form = _FORMS[question.sql]
-    if form.whole:
-        yield Key(form.table)
+    sql, parameters = question
+    form = _FORMS[sql]
+    keys = [Key(form.table)] if form.whole else []
     for column, value_in in form.given:
-        yield Key(form.table, column, value_in(question.parameters))
+        keys.append(Key(form.table, column, value_in(parameters)))
     if form.found:
-        for row in answer:
-            for column, value_in in form.found:
-                yield Key(form.table, column, value_in(row))
+        keys += [
+            Key(form.table, by, value_in(row)) for row in answer for by, value_in in form.found
+        ]
+    return keys

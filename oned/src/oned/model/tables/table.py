@@ -18,6 +18,9 @@ Names = tuple[str, ...]
 DECLARED: dict[str, Table[Any]] = {}
 """Every ``Table`` that was imported; ``oned.resources.catalogue`` imports all."""
 
+OF_OBJECTS: dict[str, Layout] = {}
+"""The statements that read or write exactly one object's row, each with its table."""
+
 
 class Layout:
     """The columns of a table, and the statements for one of its rows.
@@ -47,7 +50,7 @@ class Layout:
         self._lookups = tuple(dict.fromkeys((self.key, *lookups)))
         self._select = f"SELECT {', '.join(columns)} FROM {name}"
         where, marks = _where(self.key), ", ".join("?" * len(columns))
-        self._get = self._form(self._select + where, self.key, [self.key])
+        self.select_one = self._form(self._select + where, self.key, [self.key]).sql
         self._insert = self._form(
             f"INSERT INTO {name} ({', '.join(columns)}) VALUES ({marks})", columns
         )
@@ -57,11 +60,13 @@ class Layout:
         }
         assignments = ", ".join(f"{column} = ?" for column in rest)
         self._update = self._form(f"UPDATE {name} SET {assignments}{where}", rest + self.key)
-        self._body_at = columns.index("body") if "body" in rest else 0
-        if self._body_at:
-            self._update_body = self._form(
-                f"UPDATE {name} SET body = ?{where}", ("body", *self.key)
-            )
+        self.body_at = columns.index("body") if "body" in rest else 0
+        if self.body_at:
+            self.update_body = f"UPDATE {name} SET body = ?{where}"
+            self._form(self.update_body, ("body", *self.key))
+        if self.body_at and self.key == ("oid",):
+            others = (self._insert.sql, self._update.sql, self._deletes[1].sql)
+            OF_OBJECTS.update(dict.fromkeys((self.select_one, self.update_body, *others), self))
 
     def _form(self, sql: str, parameters: Names, lookups: Sequence[Names] = ()) -> Form:
         given = rows.places(parameters, lookups or self._lookups)
@@ -69,7 +74,7 @@ class Layout:
 
     def read(self, reader: Reader, key: Row) -> Row | None:
         """Return the columns of the row with this key, if there is one."""
-        found = reader.rows(self._get.sql, key)
+        found = reader.rows(self.select_one, key)
         return found[0] if found else None
 
     def insert(self, row: Row) -> Statement:
@@ -77,9 +82,9 @@ class Layout:
 
     def update(self, row: Row, before: Row = ()) -> Statement:
         """Render an UPDATE; a shorter one, which spares the indexes, if only the body changes."""
-        width, at = len(self.key), self._body_at
+        width, at = len(self.key), self.body_at
         if at and row[:at] == before[:at] and row[at + 1 :] == before[at + 1 :]:
-            return Statement(self._update_body.sql, (row[at], *row[:width]))
+            return Statement(self.update_body, (row[at], *row[:width]))
         return Statement(self._update.sql, row[width:] + row[:width])
 
     def delete(self, key: Row) -> Statement:
@@ -90,12 +95,12 @@ class Layout:
 
         A DELETE has no row, and may name only the beginning of a key.
         """
-        (sql, values), width, at = statement, len(self.key), self._body_at
+        (sql, values), width, at = statement, len(self.key), self.body_at
         if sql == self._insert.sql:
             return values[:width], values
         if sql == self._update.sql:
             return values[-width:], values[-width:] + values[:-width]
-        if at and sql == self._update_body.sql:
+        if at and sql == self.update_body:
             before = self.read(reader, values[1:])
             return values[1:], before and (*before[:at], values[0], *before[at + 1 :])
         assert sql == self._deletes[len(values)].sql, sql
@@ -104,9 +109,9 @@ class Layout:
     def body_in(self, statement: Statement) -> str:
         """Return the body that one of this table's statements writes; empty for a DELETE."""
         at = {
-            self._insert.sql: self._body_at,
-            self._update.sql: self._body_at - len(self.key),
-            self._update_body.sql: 0,
+            self._insert.sql: self.body_at,
+            self._update.sql: self.body_at - len(self.key),
+            self.update_body: 0,
         }.get(statement.sql)
         return "" if at is None else str(statement.parameters[at])
 

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 import pytest
 
-from oned.api import http_calls, plain_http
+from oned.api import http_calls, simple_http
 from oned.api.server import ApiServer
 from oned.api.xmlrpc import PIECE
 from oned.config.settings import XmlRpcSettings
@@ -93,20 +93,20 @@ OTHER = {
     "bare line feed": request(headers=["User-Agent: a\nX-One-Hops: 2"]),
     "compressed": request(headers=["Content-Encoding: gzip"]),
     "consistency": request(headers=["X-One-Consistency: stale"]),
-    "long head": request(headers=["User-Agent: " + "a" * plain_http.HEAD_MAX]),
+    "long head": request(headers=["User-Agent: " + "a" * simple_http.HEAD_MAX]),
     "long body": request("one.document.info", "x" * 70_000),
 }
 
 
 @pytest.mark.parametrize("name", PLAIN | OTHER)
 async def test_the_response_is_that_of_aiohttp(server, monkeypatch, name):
-    passed_on, pass_on = [], plain_http.PlainConnection._pass_on
+    passed_on, pass_on = [], simple_http.SimpleConnection._pass_on
     monkeypatch.setattr(
-        plain_http.PlainConnection, "_pass_on", lambda it: (passed_on.append(it), pass_on(it))
+        simple_http.SimpleConnection, "_pass_on", lambda it: (passed_on.append(it), pass_on(it))
     )
     found = []
-    for head_max in (plain_http.HEAD_MAX, 0):
-        monkeypatch.setattr(plain_http, "HEAD_MAX", head_max)
+    for head_max in (simple_http.HEAD_MAX, 0):
+        monkeypatch.setattr(simple_http, "HEAD_MAX", head_max)
         async with connected(server) as (reader, writer):
             writer.write((PLAIN | OTHER)[name])
             found.append(await response(reader))
@@ -130,7 +130,7 @@ async def test_pipelined_requests_keep_their_order_when_aiohttp_takes_over(serve
             await asyncio.sleep(0)
         for number in range(len(headers)):
             assert b"[%d]" % (100 + number) in (await response(reader))[2]
-        assert not server._plain
+        assert not server._simple
 
 
 @pytest.mark.parametrize(("cut", "pause"), [(10, 0.01), (-10, 0.01), (-10, 0.2)])
@@ -154,7 +154,7 @@ async def test_an_idle_connection_is_closed(impatient, sent):
     async with connected(impatient) as (reader, writer):
         writer.write(sent)
         assert (b"200 OK" in await reader.read()) == (sent == request())
-    assert not impatient._plain
+    assert not impatient._simple
 
 
 async def test_a_slow_call_does_not_count_as_idle(impatient, monkeypatch):
@@ -194,7 +194,7 @@ async def test_requests_wait_while_their_client_does_not_read(server):
     async with connected(server) as (reader, writer):
         writer.write(request())
         await response(reader)
-        (connection,) = server._plain
+        (connection,) = server._simple
         connection.pause_writing()
         writer.write(request() * 3)
         await response(reader)
@@ -209,7 +209,7 @@ async def test_pipelined_requests_are_read_only_as_fast_as_they_are_served(serve
         writer.write(request() * (8 * 2**20 // len(request())))
         for _ in range(100):
             await response(reader)
-        (connection,) = server._plain
+        (connection,) = server._simple
         buffered = len(connection._unread)
         writer.transport.abort()
     assert buffered < 2**20
@@ -219,7 +219,7 @@ async def test_a_failure_within_a_long_answer_only_ends_the_connection(impatient
     async def fail(_connection):
         raise RuntimeError("a bug")
 
-    monkeypatch.setattr(plain_http.PlainConnection, "write_eof", fail)
+    monkeypatch.setattr(simple_http.SimpleConnection, "write_eof", fail)
     async with connected(impatient) as (reader, writer):
         writer.write(request("one.system.long"))
         assert (await reader.read()).count(b"HTTP/1.1") == 1

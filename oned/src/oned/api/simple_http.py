@@ -40,7 +40,7 @@ _log = structlog.get_logger()
 
 @lru_cache(maxsize=256)
 def read_head(text: bytes) -> tuple[int, bool] | None:
-    """Return the body's length and whether the connection stays open; None if it is not plain."""
+    """Return the body's length and whether the connection stays open; None if it is not simple."""
     first, *lines = text.split(b"\r\n")
     if first != _REQUEST_LINE or not all(_HEADER.fullmatch(line.lower()) for line in lines):
         return None
@@ -50,14 +50,15 @@ def read_head(text: bytes) -> tuple[int, bool] | None:
     return int(headers[b"content-length"]), headers.get(b"connection") != b"close"
 
 
-class PlainConnection(asyncio.Protocol):
-    """A connection that has had only plain requests. It serves one at a time.
+class SimpleConnection(asyncio.Protocol):
+    """A connection that has had only simple requests. It serves one at a time.
 
     Args:
         handler: aiohttp's protocol for this connection, which has not seen it yet.
         answer: sends the response to a request's body.
-        opened: has this connection until it is closed or passed on.
-        body_max: bytes of a plain request's body.
+        connections: the open connections. This one adds itself, and removes itself when it closes
+            or goes to aiohttp.
+        body_max: bytes of a simple request's body.
         idle_seconds: it is closed after so long without a request.
 
     Attributes:
@@ -68,8 +69,8 @@ class PlainConnection(asyncio.Protocol):
     def __init__(
         self,
         handler: web.RequestHandler,
-        answer: Callable[[PlainConnection, bytes], Awaitable[None]],
-        opened: set[PlainConnection],
+        answer: Callable[[SimpleConnection, bytes], Awaitable[None]],
+        connections: set[SimpleConnection],
         *,
         body_max: int,
         idle_seconds: float,
@@ -77,7 +78,7 @@ class PlainConnection(asyncio.Protocol):
         self.handler = handler
         self.address = ""
         self.stays_open = True
-        self._answer, self._opened = answer, opened
+        self._answer, self._connections = answer, connections
         self._body_max, self._idle_seconds = body_max, idle_seconds
         self._loop = asyncio.get_running_loop()
         self._unread = b""
@@ -90,7 +91,7 @@ class PlainConnection(asyncio.Protocol):
         self._transport = cast("asyncio.Transport", transport)
         if peer := transport.get_extra_info("peername"):
             self.address = str(peer[0])
-        self._opened.add(self)
+        self._connections.add(self)
         self._idle_since = self._loop.time()
         self._idle_timer = self._loop.call_later(self._idle_seconds, self._close_if_idle)
 
@@ -109,7 +110,7 @@ class PlainConnection(asyncio.Protocol):
         self._transport.abort()
 
     def _leave(self) -> None:
-        self._opened.discard(self)
+        self._connections.discard(self)
         self._idle_timer.cancel()
         if self._body_timer is not None:
             self._body_timer.cancel()
