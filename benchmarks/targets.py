@@ -36,12 +36,14 @@ def _of(name: str, scale: float = 1.0) -> Callable[[Values], float | None]:
     return lambda values: values[name] * scale if name in values else None
 
 
-def _over(peer: str, name: str = "writes {} 64") -> Callable[[Values], float | None]:
+def _over(
+    peer: str, name: str = "writes {} 64", ours: str = "oned"
+) -> Callable[[Values], float | None]:
     """One of our values over a peer's. ``name`` has a place for the system's name."""
 
     def value(values: Values) -> float | None:
-        ours, theirs = values.get(name.format("oned")), values.get(name.format(peer))
-        return ours / theirs if ours and theirs else None
+        own, theirs = values.get(name.format(ours)), values.get(name.format(peer))
+        return own / theirs if own and theirs else None
 
     return value
 
@@ -70,6 +72,19 @@ TARGETS = (
         least=True,
     ),
     Target("times etcd over JSON", _over(etcd.NAME_JSON), 0.8, "{:.2f}", least=True),
+    Target(
+        "the leader's CPU time for a write, times etcd's over JSON",
+        _over(etcd.NAME_JSON, "writes cpu {} 64"),
+        1.25,
+        "{:.2f}",
+    ),
+    Target(
+        "a follower's reads, times the leader's",
+        _over("oned", "reads {}", ours="oned follower"),
+        0.8,
+        "{:.2f}",
+        least=True,
+    ),
     *(
         Target(
             f"{what}, times etcd over JSON",

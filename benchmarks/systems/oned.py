@@ -139,12 +139,15 @@ class Oned(System):
         return http_request(self.port(server), "POST", "/RPC2", body, "text/xml")
 
     def writes(self, server: str, clients: int) -> Load:
-        template = f'PAYLOAD="{PAYLOAD}"'
+        """Each call has another text, so that none leaves its row as it was."""
+        template = f'PAYLOAD="{_SERIAL}{PAYLOAD[len(_SERIAL) :]}"'
         calls = tuple(
             self.call(server, "one.document.update", document, template, 0)
             for document in self._documents[:clients]
         )
-        return Load(self.port(server), calls, _SUCCESS, host=self.host(server))
+        return Load(
+            self.port(server), calls, _SUCCESS, serial=_SERIAL.encode(), host=self.host(server)
+        )
 
     def reads(self, server: str, clients: int) -> dict[str, Load]:
         call = self.call(server, "one.zone.info", 0, False)

@@ -68,6 +68,7 @@ def tables(
                 system.durability,
             )
             results.values[f"writes {system.name} {clients}"] = outcome.rate
+            results.values[f"writes cpu {system.name} {clients}"] = cost.leader_cpu
             results.values[f"writes p50 {system.name} {clients}"] = outcome.p50
             results.values[f"writes p99 {system.name} {clients}"] = outcome.p99
         for system, reason in lacking(absent, measured):

@@ -18,6 +18,11 @@ _LIFECYCLE = "oned.resources.vms.lifecycle"
 
 MUTANTS = (
     Mutant(
+        "recent-row-outlives-its-change",
+        "A row that is kept in memory follows every applied entry.",
+        (Edit("oned.storage.writing", "self._recent.follow(executed)", "pass"),),
+    ),
+    Mutant(
         "unchanged-row-needs-no-commit",
         "A deposed leader does not acknowledge a write of the value that it has.",
         (Edit("oned.model.calls.draft", "return changed or [", "return changed or [] and ["),),

@@ -89,6 +89,9 @@ class Database:
             last_index=index,
         )
 
+    def serves(self) -> bool:
+        return self.state.serving
+
     def leads(self, *, is_confirmed=False) -> bool:
         """It has no lease, so each confirmation takes a read barrier."""
         status = self.status()

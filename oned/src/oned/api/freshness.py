@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from enum import Enum, auto
 
 from oned.errors import Busy, NotLeader
@@ -54,34 +54,39 @@ class Freshness:
         ):
             await asyncio.sleep(_POLL_SECONDS)
 
-    async def confirm(self) -> Tables:
-        """Catch up with the current leader, without waiting for an election."""
-        status = self._database.status()
-        if not status.serving:
-            has_leader = status.role is Role.FOLLOWER and status.leader_id != NO_SERVER
-            return Tables.BEHIND if has_leader else Tables.UNCONFIRMED
-        try:
-            await self._database.read_barrier()
-        except Busy:
-            return Tables.BEHIND
-        except NotLeader:
-            return Tables.UNCONFIRMED
-        self._outage = None
-        return Tables.CURRENT
+    async def confirm(self, *, awaits_leader: bool = False) -> Tables:
+        """Catch up with the current leader, by default without waiting for an election."""
+        deadline = None
+        while True:
+            if self._database.serves():
+                try:
+                    await self._database.read_barrier()
+                except Busy:
+                    return Tables.BEHIND
+                except NotLeader:
+                    pass
+                else:
+                    self._outage = None
+                    return Tables.CURRENT
+            elif _has_leader(self._database.status()):
+                return Tables.BEHIND
+            if not awaits_leader or self._now() >= (deadline := deadline or self._grace_end()):
+                return Tables.UNCONFIRMED
+            await asyncio.sleep(_POLL_SECONDS)
 
-    async def catch_up(self) -> Tables:
+    def catch_up(self) -> Awaitable[Tables]:
         """Like ``confirm``, but wait briefly for a leader if this server knows of none."""
-        tables = await self.confirm()
-        if tables is not Tables.UNCONFIRMED:
-            return tables
+        return self.confirm(awaits_leader=True)
+
+    def _grace_end(self) -> float:
         status = self._database.status()
         if (outage := (status.term, status.applied_index)) != self._outage:
             self._outage, self._grace_until = outage, self._now() + GRACE_SECONDS
-        deadline = self._grace_until
-        while tables is Tables.UNCONFIRMED and self._now() < deadline:
-            await asyncio.sleep(_POLL_SECONDS)
-            tables = await self.confirm()
-        return tables
+        return self._grace_until
+
+
+def _has_leader(status: RaftStatus) -> bool:
+    return status.role is Role.FOLLOWER and status.leader_id != NO_SERVER
 
 
 def _is_undecided(status: RaftStatus) -> bool:

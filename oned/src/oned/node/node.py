@@ -322,6 +322,9 @@ class Node:
     def status(self) -> RaftStatus:
         return self._report.of_raft()
 
+    def serves(self) -> bool:
+        return self._report.serves()
+
     def leads(self, *, is_confirmed: bool = False) -> bool:
         """See ``oned.transactions.database.ReplicatedDatabase.leads``."""
         core = self._replica.core

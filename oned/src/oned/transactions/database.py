@@ -28,6 +28,10 @@ class ReplicatedDatabase(Protocol):
 
     def status(self) -> RaftStatus: ...
 
+    def serves(self) -> bool:
+        """Like ``status().serving``, but cheaper."""
+        ...
+
     def leads(self, *, is_confirmed: bool = False) -> bool:
         """Whether this server leads and serves. Cheaper than ``status``.
 

@@ -34,9 +34,10 @@ class Routing:
 
     async def route(self, request: Request, caller: Caller, tables: Tables) -> bytes | None:
         """Forward the call, or return None if it is to run here."""
-        if tables is Tables.LEADING:
+        is_for_leader = request.method.where is Where.LEADER
+        if tables is Tables.LEADING or (tables is Tables.CURRENT and not is_for_leader):
             return None
-        status, is_for_leader = self._database.status(), request.method.where is Where.LEADER
+        status = self._database.status()
         if is_for_leader and status.role is Role.FOLLOWER:
             turn = self._forwarder.turn
             async with nullcontext() if caller.is_admin else turn(caller.uid, status.term):
