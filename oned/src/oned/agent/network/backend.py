@@ -70,8 +70,9 @@ class Bridged(Backend):
         if is_switch and (findings := await survey.tools(["ovs-vsctl"])):
             return findings
         found = await survey.interfaces(need, is_switch=is_switch)
-        tools = ["ip"] * networks.changes_links(need, found, is_switch=is_switch)
-        tools += [self._kind.FILTER] * need["is_filtered"]
+        tools = ["ip"] if networks.changes_links(need, found, is_switch=is_switch) else []
+        if need["is_filtered"]:
+            tools.append(self._kind.FILTER)
         return [
             *networks.managed_bridge(need, found, is_switch=is_switch),
             *await survey.tools(tools),

@@ -213,10 +213,9 @@ class Table:
             if not re.fullmatch(r"[0-9]{0,6}(?:\.[0-9]+)?", share):
                 raise CommandError(f'The share of {name} is a number, not "{share}".')
             asked[column.name] = float(share or column.size)
-        return [
-            asked.get(column.name, 0.0) if asked else column.size * column.expands
-            for column in columns
-        ]
+        if asked:
+            return [asked.get(column.name, 0.0) for column in columns]
+        return [column.size if column.expands else 0 for column in columns]
 
 
 def list_options(columns: Iterable[Column]) -> Callable[[Callable[..., Any]], Callable[..., Any]]:

@@ -214,7 +214,7 @@ def restore_backup(
             private.give_back(new)
     for line in describe(outcome):
         echo(line)
-    echo(f"{place} {'would be ' * dry_run}restored up to entry {outcome.index}.")
+    echo(f"{place} {'would be ' if dry_run else ''}restored up to entry {outcome.index}.")
     if first_server and not dry_run:
         echo("Start oned; add the other servers with 'onezone server-add'.")
         echo(_how_it_starts(outcome.zone_id, standby=standby, inactive=inactive))
