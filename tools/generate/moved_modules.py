@@ -31,6 +31,7 @@ SUCCESSORS = {
     "oned.hooks.announcement": "oned.leader_hooks.neighbours",
     "oned.lifecycle": "",
     "oned.methods": "",
+    "oned.model.pools.plain_bodies": "oned.model.pools.paths",
     "oned.node.post": "oned.node.mailbox",
     "oned.placement": "",
     "oned.resources.backupjobs": "oned.resources.vm_sets.backupjobs",

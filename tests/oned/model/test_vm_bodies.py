@@ -2,7 +2,8 @@
 
 import pytest
 
-from oned.model.pools.xml import Body, skip_attribute
+from oned.model.pools.markup import element_at
+from oned.model.pools.xml import Body
 from oned.template import Template
 from oned.template.xml import element
 
@@ -34,4 +35,5 @@ def test_tags_in_values_stay_text(first, second):
 def test_attributes_are_skipped_whole(text):
     for attribute in Template.parse(text):
         stored = element(attribute.name, attribute.value)
-        assert skip_attribute(f" {stored}{stored}", 1) == (attribute.name, 1 + len(stored))
+        name, span = element_at(f" {stored}{stored}", 1)
+        assert (name, span[3]) == (attribute.name, 1 + len(stored))

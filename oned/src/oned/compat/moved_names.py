@@ -102,6 +102,11 @@ NAMES = {
     "oned.model.calls.data_migrations:Migration": "oned.model.calls.data_migrations:DataMigration",
     "oned.model.calls.failures:action": "oned.model.calls.failures:action_error",
     "oned.model.calls.failures:internal": "oned.model.calls.failures:internal_error",
+    "oned.model.pools.elements:Element.plain": "usual",
+    "oned.model.pools.elements:Plain": "oned.model.pools.elements:Usual",
+    "oned.model.pools.objects:Kind.plain_bodies": "usual_bodies",
+    "oned.model.pools.paths:PlainBodies": "oned.model.pools.paths:UsualBodies",
+    "oned.model.pools.xml:find": "oned.model.pools.markup:find",
     "oned.model.calls.failures:later": "oned.model.calls.failures:not_supported",
     "oned.model.calls.template_argument:Given": (
         "oned.model.calls.template_argument:TemplateArgument"

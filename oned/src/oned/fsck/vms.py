@@ -5,11 +5,12 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterator
+from contextlib import suppress
 
 from oned.fsck import placements
 from oned.fsck.content import Content, Derived
 from oned.fsck.findings import Finding
-from oned.fsck.objects import RECORD, SECURITY_GROUP, VM, VM_GROUP, Key, Object
+from oned.fsck.objects import RECORD, SECURITY_GROUP, VM, VM_GROUP, Key, Object, Unreadable, parse
 from oned.model.tables.repairs import Delete, Rewrite
 from oned.model.vm_states import ACTIVE, State
 
@@ -20,7 +21,7 @@ _OWNED_ROWS = (
 )
 """Closed records of accounting are not among them: they outlast a VM that is purged."""
 
-_LISTED = re.compile(r"<(UID|GID|STATE|LCM_STATE)>([0-9]+)<")
+_LISTED = ("UID", "GID", "STATE", "LCM_STATE")
 _NOWHERE = -1
 
 _SECURITY_GROUPS = Derived(
@@ -91,9 +92,11 @@ def _check_short_forms(content: Content) -> Iterator[Finding]:
     right = set()
     for oid, body in content.scan("vm_short_forms"):
         if vm := content.pools[VM].get(oid):
-            listed = dict(_LISTED.findall(body.partition("<TEMPLATE>")[0]))
-            if "STATE" in listed and all(vm.text(it) in ("", listed[it]) for it in listed):
-                right.add(oid)
+            with suppress(Unreadable):
+                form = parse(vm.key, body)
+                listed = {it: text for it in _LISTED if (text := form.findtext(it))}
+                if "STATE" in listed and all(vm.text(it) in ("", listed[it]) for it in listed):
+                    right.add(oid)
     for key in (vm.key for oid, vm in content.pools[VM].items() if oid not in right):
         text = f"the form of {key} in lists is missing or outdated"
         yield Finding(text, (Rewrite(*key),), (key.existing,))

@@ -14,6 +14,7 @@ from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
 from oned.model.pools.elements import ID, NAME, TEMPLATE, Element, number
 from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.paths import BodyPath
 from oned.model.tables.entry import Reader
 from oned.raft.types import Member, ServerId
 
@@ -51,6 +52,7 @@ KIND = Kind(
     last_id=99,
     shared=True,
 )
+_SERVERS = BodyPath(KIND, "SERVER_POOL")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -81,8 +83,7 @@ def shown(body: str) -> str:
         ordered = dict.fromkeys(("ENDPOINT", "ID", "NAME", *sorted(server)))
         return [name for name in ordered if name in server]
 
-    servers = Zone.parse(body).servers
-    return body.replace(_write_servers(servers), _write_servers(servers, names))
+    return _SERVERS.replace(body, _write_servers(Zone.parse(body).servers, names))
 
 
 def server_fault(attributes: Mapping[str, str], zone: Zone) -> str | None:

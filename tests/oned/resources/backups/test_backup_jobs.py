@@ -378,3 +378,48 @@ class TestATokenForOneGroup:
         assert zone.shown("EGID", "backupjob") == ["1"]
         zone.admin("backupjob.chown", 0, 0, -1)
         assert zone.shown("EGID", "backupjob") == []
+
+
+LOOKS_LIKE_SETTINGS = f'BACKUPS=[BACKUP_CONFIG=nightly] DESCRIPTION="{"x" * 200}"'
+
+
+def test_a_users_vector_is_not_taken_for_the_backup_settings(zone):
+    vm = zone.boot(LOOKS_LIKE_SETTINGS)
+    job = zone.job(vm)
+    with pytest.raises(Failure, match=f"already in Backup Job {job}"):
+        zone.job(f"{vm},0")
+    zone.do("delete", job)
+    assert Vm.load(zone, vm).backups.job == -1
+    zone.back_up(vm)
+    assert len(zone.backups()) == 1
+
+
+@pytest.fixture(params=["gone", "lists others"])
+def stranded(zone, request):
+    """VM 0 as an earlier release could leave it: in a job that does not have it."""
+    job = zone.job("1") if request.param == "lists others" else 3
+    with zone.draft() as draft:
+        vm = draft.edit(Vm, 0)
+        vm.backups = vm.backups.configured(BACKUP_JOB_ID=job)
+    return zone
+
+
+def test_a_stranded_vm_can_be_backed_up_alone(stranded):
+    stranded.back_up(0)
+    assert len(stranded.backups()) == 1
+    assert Vm.load(stranded, 0).backups.job == -1
+
+
+def test_a_stranded_vm_can_join_another_job(stranded):
+    job = stranded.job("0")
+    assert Vm.load(stranded, 0).backups.job == job
+
+
+def test_a_job_backs_up_its_vm_that_names_a_deleted_job(zone):
+    job = zone.job("0")
+    with zone.draft() as draft:
+        vm = draft.edit(Vm, 0)
+        vm.backups = vm.backups.configured(BACKUP_JOB_ID=3)
+    zone.do("backup", job)
+    assert zone.rounds() == [[0]]
+    assert zone.lists(job) == {"UPDATED": [0]}

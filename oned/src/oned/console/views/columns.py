@@ -2,34 +2,28 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
-from html import unescape
 from ipaddress import ip_address
 
 from oned.console.cache import Column
 from oned.console.selection import sort_key
+from oned.model.pools.objects import Kind
+from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.vm_states import State
+from oned.resources.vms.model import Vm
 
-_VALUE = r">(?:<!\[CDATA\[)?+([^<\]]*)"
 _ADDRESSES = "IP|IP6|IP6_GLOBAL|IP6_ULA"
-_SEARCHED = re.compile(
-    f"<(?:NAME|UNAME|GNAME|CLUSTER|HOSTNAME|LABELS|MAC|MARKETPLACE|{_ADDRESSES}){_VALUE}"
-)
-_STATE = re.compile(r"<STATE>(\d+)</STATE><LCM_STATE>(\d+)<")
-_IMAGE_IDS = re.compile(f"<IMAGE_ID{_VALUE}")
-_STATES = {(str(it.value[0]), str(it.value[1])): it for it in State}
+_NAMES = "NAME|UNAME|GNAME|CLUSTER|MARKETPLACE"
+_SEARCHED = BodyPath(None, f"**/{_NAMES}|HOSTNAME|LABELS|MAC|{_ADDRESSES}")
+_OWN_NAMES = BodyPath(None, _NAMES)
+_STATE = BodyFields(Vm.KIND, "STATE", "LCM_STATE")
+_IMAGE_IDS = BodyPath(Vm.KIND, "TEMPLATE/DISK/IMAGE_ID")
+_STATES = {it.value: it for it in State}
 
 
-def text_of(tag: str) -> Column:
-    """The text of the first element of this name."""
-    pattern = re.compile(f"<(?:{tag}){_VALUE}")
-
-    def pick(body: str) -> str:
-        found = pattern.search(body)
-        return unescape(found[1]) if found else ""
-
-    return pick
+def text_of(path: str, kind: Kind | None = None) -> Column:
+    """The first text at a path."""
+    return BodyPath(kind, path).text
 
 
 def by_text(tag: str) -> Column:
@@ -37,8 +31,8 @@ def by_text(tag: str) -> Column:
     return lambda body: sort_key(pick(body))
 
 
-def by_number(tag: str) -> Column:
-    pick = text_of(tag)
+def by_number(path: str, kind: Kind | None = None) -> Column:
+    pick = text_of(path, kind)
     return lambda body: int(text) if (text := pick(body)).isdecimal() else -1
 
 
@@ -50,25 +44,26 @@ def grouped(tag: str, groups: Mapping[int, str], other: str | None) -> Column:
 
 def searched(body: str) -> str:
     """Names, addresses and labels, in lower case."""
-    return unescape("\n".join(_SEARCHED.findall(body))).lower()
+    return "\n".join(_SEARCHED.texts(body)).lower()
 
 
 def searched_head(body: str) -> str:
     """Like ``searched``, without the template, which may have secrets."""
-    return searched(body.partition("<TEMPLATE>")[0])
+    return "\n".join(_OWN_NAMES.texts(body)).lower()
 
 
 def _vm_state(vm: str) -> State:
-    found = _STATE.search(vm)
-    assert found
-    return _STATES[found[1], found[2]]
+    state, lcm_state = _STATE.read(vm)
+    return _STATES[state, lcm_state]
 
 
 def vm_state(vm: str) -> str:
     return _vm_state(vm).name
 
 
-_host_id, _host_name, _address = by_number("HID"), text_of("HOSTNAME"), text_of(_ADDRESSES)
+_host_id = by_number("HISTORY_RECORDS/HISTORY/HID", Vm.KIND)
+_host_name = text_of("HISTORY_RECORDS/HISTORY/HOSTNAME", Vm.KIND)
+_address = text_of(f"TEMPLATE/NIC|NIC_ALIAS|PCI/{_ADDRESSES}", Vm.KIND)
 
 
 def vm_host_id(vm: str) -> int:
@@ -80,7 +75,7 @@ def vm_host(vm: str) -> str | float:
 
 
 def vm_images(vm: str) -> tuple[int, ...]:
-    return tuple(int(oid) for oid in _IMAGE_IDS.findall(vm) if oid.isdecimal())
+    return tuple(int(oid) for oid in _IMAGE_IDS.texts(vm) if oid.isdecimal())
 
 
 def vm_address(vm: str) -> bytes:

@@ -32,7 +32,7 @@ _BY_SIZE_AND_AGE = {"size_mb": by_number("SIZE"), "created": by_number("REGTIME"
 QUOTA_TABLES = ("user_quotas", "group_quotas", "quota_usage", "system_attributes")
 
 _DATASTORE_ID, _TYPE = by_number("DATASTORE_ID"), by_number("TYPE")
-_VROUTER = columns.text_of("VROUTER")
+_VROUTER = columns.text_of("TEMPLATE/VROUTER", VmTemplate.KIND)
 _IMAGE_GROUP = grouped("STATE", summaries.IMAGE_GROUPS, "busy")
 
 
@@ -91,7 +91,7 @@ POOLS = {
             "state": columns.vm_state,
             "address": columns.vm_address,
             "host": columns.vm_host,
-            "memory_mb": by_number("MEMORY"),
+            "memory_mb": by_number("TEMPLATE/MEMORY", Vm.KIND),
             "created": by_number("STIME"),
         },
         newest_first=True,

@@ -75,6 +75,7 @@ KIND = Kind(
             "LOGIN_TOKEN",
             lambda tokens: "".join([token.to_xml() for token in tokens]),
             _read_tokens,
+            is_repeated=True,
         ),
         TEMPLATE,
     ),

@@ -6,15 +6,17 @@ detects that, and refuses to write values that no other server could read.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TypeVar
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
-from oned.model.pools import encryption
+from oned.model.pools import encryption, search
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import MODELS, Kind, PoolObject
-from oned.model.tables import attributes, rows
+from oned.model.pools.paths import BodyPath
+from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
 from oned.template import Attribute, Template, Vector
 
@@ -104,30 +106,29 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
     if change is encryption.seal and all(cipher.open(it) is not None for it in values):
         return body
     found = model.parse(body)
-    parts = [getattr(found, each.name, None) for each in model.KIND.elements]
-    changed = [change(part, paths, cipher) for part in parts if isinstance(part, Template)]
+    changed = [change(part, paths, cipher) for part in _templates(found)]
     return found.body() if any(changed) else body
 
 
 def may_have_secrets(call: Call, kind: Kind, bodies: list[str]) -> bool:
     """Whether ``shown`` has to look at these bodies one by one."""
     paths = encrypted_paths(call, kind)
-    text = "".join(bodies) if paths else ""
-    return any(f"<{path.rpartition('/')[2]}>" in text for path in paths)
+    return bool(paths) and _places(paths).may_be_in("".join(bodies))
 
 
 def stored_values(call: Call, kind: Kind, body: str) -> list[str]:
-    """Find the values of a body's encrypted attributes without parsing it, and any look-alikes."""
-    names = [path.rpartition("/")[2] for path in encrypted_paths(call, kind)]
-    return [value for name in names for value in _values_in(body, name) if value]
+    """Find the values of a body's encrypted attributes without parsing it, and their namesakes."""
+    paths = encrypted_paths(call, kind)
+    return list(_places(paths).texts(body)) if paths else []
 
 
-def _values_in(body: str, name: str) -> list[str]:
-    """Find the values of all elements called ``name``, and any text that looks like one."""
-    return [
-        text.removeprefix("<![CDATA[") if end else text
-        for text, end, _ in (rest.partition("]]>") for rest in body.split(f"<{name}>")[1:])
-    ]
+@lru_cache(maxsize=64)
+def _places(paths: tuple[str, ...]) -> BodyPath:
+    return BodyPath(None, f"**/{'|'.join({it.rpartition('/')[2]: 1 for it in paths})}")
+
+
+def _templates(found: PoolObject) -> list[Template]:
+    return [getattr(found, each.name) for each in found.KIND.elements if each.is_template]
 
 
 def unseal(call: Call, kind: Kind, template: Template) -> None:
@@ -166,11 +167,13 @@ def _is_unused(call: Call) -> bool:
     """Whether no object has an encrypted attribute, so that the key can safely change."""
     if call.membership.epoch:  # The key of the zone's certificate is encrypted too.
         return False
-    for model in MODELS.values():
-        kind = model.KIND
-        for path in encrypted_paths(call, kind):
-            sql = f"SELECT oid FROM {kind.table} WHERE body LIKE ? LIMIT 1"  # noqa: S608
-            name = path.rpartition("/")[2]
-            if call.reader.rows(*rows.search(kind.table, sql)(f"%<{name}>%")):
-                return False
-    return True
+
+    def has_secrets(found: PoolObject) -> bool:
+        paths = encrypted_paths(call, found.KIND)
+        return any(encryption.values(each, paths) for each in _templates(found))
+
+    return not any(
+        any(search.matching(call.reader, model, path.rpartition("/")[2], has_secrets))
+        for model in MODELS.values()
+        for path in encrypted_paths(call, model.KIND)
+    )

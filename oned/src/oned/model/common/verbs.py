@@ -43,7 +43,7 @@ from oned.model.common import (
 from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource, Verb
 from oned.model.federation import scopes
-from oned.model.pools import names, objects
+from oned.model.pools import markup, names, objects
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.entry import Row
 from oned.template import Template
@@ -130,8 +130,7 @@ def register_info(
         body = joins.joined(call.reader, resource.kind, oid, body)
         if resource.side_table is None:
             return body
-        end = body.rindex("</")
-        return "".join((body[:end], resource.side_table.in_info(call, oid), body[end:]))
+        return markup.extended(body, resource.side_table.in_info(call, oid))
 
     registry.read(
         f"one.{resource.noun}.info",

@@ -2,22 +2,32 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
 from oned.model.access.permissions import Lock, Permissions
-from oned.model.pools import xml
+from oned.model.pools import markup, xml
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
 from oned.template import Template
 
+_DIGITS = re.compile("[0-9]+")
 
-class Plain(NamedTuple):
-    """The usual form of an element: a pattern with one group, and the reader of that group."""
+
+class Usual(NamedTuple):
+    """The form in which a server writes an element, unless its value is unusual.
+
+    Attributes:
+        pattern: matches the whole element and nothing else. Its first bracket is its only group.
+        read: the value for that group.
+        is_escaped: no user's text in the element can look like markup, in any form.
+    """
 
     pattern: str
     read: Callable[[str], Any]
+    is_escaped: bool = True
 
 
 class Element(NamedTuple):
@@ -30,8 +40,10 @@ class Element(NamedTuple):
         read: the value in a body.
         is_column: it also has a column of its own, which lists are chosen by. A number.
         has_rows: its value is a ``ReferenceSet``.
-        plain: lets ``plain_bodies`` read it, with the same result as ``read``.
+        usual: lets ``paths`` read it without a parser, with the same result as ``read``.
         is_immutable: copies of an object may share its value.
+        is_template: it is a ``Template``, which may be large.
+        is_repeated: a body may have several.
     """
 
     name: str
@@ -40,8 +52,14 @@ class Element(NamedTuple):
     read: Callable[[Body], Any]
     is_column: bool = False
     has_rows: bool = False
-    plain: Plain | None = None
+    usual: Usual | None = None
     is_immutable: bool = False
+    is_template: bool = False
+    is_repeated: bool = False
+
+    def parse(self, stored: str) -> Any:
+        """Return the value for the element's own XML, which is empty if a body lacks it."""
+        return self.read(Body(f"<BODY>{stored}</BODY>"))
 
 
 def number(name: str, tag: str = "", *, column: bool = False) -> Element:
@@ -52,7 +70,7 @@ def number(name: str, tag: str = "", *, column: bool = False) -> Element:
         lambda value: f"<{tag}>{value}</{tag}>",
         lambda body: body.integer(tag),
         column,
-        plain=Plain(f"<{tag}>(-?[0-9]++)</{tag}>", int),
+        usual=Usual(f"<{tag}>(-?[0-9]++)</{tag}>", int),
     )
 
 
@@ -64,6 +82,7 @@ def flag(name: str, tag: str = "") -> Element:
         tag,
         lambda value: f"<{tag}>{int(value)}</{tag}>",
         lambda body: body.integer(tag) == 1,
+        usual=Usual(f"<{tag}>([01])</{tag}>", "1".__eq__),
     )
 
 
@@ -75,7 +94,7 @@ def text(name: str, tag: str = "") -> Element:
         tag,
         lambda value: f"<{tag}>{xml.escape(value)}</{tag}>",
         lambda body: body.text(tag),
-        plain=Plain(f"<{tag}>([^<&\r]*+)</{tag}>", str),
+        usual=Usual(f"<{tag}>([^<&\r]*+)</{tag}>", str),
     )
 
 
@@ -87,13 +106,20 @@ def quoted(name: str, tag: str = "", *, default: str = "") -> Element:
         tag,
         lambda value: f"<{tag}>{xml.cdata(value)}</{tag}>",
         lambda body: body.text(tag, default),
+        usual=Usual(f"<{tag}>{markup.USUAL_CDATA}</{tag}>", str, is_escaped=False),
     )
 
 
 def ids(name: str, tag: str = "") -> Element:
     """A set of ids of other objects that stays small."""
     tag = tag or name.upper()
-    return Element(name, tag, lambda value: xml.ids(tag, value), lambda body: body.integers(tag))
+    return Element(
+        name,
+        tag,
+        lambda value: xml.ids(tag, value),
+        lambda body: body.integers(tag),
+        usual=Usual(f"<{tag}>([<>/ID0-9]*)</{tag}>", lambda it: {*map(int, _DIGITS.findall(it))}),
+    )
 
 
 def references(name: str) -> Element:
@@ -111,7 +137,23 @@ def references(name: str) -> Element:
 def constant(tag: str, content: str = "") -> Element:
     """An element that clients expect, and that is the same in all objects."""
     written = f"<{tag}>{content}</{tag}>" if content else f"<{tag}/>"
-    return Element("", tag, lambda _: written, lambda _: None)
+    usual = Usual(f"({re.escape(written)})", lambda _: content)
+    return Element("", tag, lambda _: written, lambda _: content, usual=usual)
+
+
+def attributes(name: str, tag: str = "") -> Element:
+    """A template. It has a usual form only at the end of a body, where no search is needed."""
+    tag = tag or name.upper()
+    return Element(
+        name,
+        tag,
+        lambda value: value.to_xml(tag),
+        lambda body: body.template(tag),
+        usual=Usual(
+            rf"<{tag}>((?s:.*))</{tag}>(?=</\w++>\Z)", Template.from_stored_xml, is_escaped=False
+        ),
+        is_template=True,
+    )
 
 
 def _read_permissions(body: Body) -> Permissions:
@@ -119,13 +161,17 @@ def _read_permissions(body: Body) -> Permissions:
 
 
 @lru_cache(maxsize=512)
-def _parse_permissions(element: str) -> Permissions:
-    return _read_permissions(Body(f"<BODY>{element}</BODY>"))
+def _parse_permissions(element: str) -> Any:
+    return PERMISSIONS.parse(element)
 
 
 def _read_lock(body: Body) -> Lock | None:
     fields = body.fields("LOCK")
     return Lock.from_fields(fields) if fields else None
+
+
+def _parse_lock(element: str) -> Any:
+    return LOCK.parse(element) if element else None
 
 
 _PERMISSIONS_LENGTH = 9 * len("<OWNER_U>1</OWNER_U>")
@@ -138,14 +184,14 @@ PERMISSIONS = Element(
     "PERMISSIONS",
     Permissions.to_xml,
     _read_permissions,
-    plain=Plain(f"(<PERMISSIONS>.{{{_PERMISSIONS_LENGTH}}}</PERMISSIONS>)", _parse_permissions),
+    usual=Usual(f"(<PERMISSIONS>.{{{_PERMISSIONS_LENGTH}}}</PERMISSIONS>)", _parse_permissions),
 )
 LOCK = Element(
     "lock",
     "LOCK",
     lambda lock: lock.to_xml() if lock else "",
     _read_lock,
-    plain=Plain("()", lambda _: None),
+    usual=Usual(r"(<LOCK>(?:<\w++>[^<]*+</\w++>)*</LOCK>|(?!<LOCK))", _parse_lock),
 )
 EGID = Element(
     "egid",
@@ -154,10 +200,4 @@ EGID = Element(
     lambda body: body.integer("EGID", -1),
 )
 """The one group whose rights the leader uses when it acts for the owner; absent for all groups."""
-TEMPLATE = Element(
-    "template",
-    "TEMPLATE",
-    lambda value: value.to_xml(),
-    Body.template,
-    plain=Plain("<TEMPLATE>(.*)</TEMPLATE>", Template.from_stored_xml),
-)
+TEMPLATE = attributes("template")

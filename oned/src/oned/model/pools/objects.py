@@ -15,7 +15,7 @@ from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
 from oned.model.pools import xml
 from oned.model.pools.elements import Element
-from oned.model.pools.plain_bodies import PlainBodies
+from oned.model.pools.paths import UsualBodies
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
 from oned.model.tables import rows
@@ -91,8 +91,8 @@ class Kind:
         return self.stored_in or f"{self.root.lower()}_pool"
 
     @cached_property
-    def plain_bodies(self) -> PlainBodies:
-        return PlainBodies(self.root, self.elements)
+    def usual_bodies(self) -> UsualBodies:
+        return UsualBodies(self.root, self.elements)
 
     @property
     def setting_prefix(self) -> str:
@@ -206,8 +206,8 @@ class PoolObject:
     def parse(cls, text: str) -> Self:
         """Parse a body; raise ``ValueError`` or ``KeyError`` if it is malformed."""
         kind = cls.KIND
-        if not kind.same and (plain := kind.plain_bodies.read(text)):
-            return cls(**plain)
+        if not kind.same and (usual := kind.usual_bodies.read(text)):
+            return cls(**usual)
         if kind.is_read_mostly and len(text) <= _CACHED_LENGTH_MAX:
             body, fixed, others = _parse_shared(kind.type, text)
         else:

@@ -11,6 +11,7 @@ from contextlib import suppress
 
 from lxml import etree
 
+from oned.model.pools import markup
 from oned.template import Template
 
 _PARSER = etree.XMLParser(
@@ -31,30 +32,6 @@ def escape(text: str) -> str:
 def cdata(text: str) -> str:
     """``text`` in CDATA; a ``]]>`` inside is split over two sections."""
     return f"<![CDATA[{text.replace(']]>', ']]]]><![CDATA[>')}]]>"
-
-
-def find(body: str, markup: str, start: int = 0) -> int:
-    """Like ``str.find``, but skip CDATA sections, in which a user's text may look like markup."""
-    while (at := body.find(markup, start)) >= 0:
-        if body.rfind("<![CDATA[", start, at) <= body.rfind("]]>", start, at):
-            break
-        start = body.index("]]>", at)
-    return at
-
-
-def skip_attribute(body: str, start: int) -> tuple[str, int]:
-    """Return the name and the end of the stored attribute that begins at ``start``."""
-    inner = body.index(">", start) + 1
-    name = body[start + 1 : inner - 1]
-    if name[-1] == "/":
-        return name[:-1], inner
-    tag = f"</{name}>"
-    if body[inner + 1] == "!":
-        return name, body.index(f"]]>{tag}", inner) + len("]]>") + len(tag)
-    end = find(body, tag, inner)
-    if body[end - 3 : end] == "]]>":  # an item named like its vector
-        end = find(body, tag, end + 1)
-    return name, max(end, inner) + len(tag)
 
 
 def printable(text: str, length: int = 4000) -> str:
@@ -94,20 +71,22 @@ def ids(name: str, numbers: Iterable[int]) -> str:
     return f"<{name}>{inner}</{name}>"
 
 
-def record(name: str, fields: Mapping[str, object]) -> str:
-    """An element with a child for each field, named in capitals."""
+def record(name: str, fields: Mapping[str, object], children: str = "") -> str:
+    """An element with a child for each field, named in capitals, and then further children."""
     inner = [f"<{key.upper()}>{escape(str(it))}</{key.upper()}>" for key, it in fields.items()]
-    return f"<{name}>{''.join(inner)}</{name}>"
+    return f"<{name}>{''.join(inner)}{children}</{name}>"
 
 
 def _split_templates(text: str) -> tuple[str, dict[str, str]]:
-    """Replace each template whose tags occur only once by a marked, empty element."""
-    contents = {}
-    for name in ("USER_TEMPLATE", "TEMPLATE"):
-        head, *others = text.split(f"<{name}>", 2)
-        if len(others) == 1 and len(parts := others[0].split(f"</{name}>", 2)) == 2:  # noqa: PLR2004
-            contents[name], text = parts[0], f'{head}<{name} cut=""/>{parts[1]}'
-    return text, contents
+    """Replace the first element with the name of each template by a marked, empty one."""
+    contents, cuts, at = {}, [], 0
+    for name in ("TEMPLATE", "USER_TEMPLATE"):
+        start = markup.find(text, f"<{name}>", at)
+        if start >= 0 and (found := markup.element_at(text, start)):
+            _, inner, close, at = found[1]
+            contents[name] = text[inner:close]
+            cuts.append((start, at, f'<{name} cut=""/>'))
+    return markup.spliced(text, cuts), contents
 
 
 def _parse_around_templates(text: str) -> tuple[etree._Element, dict[str, str]]:
@@ -115,7 +94,7 @@ def _parse_around_templates(text: str) -> tuple[etree._Element, dict[str, str]]:
     rest, contents = _split_templates(text)
     with suppress(etree.XMLSyntaxError):
         root = etree.fromstring(rest, _PARSER)
-        # Otherwise the tags were part of a user's text, or of a nested element.
+        # Otherwise the tags were those of a nested element.
         if all(root.find(f"{name}[@cut]") is not None for name in contents):
             return root, contents
     return etree.fromstring(text, _PARSER), {}
@@ -197,4 +176,4 @@ class Body:
         if not found or not len(found[0]):
             return Template()
         text = etree.tostring(found[0], encoding="unicode", with_tail=False)
-        return Template.from_stored_xml(text[text.index(">") + 1 : text.rindex("<")])
+        return Template.from_stored_xml(markup.content(text))

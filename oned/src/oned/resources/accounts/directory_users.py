@@ -18,6 +18,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure, wrong_parameter
 from oned.model.calls.registry import Method, string
+from oned.model.pools import search
 from oned.model.tables.entry import Reader
 from oned.resources.accounts import acls, administrators
 
@@ -53,13 +54,12 @@ def normalize(dn: str) -> str:
 def map_groups(reader: Reader, name: str, entry: Entry) -> Account | None:
     """Return the account for an entry, or None if it belongs to no group."""
     key = entry.mapping_key.upper()
-    rows = reader.rows("SELECT body FROM group_pool WHERE instr(body, ?)", (f"<{key}>",))
-    gids = frozenset(
-        group.oid
-        for group in (Group.parse(str(body)) for (body,) in rows)
-        for dn in group.template.values(key)
-        if isinstance(dn, str) and normalize(dn) in entry.groups
-    )
+
+    def is_mapped(group: Group) -> bool:
+        values = group.template.values(key)
+        return any(isinstance(dn, str) and normalize(dn) in entry.groups for dn in values)
+
+    gids = frozenset(group.oid for group in search.matching(reader, Group, key, is_mapped))
     administered = {None: None, True: gids, False: frozenset[int]()}[entry.is_group_admin]
     if not gids and entry.default_gid is not None and Group.load(reader, entry.default_gid):
         gids = frozenset({entry.default_gid})

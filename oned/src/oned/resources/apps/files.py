@@ -17,7 +17,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, dated, referenced
 from oned.model.federation.app_jobs import DETAIL_MAX, DONE, FAILED, PROGRESS
-from oned.model.pools import objects
+from oned.model.pools import objects, search
+from oned.model.pools.paths import BodyPath
 from oned.model.tables import orders, rows
 from oned.model.tables.orders import DUMMY, SSH, OpenOrder, Target
 from oned.resources import datastores, images
@@ -33,9 +34,7 @@ _TIMEOUT_SECONDS = 3600
 """For an order, with one more second for each megabyte, and a week at most."""
 _TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
 _DATASTORES = rows.loose(Datastore.KIND.table, "SELECT body FROM datastore_pool ORDER BY oid")
-_BEING_PUBLISHED = rows.search(
-    Image.KIND.table, "SELECT oid FROM image_pool WHERE instr(body, '<APP_CLONES><ID>')"
-)
+_PUBLISHED_AS = BodyPath(Image.KIND, "APP_CLONES/ID")
 _READABLE = (images.State.READY, images.State.USED, images.State.CLONE)
 
 
@@ -130,11 +129,11 @@ def abandon(draft: Draft, app: App) -> None:
 def withdraw(draft: Draft, oid: int) -> None:
     """Delete the order of an app that may be gone, and release its image."""
     draft.delete(orders.ROWS, orders.name(App.KIND.root, oid))
-    for (image_id,) in draft.call.reader.rows(*_BEING_PUBLISHED()):
-        if oid in draft.call.view(Image, int(image_id or 0)).app_clones:
-            image = draft.edit(Image, int(image_id or 0))
-            image.app_clones.discard(oid)
-            image.update_state()
+    reader, stored = draft.call.reader, _PUBLISHED_AS.written(oid)
+    for found in search.matching(reader, Image, stored, lambda it: oid in it.app_clones):
+        image = draft.edit(Image, found.oid)
+        image.app_clones.discard(oid)
+        image.update_state()
 
 
 def finish(draft: Draft, row: OpenOrder, result: Result) -> None:

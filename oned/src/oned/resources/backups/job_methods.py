@@ -13,6 +13,7 @@ from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, verbs
 from oned.model.common.resource import Resource
+from oned.model.pools.paths import BodyFields, BodyPath
 from oned.resources.backups.job_runs import members, schedules
 from oned.resources.vm_sets.backupjobs import attributes
 from oned.resources.vm_sets.backupjobs.attributes import PRIORITY
@@ -24,6 +25,8 @@ from oned.template import Template, Vector
 KIND = BackupJob.KIND
 SIZE_MAX = 256 * 1024
 """Of a job: each step of a run writes all of it to the log."""
+_SCHEDULES = BodyFields(BackupJob.KIND, "SCHED_ACTIONS")
+_TEMPLATE = BodyPath(BackupJob.KIND, "TEMPLATE")
 
 
 def _updated(call: Call, job: BackupJob, _former: Template) -> None:
@@ -52,10 +55,9 @@ def _cascade(draft: Draft, job: BackupJob) -> None:
 
 
 def _shown(call: Call, oid: int, body: str) -> str:
-    if "<SCHED_ACTIONS><ID>" not in body:
+    if not _SCHEDULES.read(body)[0]:
         return body
-    head, end, rest = body.rpartition("</TEMPLATE>")
-    return f"{head}{schedules.to_xml(call, oid)}{end}{rest}"
+    return _TEMPLATE.insert(body, last=schedules.to_xml(call, oid))
 
 
 RESOURCE: Resource[BackupJob] = Resource(

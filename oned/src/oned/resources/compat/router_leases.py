@@ -5,15 +5,18 @@ from __future__ import annotations
 from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft
 from oned.model.pools import objects
+from oned.model.pools.paths import BodyPath
 from oned.model.tables.levels import Level
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.model import Vm
 
+_FLOATING = BodyPath(Vm.KIND, "TEMPLATE/NIC/FLOATING_ONLY")
+
 
 def _refund_unleased(draft: Draft, oid: int) -> None:
     stored = objects.read_body(draft.call.reader, Vm.KIND, oid)
-    if stored and "<FLOATING_ONLY>" in stored[1]:
+    if stored and _FLOATING.first(stored[1]):
         vm = draft.edit(Vm, oid)
         with demand.recounted(draft, vm, check=False):
             interfaces.replace(vm.spec, list(map(interfaces.uncounted, vm.spec.vectors("NIC"))))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 from oned.model import activation
 from oned.model.access.acl import ObjectType
@@ -14,7 +15,9 @@ from oned.model.calls.registry import Parameter, Registry, Type, boolean, intege
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, sealing, verbs
 from oned.model.common.resource import Resource, at_most
+from oned.model.pools import search
 from oned.model.pools.objects import MODELS
+from oned.model.pools.paths import BodyPath
 from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
@@ -25,13 +28,11 @@ from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
 
 # The index picks the VMs, because reading all bodies of a large zone takes seconds.
-_VM_LIKE = """SELECT oid FROM vm_pool INDEXED BY vm_pool_access
-WHERE state != ? AND CASE WHEN {} THEN body LIKE ? END LIMIT 1"""
-_UNPLACED_LIKE = rows.search(
+_UNPLACED = rows.search(
     "vm_pool",
-    _VM_LIKE.format("NOT EXISTS (SELECT 1 FROM placements WHERE vm = oid AND role = 'home')"),
+    """SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?
+    AND NOT EXISTS (SELECT 1 FROM placements WHERE vm = oid AND role = 'home')""",
 )
-_AMONG_LIKE = rows.search("vm_pool", _VM_LIKE.format("oid IN (SELECT value FROM json_each(?))"))
 _PLACED = rows.search("placements", "SELECT vm FROM placements WHERE ds_id = ? LIMIT 1")
 _ORDER_LIKE = rows.search(
     orders.TABLE, "SELECT name FROM open_orders WHERE body LIKE ? OR body LIKE ? LIMIT 1"
@@ -43,9 +44,19 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
     if datastore.images:
         return f"Datastore {datastore.oid} is not empty."
     if datastore.is_system:
-        question = _UNPLACED_LIKE(State.DONE.value[0], f"%<DS_ID>{datastore.oid}</DS_ID>%")
-        for (vm_id,) in call.reader.rows(*_PLACED(datastore.oid)) or call.reader.rows(*question):
+        for (vm_id,) in call.reader.rows(*_PLACED(datastore.oid)):
             return f"Datastore {datastore.oid} has the disks of VM {vm_id}."
+        unplaced = [int(it or 0) for (it,) in call.reader.rows(*_UNPLACED(State.DONE.value[0]))]
+        vms = MODELS[ObjectType.VM]
+        path = BodyPath(vms.KIND, "HISTORY_RECORDS/HISTORY/DS_ID")
+
+        def is_here(vm: Any) -> bool:
+            return bool(vm.record and vm.record.ds_id == datastore.oid)
+
+        for vm in search.matching(
+            call.reader, vms, path.written(datastore.oid), is_here, among=unplaced
+        ):
+            return f"Datastore {datastore.oid} has the disks of VM {vm.oid}."
     return None
 
 
@@ -117,13 +128,18 @@ def _check_no_dependents(call: Call, datastore: Datastore) -> None:
     """Thin clones and disks that are used in place need their images on every host."""
     if not datastore.backend.shares_directories:
         return
-    # The keys of a DISK are stored in alphabetical order.
-    disk = f"%<DATASTORE_ID><![CDATA[{datastore.oid}]]>%<LN_TARGET><![CDATA[NONE]]>%"
+    vms, needs = MODELS[ObjectType.VM], {"DATASTORE_ID": str(datastore.oid), "LN_TARGET": "NONE"}
+
+    def depends(vm: Any) -> bool:
+        disks = vm.spec.vectors("DISK") if vm.lifecycle_state is not State.DONE else ()
+        return any(needs.items() <= disk.items() for disk in disks)
+
+    stored = BodyPath(vms.KIND, "TEMPLATE/DISK/LN_TARGET").written("NONE")
     images = MODELS[ObjectType.IMAGE].load_all(call.reader, datastore.images)
-    users = sorted({vm for image in images for vm in image.reference_sets()["IMAGE/VMS"]})
-    for (vm_id,) in call.reader.rows(*_AMONG_LIKE(State.DONE.value[0], str(users), disk)):
+    users = {vm for image in images for vm in image.reference_sets()["IMAGE/VMS"]}
+    for vm in search.matching(call.reader, vms, stored, depends, among=users):
         raise internal_error(
-            f"Cannot update template. Datastore {datastore.oid} must stay shared while VM {vm_id}"
+            f"Cannot update template. Datastore {datastore.oid} must stay shared while VM {vm.oid}"
             " uses its images."
         )
 

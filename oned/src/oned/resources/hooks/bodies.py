@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
@@ -11,6 +10,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.common import joins, sealing
 from oned.model.pools.objects import NO_OID, PoolObject
+from oned.model.pools.paths import BodyPath
 from oned.model.tables.entry import Statement
 from oned.model.tables.row_changes import subject
 from oned.model.tables.table import Layout
@@ -24,10 +24,7 @@ from oned.resources.vms.model import Vm
 SUBSCRIBER = replace(SERVER, uid=NO_OID)
 """The caller for whom events are rendered: it sees every object, and owns none."""
 
-_CREDENTIALS = re.compile(
-    r"<(PASSWORD|TOKEN|TOKEN_PASSWORD)>(?:(?:<!\[CDATA\[.*?\]\]>)++|[^<]*+)</\1>|<!\[CDATA\[.*?\]\]>",
-    re.DOTALL,
-)
+_CREDENTIALS = {it: BodyPath(None, f"**/{it}") for it in ("PASSWORD", "TOKEN", "TOKEN_PASSWORD")}
 
 
 def _vm(call: Call, oid: int, body: str) -> str:
@@ -35,7 +32,9 @@ def _vm(call: Call, oid: int, body: str) -> str:
 
 
 def _user(_call: Call, _oid: int, body: str) -> str:
-    return _CREDENTIALS.sub(lambda found: f"<{found[1]}/>" if found[1] else found[0], body)
+    for name, path in _CREDENTIALS.items():
+        body = path.rewrite(body, f"<{name}/>")
+    return body
 
 
 _VIEWS: dict[type[PoolObject], Callable[[Call, int, str], str]] = {

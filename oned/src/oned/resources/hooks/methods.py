@@ -14,6 +14,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
 from oned.model.common.lists import Parts, Stream
 from oned.model.common.resource import Resource, at_most
+from oned.model.pools import markup
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import rows
 from oned.resources.hooks import attributes, log, queue
@@ -91,7 +92,7 @@ def _info(call: Call, oid: int, _decrypt: bool) -> Stream:
     body = call.load_authorized(Hook, oid, Right.USE, lock=False).body()
 
     def parts() -> Parts:
-        yield body.removeprefix("<HOOK>").removesuffix("</HOOK>") + "<HOOKLOG>"
+        yield markup.content(body) + "<HOOKLOG>"
         yield from log.search(call, oid)
         yield "</HOOKLOG>"
 

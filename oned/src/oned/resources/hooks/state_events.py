@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
 from typing import NamedTuple, TypeAlias
 
 from oned.model import vm_states
 from oned.model.calls.call import Call
 from oned.model.pools import xml
 from oned.model.pools.objects import PoolObject
+from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.tables import series
 from oned.model.tables.entry import Statement
 from oned.model.tables.orders import Target
@@ -27,14 +28,9 @@ Numbers: TypeAlias = tuple[int, int]
 HISTORY_MAX = 32
 """The former history records in a VM's event."""
 
-_RECORDS = "<HISTORY_RECORDS>"
+_RECORDS = BodyPath(Vm.KIND, "HISTORY_RECORDS")
+_SERVICE = BodyPath(Vm.KIND, "USER_TEMPLATE/SERVICE_ID")
 _FORMER_RECORDS = f"SELECT oid, body FROM {series.HISTORY.table} WHERE oid >= ? AND oid < ?"  # noqa: S608
-# Users' text in CDATA may look like these elements.
-_STATES = re.compile(
-    r"<!\[CDATA\[.*?\]\]>|<STATE>(\d+)</STATE>(?:<LCM_STATE>(\d+)</LCM_STATE>)?"
-    r"<PREV_STATE>\d+</PREV_STATE>(?:<PREV_LCM_STATE>\d+</PREV_LCM_STATE>)?",
-    re.DOTALL,
-)
 
 
 class Source(NamedTuple):
@@ -112,9 +108,7 @@ class StateEvent:
 
     @property
     def _service(self) -> str:
-        if self.source is not VM or "<SERVICE_ID>" not in self.body:
-            return ""
-        given = self._subject.template.get("SERVICE_ID")
+        given = _SERVICE.text(self.body) if self.source is VM else ""
         return given if re.fullmatch(r"[0-9]{1,10}", given) else ""
 
     def topics(self) -> list[str]:
@@ -144,35 +138,39 @@ class StateEvent:
     def render(self, view: Call, entry: Sequence[Statement] = ()) -> str:
         """Return the object's XML. ``entry`` is the event's log entry, if it is not applied yet."""
         body = bodies.render(view, self.source.model, self.oid, self.body)
-        found, names = _find_states(body), ("STATE", "LCM_STATE")[: 1 + (self.source is VM)]
-        states = "".join(
-            f"<{prefix}{name}>{number}</{prefix}{name}>"
-            for prefix, numbers in (("", self.state), ("PREV_", self.previous))
-            for name, number in zip(names, numbers, strict=False)
-        )
-        body = body[: found.start()] + states + body[found.end() :]
+        count = 1 + (self.source is VM)
+        numbers = (*self.state[:count], *self.previous[:count])
+        tags = _state_tags(self.source.model)
+        states = [f"<{tag}>{number}</{tag}>" for tag, number in zip(tags, numbers, strict=True)]
+        body = _states(self.source.model).replace(body, *states)
         if isinstance(vm := self._subject, Vm) and vm.record and vm.record.seq:
             former = _former_records(view, self.oid, vm.record.seq, entry)
-            return (_RECORDS + former).join(body.rsplit(_RECORDS, 1))
+            return _RECORDS.insert(body, first=former)
         return body
 
 
 def detect(source: Source, oid: int, before: str, after: str) -> StateEvent | None:
     """Compare two stored bodies. An empty one means that the object does not exist."""
-    previous = _numbers(before) if before else None
-    state = _numbers(after) if after else source.deleted
+    previous = _numbers(source, before) if before else None
+    state = _numbers(source, after) if after else source.deleted
     if state is None or state == previous or state not in source.states or not (before or after):
         return None
     return StateEvent(source, oid, after or before, state, previous or (0, 0))
 
 
-def _find_states(body: str) -> re.Match[str]:
-    return next(found for found in _STATES.finditer(body) if found[1])
+def _state_tags(model: type[PoolObject]) -> list[str]:
+    names = ("STATE", "LCM_STATE", "PREV_STATE", "PREV_LCM_STATE")
+    return [name for name in names if name in model.KIND.tags]
 
 
-def _numbers(body: str) -> Numbers:
-    found = _find_states(body)
-    return int(found[1]), int(found[2] or 0)
+@cache
+def _states(model: type[PoolObject]) -> BodyFields:
+    return BodyFields(model.KIND, *_state_tags(model))
+
+
+def _numbers(source: Source, body: str) -> Numbers:
+    state, second, *_ = _states(source.model).read(body)
+    return int(state), second if source is VM else 0
 
 
 def _former_records(view: Call, oid: int, seq: int, entry: Sequence[Statement]) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import lru_cache
@@ -10,15 +9,18 @@ from functools import lru_cache
 from oned.agent.protocol.inventory import Device, Node
 from oned.model.calls.call import Call
 from oned.model.pools import xml
+from oned.model.pools.paths import BodyFields, BodyPath
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import inventory
 from oned.resources.hosts.inventory import BOOKINGS, INVENTORIES, BookingRow, Occupancy
-from oned.resources.hosts.model import NO_INVENTORY
+from oned.resources.hosts.model import NO_INVENTORY, Host
 from oned.resources.settings.dedication_settings import FIELDS, Settings
 from oned.template import Template
 
 _FREE, _ISOLATED = -1, -2
-_SETTING = re.compile(f"<(?:{'|'.join(FIELDS)})>")
+_SETTING = BodyPath(Host.KIND, f"TEMPLATE/{'|'.join(FIELDS)}")
+_CLUSTER = BodyFields(Host.KIND, "CLUSTER_ID")
+_SHARE = BodyPath(Host.KIND, "HOST_SHARE")
 _INVENTORIES = "SELECT host_id, body FROM host_inventories WHERE host_id BETWEEN ? AND ?"
 _BOOKINGS = (
     "SELECT host_id, vm, body FROM host_bookings WHERE host_id BETWEEN ? AND ? ORDER BY 1, 2"
@@ -52,22 +54,20 @@ class _Filler:
 
     def __init__(self, call: Call) -> None:
         self._call = call
-        self._of_clusters: dict[str, Settings] = {}
+        self._of_clusters: dict[int, Settings] = {}
 
     def fill(self, body: str, stored: str, bookings: Sequence[BookingRow]) -> str:
-        head, _, tail = body.partition(NO_INVENTORY)
-        start = head.rindex("<CLUSTER_ID>") + len("<CLUSTER_ID>")
-        cluster = head[start : head.index("<", start)]
-        if _SETTING.search(tail):
+        (cluster,) = _CLUSTER.read(body)
+        if _SETTING.first(body):
             settings = self._settings(xml.Body(body).template(), cluster)
         elif (known := self._of_clusters.get(cluster)) is not None:
             settings = known
         else:
             settings = self._of_clusters[cluster] = self._settings(Template(), cluster)
-        return f"{head}{_render(stored, settings, *bookings)}{tail}"
+        return _SHARE.substitute(body, NO_INVENTORY, _render(stored, settings, *bookings)) or body
 
-    def _settings(self, own: Template, cluster: str) -> Settings:
-        return Settings.read(own, self._call.view(Cluster, int(cluster)).template)
+    def _settings(self, own: Template, cluster: int) -> Settings:
+        return Settings.read(own, self._call.view(Cluster, cluster).template)
 
 
 @lru_cache(maxsize=2048)  # A list reads every host, so a cache that is too small never hits.

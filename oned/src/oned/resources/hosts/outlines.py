@@ -5,33 +5,29 @@ With 1,250 hosts, parsing their bodies for this costs a tenth of an idle leader'
 
 from __future__ import annotations
 
-import re
 from typing import NamedTuple
 
+from oned.model.pools.paths import BodyFields
 from oned.model.tables.entry import Reader
 from oned.model.tables.orders import Target
 from oned.resources.hosts.model import Host, target_of
 
-_USUAL = re.compile(
-    r"<HOST><ID>\d++</ID><NAME>([^<&\r]*+)</NAME><STATE>(\d++)</STATE><PREV_STATE>\d++</PREV_STATE>"
-    r"<IM_MAD><!\[CDATA\[\w*+]]></IM_MAD><VM_MAD><!\[CDATA\[(\w*+)]]></VM_MAD>"
-    r"<CLUSTER_ID>(\d++)</CLUSTER_ID><CLUSTER>[^<]*+</CLUSTER><HOST_SHARE>"
-)
-_NUMBER = re.compile(r"\d+")
+_HEAD = BodyFields(Host.KIND, "NAME", "STATE", "VM_MAD", "CLUSTER_ID")
+_VMS = BodyFields(Host.KIND, "VMS")
 
 
 class Outline(NamedTuple):
-    """Attributes of a ``Host``. ``listed`` is any text whose numbers are the IDs of its VMs."""
+    """Attributes of a ``Host``. Its VMs are read from ``body`` on demand."""
 
     name: str
     state: int
     vm_mad: str
     cluster_id: int
-    listed: str
+    body: str
 
     @property
     def vms(self) -> list[int]:
-        return sorted(map(int, _NUMBER.findall(self.listed)))
+        return sorted(_VMS.read(self.body)[0])
 
     @property
     def target(self) -> Target | None:
@@ -39,13 +35,7 @@ class Outline(NamedTuple):
 
 
 def parse(body: str) -> Outline:
-    """Read a stored body. An unusual one goes through the XML parser."""
-    found, start = _USUAL.match(body), body.find("</HOST_SHARE>")
-    if found and body.startswith("</HOST_SHARE><VMS>", start):
-        listed = body[start : body.index("</VMS>", start)]
-        return Outline(found[1], int(found[2]), found[3], int(found[4]), listed)
-    host = Host.parse(body)
-    return Outline(host.name, host.state, host.vm_mad, host.cluster_id, str(host.vms))
+    return Outline._make((*_HEAD.read(body), body))
 
 
 def load(reader: Reader, oid: int) -> Outline | None:

@@ -8,6 +8,7 @@ from oned.agent.protocol import Report
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.pools import xml
+from oned.model.pools.paths import BodyPath
 from oned.model.samples import HostSample, NodeSample
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import fences, findings
@@ -23,6 +24,7 @@ _PAGE_SIZES_MAX = 8
 ATTRIBUTES_MAX = 64
 _ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|FENCE_|PCI_|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
 """The names of the attributes that a host may report."""
+_MONITORING = BodyPath(Host.KIND, "MONITORING")
 
 SOURCES = (Cluster.KIND.table, findings.FINDINGS.name, fences.FENCES.name)
 """The tables that ``record`` reads, besides the host's row."""
@@ -84,7 +86,7 @@ def with_sample(call: Call, oid: int, body: str) -> str:
     found = observed.samples.hosts.get(oid)
     if found is None and oid in observed.hosts:
         found = sample(oid, *observed.hosts[oid])
-    return found.to_xml().join(body.rsplit("<MONITORING/>", 1)) if found else body
+    return _MONITORING.replace(body, found.to_xml()) if found else body
 
 
 def _has_other_space(host: Host, report: Report) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar, TypeVar
@@ -29,6 +28,7 @@ from oned.model.pools.elements import (
     text,
 )
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
+from oned.model.pools.paths import BodyFields
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
 from oned.resources.datastores import backends
@@ -41,8 +41,6 @@ V = TypeVar("V")
 
 ATTRIBUTES_MAX = 128
 """Of its template. Creating a VM reads all its images, and nobody else is answered meanwhile."""
-
-_MAY_HAVE_URL = re.compile(r"<PATH><!\[CDATA\[[^/\]]")
 
 BACKUP_DISKS = "BACKUP_DISKS"
 _OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS", BACKUP_DISKS)
@@ -286,9 +284,12 @@ def _updated(call: Call, image: Image, former: Template) -> None:
         )
 
 
+_PATH = BodyFields(Image.KIND, "PATH")
+
+
 def _shown(call: Call, _oid: int, body: str) -> str:
     """The owner gets the URL back whole: Terraform replaces an image whose PATH differs."""
-    if not _MAY_HAVE_URL.search(body) or not any(mark in body for mark in "@?#;"):
+    if not any(map(body.__contains__, "@?#;")) or _PATH.read(body)[0][:1] in ("", "/"):
         return body
     image = Image.parse(body)
     if image.uid != call.caller.uid:

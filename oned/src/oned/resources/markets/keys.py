@@ -8,6 +8,7 @@ from oned.agent.protocol.bucket import Bucket
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import sealing
+from oned.model.pools.paths import BodyPath
 from oned.resources.markets import attributes
 from oned.resources.markets.attributes import KEYS
 from oned.resources.markets.model import Marketplace
@@ -15,11 +16,12 @@ from oned.template import Template
 
 _URL_SECONDS = 7 * 24 * 3600
 """The longest that S3 allows: an order may wait for its host. Each leader signs it again."""
+_STORED_KEYS = BodyPath(Marketplace.KIND, f"TEMPLATE/{'|'.join(KEYS)}")
 
 
 def shown(call: Call, _oid: int, body: str) -> str:
     """Only ``one.market.info`` by oneadmin's group has the keys: Terraform compares them."""
-    if not any(f"<{name}>" in body for name in KEYS):
+    if not _STORED_KEYS.first(body):
         return body
     if call.caller.is_admin and call.method == "one.market.info":
         return sealing.shown(call, Marketplace, body, clear=True)

@@ -53,7 +53,7 @@ class AppType(IntEnum):
 def _quoted_number(name: str) -> Element:
     """OpenNebula writes a few numbers in CDATA."""
     write = quoted(name).write
-    return number(name)._replace(write=lambda value: write(str(value)), plain=None)
+    return number(name)._replace(write=lambda value: write(str(value)), usual=None)
 
 
 _ZONE_ID, _ORIGIN_ID = _quoted_number("zone_id"), _quoted_number("origin_id")

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from oned.model.calls.call import Call
 from oned.model.calls.slices import QUERY, UNPARSED, Steps
+from oned.model.pools.paths import BodyPath
 from oned.model.tables import rows
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import Range
 
 _ANY = rows.search(Network.KIND.table, "SELECT 1 FROM network_pool LIMIT 1")
 _NEXT = "SELECT oid, body FROM network_pool WHERE oid > ? ORDER BY oid LIMIT 8"
-_BRIDGE = re.compile(r"<BRIDGE><!\[CDATA\[([^\]]*+)\]\]>")
+_BRIDGE = BodyPath(Network.KIND, "BRIDGE")
+_OF_RANGES = BodyPath(Network.KIND, "AR_POOL/AR/BRIDGE")
 
 
 def of(network: Network, part: Range) -> str:
@@ -30,12 +31,9 @@ def _search(call: Call) -> Steps[dict[str, tuple[int, ...]]]:
     found: dict[str, list[int]] = {}
     for oid, body in _bodies(call):
         yield QUERY + len(body) // UNPARSED
-        names = set(_BRIDGE.findall(body))
-        if len(names) > 1:  # An item of any vector may have that name.
-            network = Network.parse(body)
-            names = {network.bridge, *(of(network, each) for each in network.ranges)}
+        if names := set(_OF_RANGES.texts(body)):
             yield len(body)
-        for name in names:
+        for name in names | {_BRIDGE.text(body)}:
             found.setdefault(name, []).append(oid)
     return {name: tuple(oids) for name, oids in found.items()}
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error
-from oned.model.pools import objects
+from oned.model.pools import markup, objects
 from oned.model.tables.levels import Level
 from oned.resources.networks import ranges, shared_leases
 from oned.resources.networks.holders import HELD
@@ -138,7 +138,7 @@ class _Search:
         self._draft, self._network = draft, network
         self._spent = spent = _Spent.of(draft)
         spent.ranges += len(network.ranges)
-        spent.attributes += network.template.to_xml().count("]]>")
+        spent.attributes += markup.count_values(network.template.to_xml())
         if spent.ranges > RANGES_MAX or spent.attributes > ATTRIBUTES_MAX:
             raise internal_error(
                 f"The networks in which one call takes leases have {RANGES_MAX} address ranges"

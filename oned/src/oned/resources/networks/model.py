@@ -8,7 +8,6 @@ from typing import ClassVar, NamedTuple, Self
 
 from oned.model.access.acl import ObjectType
 from oned.model.calls.failures import internal_error
-from oned.model.pools import xml
 from oned.model.pools.elements import (
     ID,
     LOCK,
@@ -25,6 +24,7 @@ from oned.model.pools.elements import (
     text,
 )
 from oned.model.pools.objects import Kind
+from oned.model.pools.paths import BodyPath
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.clusters import Member
@@ -40,7 +40,6 @@ ATTRIBUTES_MAX = 1024
 SIZE_MAX = 64 * 1024
 
 _PARSED_AT_ONCE = 4096
-_POOL = "</TEMPLATE><AR_POOL>"
 
 
 def _write_ranges(ranges: Sequence[Range]) -> str:
@@ -128,13 +127,12 @@ class Network(Member):
         whole = super(Network, cls).parse  # A dataclass with slots needs the arguments.
         if len(text) <= _PARSED_AT_ONCE:
             return whole(text)
-        start, middle = xml.find(text, "<TEMPLATE>"), xml.find(text, _POOL)
-        end = xml.find(text, "</AR_POOL>", middle)
-        ranges = StoredRanges.split(text[middle + len(_POOL) : end])
-        if not 0 < start < middle < end or ranges is None:
+        rest, attributes = _TEMPLATE.cut(text)
+        rest, pool = _POOL.cut(rest)
+        if (ranges := StoredRanges.split(pool)) is None:
             return whole(text)
-        found = whole(f"{text[:start]}<TEMPLATE>{_POOL}{text[end:]}")
-        found.template = Template.from_stored_xml(text[start + len("<TEMPLATE>") : middle])
+        found = whole(rest)
+        found.template = Template.from_stored_xml(attributes)
         found.ranges = ranges
         return found
 
@@ -173,6 +171,9 @@ class Network(Member):
         found = self.find_range(range_id)
         values = (found.values() if name in DERIVED else found.attributes) if found else {}
         return values.get(name) or (self.vlan_id if name == "VLAN_ID" else self.template.get(name))
+
+
+_TEMPLATE, _POOL = BodyPath(Network.KIND, "TEMPLATE"), BodyPath(Network.KIND, "AR_POOL")
 
 
 def check_size(network: Network) -> None:

@@ -6,7 +6,6 @@ MAC address of somebody else's VM. Administrators may create overlaps.
 
 from __future__ import annotations
 
-import re
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from functools import partial
@@ -17,6 +16,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import unauthorized
 from oned.model.calls.slices import QUERY, UNPARSED, Steps
 from oned.model.pools import objects
+from oned.model.pools.paths import BodyPath
 from oned.resources.networks import bridges, ipv6, links
 from oned.resources.networks.drivers import OPEN_VSWITCH
 from oned.resources.networks.model import Network
@@ -25,8 +25,8 @@ from oned.resources.networks.ranges import PARENT, Range
 RANGES_EACH = 10_000
 """One user's share of a bridge. A call that adds addresses there compares all of them."""
 
-_PARENT_NETWORK = re.compile(r"<PARENT_NETWORK_ID(?:/>|>(\d+)<)")
-_PARENT_RANGE = re.compile(rf"<{PARENT}><!\[CDATA\[(\d+)\]\]>")
+_PARENT_NETWORK = BodyPath(Network.KIND, "PARENT_NETWORK_ID")
+_PARENT_RANGE = BodyPath(Network.KIND, f"AR_POOL/AR/{PARENT}")
 
 
 class _Span(NamedTuple):
@@ -141,9 +141,8 @@ def _compare(
 
 def _lies_within(body: str, compared: dict[str, set[str]]) -> bool:
     """Whether a network is a reservation from ranges that were compared already."""
-    parent = _PARENT_NETWORK.search(body)
-    ranges = compared.get(parent[1]) if parent else None
-    return ranges is not None and ranges.issuperset(_PARENT_RANGE.findall(body))
+    ranges = compared.get(_PARENT_NETWORK.text(body))
+    return ranges is not None and ranges.issuperset(_PARENT_RANGE.texts(body))
 
 
 class _Index:

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, MutableSequence, Sequence
 from typing import Any, cast
 
+from oned.model.pools import markup
 from oned.resources.networks.ranges import Range
 from oned.template import Vector
 from oned.template.xml import parse_stored
-
-# No value contains "]]>", so a user's text cannot look like these.
-_END = re.compile(r"(\]\]></\w++></AR>)")
-_ID = re.compile(r"<AR_ID><!\[CDATA\[(\d+)\]\]></AR_ID>")
 
 
 class StoredRanges(MutableSequence[Range]):
@@ -25,9 +21,8 @@ class StoredRanges(MutableSequence[Range]):
     @classmethod
     def split(cls, content: str) -> StoredRanges | None:
         """Return None unless ``Range.stored`` has written this content of AR_POOL."""
-        *parts, rest = _END.split(content)
-        texts, ids = list(map(str.__add__, parts[::2], parts[1::2])), _ID.findall(content)
-        return cls(texts, ids) if not rest and len(texts) == len(ids) else None
+        found = markup.split_vectors(content, "AR", "AR_ID")
+        return cls(*found) if found else None
 
     def find(self, range_id: int) -> Range | None:
         return self[self._ids.index(range_id)] if range_id in self._ids else None

@@ -15,6 +15,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, verbs
 from oned.model.common.resource import Resource
 from oned.model.pools.objects import NO_OID
+from oned.model.pools.paths import BodyFields
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement, rules
 from oned.resources.secgroups.compiled import Compiler
@@ -24,7 +25,7 @@ from oned.template import Template
 SIZE_MAX = 128 * 1024
 
 _KIND = SecurityGroup.KIND
-_EMPTY_LISTS = "".join(f"<{state}_VMS/>" for state in STATES)
+_LISTS = BodyFields(_KIND, *(f"{state}_VMS" for state in STATES))
 
 
 def _delete_blocker(call: Call, group: SecurityGroup) -> str | None:
@@ -50,16 +51,16 @@ def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> N
 
 def _with_vms(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
     lists = call.sliced(("VMs of", *oids), partial(_vm_lists, oids=oids))
-    return [body.replace(_EMPTY_LISTS, it, 1) for body, it in zip(bodies, lists, strict=True)]
+    return [_LISTS.replace(body, *it) for body, it in zip(bodies, lists, strict=True)]
 
 
-def _vm_lists(call: Call, oids: list[int]) -> Steps[list[str]]:
+def _vm_lists(call: Call, oids: list[int]) -> Steps[list[list[str]]]:
     compiler, found = Compiler(call), []
     for oid in oids:
         ids: dict[str, list[str]] = {state: [] for state in STATES}
         for vm, state in (yield from enforcement.find_states(call, oid, compiler)).items():
             ids[state].append(f"<ID>{vm}</ID>")
-        found.append("".join(f"<{key}_VMS>{''.join(it)}</{key}_VMS>" for key, it in ids.items()))
+        found.append([f"<{key}_VMS>{''.join(it)}</{key}_VMS>" for key, it in ids.items()])
     return found
 
 

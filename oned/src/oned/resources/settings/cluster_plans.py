@@ -7,7 +7,7 @@ from typing import NamedTuple
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import checks
-from oned.model.pools import xml
+from oned.model.pools import markup, xml
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.template import Template, Vector, types
@@ -98,7 +98,7 @@ def show(call: Call, oid: int, body: str) -> str:
         return body
     actions = "".join([it.to_xml() for it in ACTIONS.find(call.reader, cluster_id=oid)])
     shown = f"<PLAN><ID>{oid}</ID><STATE>{plan.state}</STATE>{actions}</PLAN>"
-    return f"{body.removesuffix('</CLUSTER>')}{shown}</CLUSTER>"
+    return markup.extended(body, shown)
 
 
 def delete(draft: Draft, oid: int) -> None:

@@ -16,6 +16,7 @@ from oned.model.pools.elements import (
     OWNER,
     PERMISSIONS,
     Element,
+    attributes,
     constant,
     ids,
     number,
@@ -99,10 +100,6 @@ def _read_record(body: Body) -> HistoryRecord | None:
     return None
 
 
-def _template(name: str, tag: str) -> Element:
-    return Element(name, tag, lambda value: value.to_xml(tag), lambda body: body.template(tag))
-
-
 @cache
 def _state(state: int, lcm_state: int) -> State:
     return State((state, lcm_state))
@@ -129,7 +126,7 @@ class Vm(PoolObject):
             *(number("state", "PREV_STATE"), number("lcm_state", "PREV_LCM_STATE")),
             *(number("resched"), number("stime"), number("etime"), text("deploy_id"), LOCK),
             *(constant("MONITORING"), ids("sched_actions")),
-            *(_template("spec", "TEMPLATE"), _template("template", "USER_TEMPLATE")),
+            *(attributes("spec", "TEMPLATE"), attributes("template", "USER_TEMPLATE")),
             Element("record", "HISTORY_RECORDS", _write_record, _read_record),
             snapshot_tree.OF_DISKS,
             backup_settings.ELEMENT,

@@ -52,7 +52,7 @@ def overview_xml(overview: Overview) -> str:
         "recent_transfers": overview.recent_transfers,
         "leader_stays": overview.leader_stays,
     }
-    return _record("FITNESS", fields, f"<SERVER_POOL>{servers}</SERVER_POOL>")
+    return xml.record("FITNESS", fields, f"<SERVER_POOL>{servers}</SERVER_POOL>")
 
 
 def _server_xml(server: Server) -> str:
@@ -67,11 +67,7 @@ def _server_xml(server: Server) -> str:
         "clock_offset": "" if offset is None else offset,
     }
     found = "".join(xml.record("IMPAIRMENT", asdict(each)) for each in server.impairments)
-    return _record("SERVER", fields, found)
-
-
-def _record(name: str, fields: dict[str, object], children: str) -> str:
-    return f"{xml.record(name, fields).removesuffix(f'</{name}>')}{children}</{name}>"
+    return xml.record("SERVER", fields, found)
 
 
 def _release_leader(call: Call, oid: int) -> int:

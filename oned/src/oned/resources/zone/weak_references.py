@@ -7,16 +7,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from functools import partial
+from functools import cache, partial
 from itertools import islice
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.common import dangling, references
 from oned.model.pools import objects
+from oned.model.pools.names import NAME_LENGTH_MAX
 from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.paths import BodyPath
 from oned.model.tables import rows
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
@@ -31,19 +34,27 @@ from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vmgroups.model import VmGroup
 from oned.resources.vms.model import Vm
+from oned.template import Vector
+from oned.template.xml import parse_stored
 
-_GROUPS = {GROUPS: SecurityGroup.KIND}
-_NIC = {"NETWORK_ID": Network.KIND, **_GROUPS}
+_NICS = "TEMPLATE/NIC|NIC_ALIAS|NIC_DEFAULT|PCI"
+_OF_NICS = {f"{_NICS}/NETWORK_ID": Network.KIND, f"{_NICS}/{GROUPS}": SecurityGroup.KIND}
+_VM_GROUP = {"TEMPLATE/VMGROUP/VMGROUP_ID": VmGroup.KIND}
 _BY_ID: dict[tuple[type[PoolObject], str], Mapping[str, Kind]] = {
-    (BackupJob, "backupjob"): {"DATASTORE_ID": Datastore.KIND},
-    (Datastore, "datastore"): {"COMPATIBLE_SYS_DS": Datastore.KIND},
-    (Network, "vn"): _GROUPS,
-    (NetworkTemplate, "vntemplate"): {"CLUSTER_IDS": Cluster.KIND, **_GROUPS},
-    (SecurityGroup, "secgroup"): {"NETWORK_ID": Network.KIND},
-    (VirtualRouter, "vrouter"): {"TEMPLATE_ID": VmTemplate.KIND, **_NIC},
-    (Vm, "vm"): {"VMGROUP_ID": VmGroup.KIND},
-    (VmGroup, "vmgroup"): dict.fromkeys(("HOST_AFFINED", "HOST_ANTI_AFFINED"), Host.KIND),
-    (VmTemplate, "template"): {"IMAGE_ID": Image.KIND, "VMGROUP_ID": VmGroup.KIND, **_NIC},
+    (BackupJob, "backupjob"): {"TEMPLATE/DATASTORE_ID": Datastore.KIND},
+    (Datastore, "datastore"): {"TEMPLATE/COMPATIBLE_SYS_DS": Datastore.KIND},
+    (Network, "vn"): dict.fromkeys(
+        (f"TEMPLATE/{GROUPS}", f"AR_POOL/AR/{GROUPS}"), SecurityGroup.KIND
+    ),
+    (NetworkTemplate, "vntemplate"): {
+        "TEMPLATE/CLUSTER_IDS": Cluster.KIND,
+        **dict.fromkeys((f"TEMPLATE/{GROUPS}", f"TEMPLATE/AR/{GROUPS}"), SecurityGroup.KIND),
+    },
+    (SecurityGroup, "secgroup"): {"TEMPLATE/RULE/NETWORK_ID": Network.KIND},
+    (VirtualRouter, "vrouter"): {"TEMPLATE/TEMPLATE_ID": VmTemplate.KIND, **_OF_NICS},
+    (Vm, "vm"): _VM_GROUP,
+    (VmGroup, "vmgroup"): {f"ROLES/ROLE/HOST_{it}AFFINED": Host.KIND for it in ("", "ANTI_")},
+    (VmTemplate, "template"): {"TEMPLATE/DISK/IMAGE_ID": Image.KIND, **_VM_GROUP, **_OF_NICS},
 }
 """The attributes and items that have IDs, for each resource."""
 _BY_NAME = (
@@ -58,19 +69,27 @@ _VALUES_MAX = 1024
 """Of one attribute in one object. Further ones are not checked."""
 _VECTORS_MAX = 32
 _ID = re.compile(r"(?<![-0-9])[0-9]{1,10}(?![0-9])")
-_ITEM = re.compile(r"<(\w{1,16})><!\[CDATA\[([^<]{1,128})\]\]>")
+_LIST = re.compile(r"[-0-9, ]{1,400}")
 _MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {}) ORDER BY 1"
 
 
-def _by_id(named: Mapping[str, Kind], call: Call, body: str) -> Iterator[str]:
-    for name, kind in named.items():
-        # A network from level 3 names the default security group, which comes with level 4.
-        if f"<{name}>" not in body or not call.has(kind.level):
-            continue
-        values = re.finditer(rf"<{name}>(?:<!\[CDATA\[)?([-0-9, ]{{1,400}})[]<]", body)
-        texts = {each[1] for each in islice(values, _VALUES_MAX)}
-        if not (ids := sorted({int(it) for text in texts for it in _ID.findall(text)})):
-            continue
+@cache
+def _path(model: type[PoolObject], path: str) -> BodyPath:
+    return BodyPath(model.KIND, path)
+
+
+def _by_id(
+    model: type[PoolObject], named: Mapping[str, Kind], call: Call, body: str
+) -> Iterator[str]:
+    found: dict[tuple[str, ObjectType], set[int]] = {}
+    for path, kind in named.items():
+        for text in set(islice(_path(model, path).texts(body), _VALUES_MAX)):
+            # A network from level 3 names the default security group, which comes with level 4.
+            if _LIST.fullmatch(text) and call.has(kind.level):
+                key = path.rpartition("/")[2], kind.type
+                found.setdefault(key, set()).update(map(int, _ID.findall(text)))
+    for (name, of), numbers in found.items():
+        kind, ids = objects.MODELS[of].KIND, sorted(numbers)
         query = rows.loose(kind.table, _MISSING.format(kind.table))
         for (oid,) in call.reader.rows(*query(str(ids))):
             yield f"{name} has {kind.word} {oid}, which does not exist"
@@ -90,8 +109,10 @@ def _forbidden(call: Call, groups: list[int]) -> Iterator[str]:
 def _by_name(call: Call, body: str) -> Iterator[str]:
     """A name without an owner depends on the instantiating user, so it is not checked."""
     for vector, key, kind in _BY_NAME:
-        for number, text in enumerate(body.split(f"<{vector}>", _VECTORS_MAX)[1:]):
-            items = dict(_ITEM.findall(text.partition(f"</{vector}>")[0]))
+        stored = _path(VmTemplate, f"TEMPLATE/{vector}").elements(body)
+        for number, attribute in enumerate(parse_stored("".join(islice(stored, _VECTORS_MAX)))):
+            given = attribute.value.items() if isinstance(attribute.value, Vector) else ()
+            items = {item: it for item, it in given if 0 < len(it) <= NAME_LENGTH_MAX}
             if name := items.get(key) or items.get(f"{key}_NAME"):
                 try:
                     if f"{key}_UID" in items or f"{key}_UNAME" in items:
@@ -101,11 +122,11 @@ def _by_name(call: Call, body: str) -> Iterator[str]:
 
 
 def _of_template(call: Call, body: str) -> Iterator[str]:
-    yield from _by_id(_BY_ID[VmTemplate, "template"], call, body)
+    yield from _by_id(VmTemplate, _BY_ID[VmTemplate, "template"], call, body)
     yield from _by_name(call, body)
 
 
 for (_model, _noun), _named in _BY_ID.items():
     dangling.declare(
-        _model, _noun, _of_template if _model is VmTemplate else partial(_by_id, _named)
+        _model, _noun, _of_template if _model is VmTemplate else partial(_by_id, _model, _named)
     )

@@ -14,11 +14,13 @@ from oned.config import Environment, ldap
 from oned.errors import ConfigError, StorageError
 from oned.fitness.impairments import KEY, Finding, listed
 from oned.model.common import sealing
+from oned.model.pools import search
 from oned.model.pools.encryption import AttributeCipher
+from oned.model.pools.paths import BodyPath
 from oned.model.tables.orders import SSH
 from oned.net import tls
 from oned.net.pki import ssh
-from oned.resources.hosts.model import DRIVERS
+from oned.resources.hosts.model import DRIVERS, Host
 from oned.server.probes.files import Background, Watched, why_unreadable
 from oned.server.probes.repeated import Repeated
 from oned.storage import locations
@@ -27,7 +29,7 @@ from oned.transactions.services import TransactionServices
 HOSTS_SECONDS = 2.0
 """While the SSH key is missing, the interval at which the zone is searched for a real host."""
 
-_REAL_HOST = "SELECT oid FROM host_pool WHERE instr(body, ?) LIMIT 1"
+_VM_MAD = BodyPath(Host.KIND, "VM_MAD")
 _HANGS = "cannot read {} in time"
 
 
@@ -124,9 +126,12 @@ class Keys(Repeated[Facts]):
 
     def _needs_ssh(self) -> bool:
         if self.now() - self._searched_at >= HOSTS_SECONDS:
-            rows, self._searched_at = self._services.database.reader.rows, self.now()
-            real = [f"<VM_MAD><![CDATA[{name}]]>" for name, it in DRIVERS.items() if it == SSH]
-            self._has_hosts = any(rows(_REAL_HOST, (each,)) for each in real)
+            reader, self._searched_at = self._services.database.reader, self.now()
+            real = [name for name, it in DRIVERS.items() if it == SSH]
+            self._has_hosts = any(
+                any(search.matching(reader, Host, stored, lambda it: it.vm_mad in real))
+                for stored in map(_VM_MAD.written, real)
+            )
         return self._has_hosts
 
     def _certificate_fault(self) -> str:

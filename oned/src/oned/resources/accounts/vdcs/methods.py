@@ -15,7 +15,9 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import sealing, verbs
 from oned.model.common.resource import SYSTEM_IDS, Resource, at_most
 from oned.model.federation import scopes
+from oned.model.pools import search
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
+from oned.model.pools.paths import BodyPath
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import rows
 from oned.model.zones import Zone
@@ -32,7 +34,7 @@ PAIRS_MAX = 1024
 
 _MODELS: tuple[type[PoolObject], ...] = (Cluster, Host, Datastore, Network)
 _ALL = rows.search(Vdc.KIND.table, "SELECT oid FROM vdc_pool")
-_WITH_TEXT = rows.search(Vdc.KIND.table, "SELECT oid FROM vdc_pool WHERE instr(body, ?)")
+_ZONE_ID = BodyPath(Vdc.KIND, "HOSTS/HOST/ZONE_ID")
 
 
 def _delete_blocker(_call: Call, vdc: Vdc) -> str | None:
@@ -172,24 +174,36 @@ def _remove_member(draft: Draft, deleted: PoolObject) -> None:
     call, kind = draft.call, deleted.KIND
     if not call.membership.is_slave:
         remove_member(draft, kind, call.zone_id, deleted.oid)
-    elif call.reader.rows(*_WITH_TEXT(Member(call.zone_id, deleted.oid).to_xml(kind.root))):
+    elif _listing(call, kind, Member(call.zone_id, deleted.oid)):
         draft.put(scopes.CLEANUPS, scopes.Deleted(int(kind.type), deleted.oid))
 
 
 def remove_member(draft: Draft, kind: Kind, zone_id: int, deleted: int) -> None:
     """Take a deleted object out of all VDCs. Its rules are deleted with it."""
     member = Member(zone_id, deleted)
-    for (oid,) in draft.call.reader.rows(*_WITH_TEXT(member.to_xml(kind.root))):
-        vdc = draft.edit(Vdc, int(oid or 0))
-        if kind.type in MEMBERS and member in vdc.members(kind.type):
+    for oid in _listing(draft.call, kind, member):
+        vdc = draft.edit(Vdc, oid)
+        if member in vdc.members(kind.type):
             vdc.members(kind.type).remove(member)
             grants.forget(draft, vdc.groups, kind.type, member)
 
 
+def _listing(call: Call, kind: Kind, member: Member) -> list[int]:
+    """Return the VDCs that have a member."""
+
+    def has_it(vdc: Vdc) -> bool:
+        return kind.type in MEMBERS and member in vdc.members(kind.type)
+
+    return [it.oid for it in search.matching(call.reader, Vdc, member.to_xml(kind.root), has_it)]
+
+
 @DELETED.of(Zone)
 def _remove_zone(draft: Draft, zone: Zone) -> None:
-    for (oid,) in draft.call.reader.rows(*_WITH_TEXT(f"<ZONE_ID>{zone.oid}</ZONE_ID>")):
-        vdc = draft.edit(Vdc, int(oid or 0))
+    def has_any(vdc: Vdc) -> bool:
+        return any(it.zone_id == zone.oid for kind in MEMBERS for it in vdc.members(kind))
+
+    for found in search.matching(draft.call.reader, Vdc, _ZONE_ID.written(zone.oid), has_any):
+        vdc = draft.edit(Vdc, found.oid)
         for kind in MEMBERS:
             for member in sorted(it for it in vdc.members(kind) if it.zone_id == zone.oid):
                 vdc.members(kind).remove(member)

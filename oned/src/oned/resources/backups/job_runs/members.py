@@ -73,15 +73,17 @@ def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
         raise not_found(Vm.KIND.word, min(absent))
 
     @cache
-    def refusals_of(oid: int) -> Callable[[Member], Failure | None]:
-        other = BackupJob.load(call.reader, oid)
-        return _refusals(call, other.uid, other.egid) if other else _refusals(call, -1, -1)
+    def keeps(oid: int) -> Callable[[Member], bool]:
+        """A job does not keep a VM from another if it does not list it, or may not back it up."""
+        if (other := BackupJob.load(call.reader, oid)) is None:
+            return lambda _member: False
+        listed, refusal_of = set(other.vms), _refusals(call, other.uid, other.egid)
+        return lambda member: member.header.oid in listed and not refusal_of(member)
 
     for oid, member in found.items():
         if refusal := member.refusal(call, call.caller):
             raise refusal
-        # A job that can no longer back a VM up does not keep it from another.
-        if member.job not in (-1, job.oid) and not refusals_of(member.job)(member):
+        if member.job not in (-1, job.oid) and keeps(member.job)(member):
             raise internal_error(
                 f"Unable to add VM {oid} to Backup Job {job.oid}. It's already in Backup Job"
                 f" {member.job}"

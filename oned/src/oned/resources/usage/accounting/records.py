@@ -15,6 +15,8 @@ from oned.model.calls.failures import action_error, wrong_parameter
 from oned.model.calls.registry import Registry, integer
 from oned.model.common import lists, sealing
 from oned.model.common.lists import Parts, Stream
+from oned.model.pools import markup
+from oned.model.pools.paths import BodyFields
 from oned.model.tables import rows
 from oned.resources.usage.accounting import tracking
 from oned.resources.vms.history import ledger
@@ -35,6 +37,7 @@ _FIRST_TIME = rows.loose(
 )
 _READ = """SELECT each.*, CASE etime WHEN 0 THEN (SELECT body FROM vm_pool WHERE oid = vm)
 ELSE summary END FROM vm_accounting AS each WHERE oid = ?"""
+_MONITORING = BodyFields(Vm.KIND, "MONITORING")
 
 
 def register(registry: Registry) -> None:
@@ -152,5 +155,5 @@ def _render(call: Call, row: Account, vm: Vm) -> str:
     summary.spec.set("TM_MAD_SYSTEM", record.tm_mad)  # OpenNebula's schema requires it
     body = sealing.shown(call, Vm, summary.body())
     if traffic := row.traffic or ("" if row.etime else ledger.traffic(call, record)):
-        body = body.replace("<MONITORING/>", f"<MONITORING>{traffic}</MONITORING>", 1)
-    return f"{record.to_xml().removesuffix('</HISTORY>')}{body}</HISTORY>"
+        body = _MONITORING.replace(body, f"<MONITORING>{traffic}</MONITORING>")
+    return markup.extended(record.to_xml(), body)

@@ -11,6 +11,7 @@ from oned.model.calls.draft import Draft
 from oned.model.pools import objects
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.model import Vm
 
 BATCH_VMS = 32
@@ -53,6 +54,11 @@ def settle(draft: Draft, vm: Vm) -> None:
     """Complete a VM's move, before a decision that depends on its job."""
     if move := draft.get(MOVES, vm.oid):
         _move(draft, draft.update(vm), move.job)
+    elif vm.backups.job >= 0:
+        # An earlier release could leave a VM in a job that is gone, or that no longer lists it.
+        job = BackupJob.load(draft.call.reader, vm.backups.job)
+        if job is None or vm.oid not in job.vms:
+            _move(draft, draft.update(vm), -1)
 
 
 def advance(call: Call) -> None:

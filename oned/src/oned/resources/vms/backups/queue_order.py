@@ -7,6 +7,7 @@ from collections import Counter
 from typing import Any, NamedTuple
 
 from oned.model.calls.call import Call
+from oned.model.pools.paths import BodyPath
 from oned.model.vm_states import State
 from oned.resources.hosts import fences
 from oned.resources.vm_sets.backupjobs.model import DEFAULT_PRIORITY, BackupJob
@@ -19,9 +20,9 @@ LEFT JOIN backupjob_pool j INDEXED BY backupjob_pool_access ON j.oid = b.job
 WHERE b.image >= 0 ORDER BY b.vm"""
 
 # No VM's body is read. With min(), SQLite takes the other columns from the row that has it.
-_HEADS = """
+_HEADS = f"""
 SELECT head.vm, head.job, coalesce(j.uid, head.uid, -1), head.turn, head.is_blocked,
-    coalesce(CAST(substr(j.body, instr(j.body, '<PRIORITY>') + 10, 2) AS INTEGER), ?1)
+    coalesce({BodyPath(BackupJob.KIND, "PRIORITY").number_in_sql("j.body")}, ?1)
 FROM (
     SELECT vm, job, uid, turn, is_blocked, min(is_blocked << 32 | turn) FROM (
         SELECT b.vm, b.job, v.uid, b.turn, EXISTS (
@@ -31,7 +32,7 @@ FROM (
         FROM vm_backups b LEFT JOIN vm_pool v INDEXED BY vm_pool_access ON v.oid = b.vm
         WHERE b.image < 0 AND coalesce(v.lcm_state, 0) NOT IN (SELECT value FROM json_each(?4))
     ) GROUP BY job, CASE WHEN job < 0 THEN uid END
-) head LEFT JOIN backupjob_pool j ON j.oid = head.job"""
+) head LEFT JOIN backupjob_pool j ON j.oid = head.job"""  # noqa: S608  # constants
 
 _CHANGING = json.dumps([each.value[1] for each in State if each.is_changing])
 

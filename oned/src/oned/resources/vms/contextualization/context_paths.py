@@ -12,6 +12,8 @@ from posixpath import basename, normpath
 from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, ContextPath, context_cd, path_rules
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
+from oned.model.pools import search
+from oned.model.pools.paths import BodyPath
 from oned.model.tables import rows
 from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
@@ -25,10 +27,7 @@ from oned.template.types import is_off
 PATHS_MAX = 32
 _LENGTH_MAX = 1024
 
-_DATASTORES_LIKE = rows.loose(
-    Datastore.KIND.table,
-    "SELECT oid FROM datastore_pool WHERE body LIKE ? ORDER BY oid",
-)
+_OF_FILES = BodyPath(Datastore.KIND, "TYPE").written(int(Type.FILE_DS))
 
 
 def check(call: Call, vm: Vm, text: str) -> None:
@@ -95,9 +94,10 @@ def _split(entry: str) -> tuple[str, str]:
 
 
 def _datastores(call: Call) -> list[Datastore]:
-    oids = call.reader.rows(*_DATASTORES_LIKE(f"%<TYPE>{Type.FILE_DS:d}</TYPE>%"))
-    found = (call.view(Datastore, int(oid or 0)) for (oid,) in oids)
-    return [it for it in found if it.type == Type.FILE_DS and not it.read_only]
+    def is_usable(it: Datastore) -> bool:
+        return it.type == Type.FILE_DS and not it.read_only
+
+    return list(search.matching(call.reader, Datastore, _OF_FILES, is_usable, form=rows.loose))
 
 
 def _source(entry: str, datastores: list[Datastore]) -> tuple[ContextPath, Datastore | None]:

@@ -15,6 +15,7 @@ from urllib.parse import parse_qsl, urlencode
 
 from oned.errors import TemplateError
 from oned.model.common import checks
+from oned.model.pools.paths import BodyPath
 from oned.resources.vms import attributes
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
@@ -23,6 +24,7 @@ from oned.template.attributes import NAMES_MAX
 from oned.template.types import Integer, Size, Type, bare
 
 _KEY = "AS_WRITTEN"
+_RECORDED = BodyPath(Vm.KIND, f"TEMPLATE/OS/{_KEY}")
 
 
 def record(vm: Vm, given: Template, secrets: Collection[str]) -> None:
@@ -76,7 +78,7 @@ def _store(vm: Vm, spellings: dict[str, str]) -> None:
 
 def has_spellings(xml: str) -> bool:
     """Whether a VM's stored XML may have recorded spellings."""
-    return f"<{_KEY}>" in xml
+    return _RECORDED.may_be_in(xml)
 
 
 def restore(vm: Vm) -> Vm:

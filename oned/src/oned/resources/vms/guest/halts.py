@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import json
-
 from oned.agent.protocol import HALTED, Report
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.pools import xml
+from oned.model.pools import search, xml
+from oned.model.tables import rows
 from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
 from oned.resources.vms.history import notices, transitions
 from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
-
-_SHOWN = "SELECT oid FROM vm_pool WHERE oid IN (SELECT value FROM json_each(?)) AND instr(body, ?)"
 
 
 def shown(vm: Vm) -> str:
@@ -25,7 +22,9 @@ def shown(vm: Vm) -> str:
 def suspects(call: Call, host_id: int, report: Report) -> list[int]:
     """The VMs that are halted or shown as halted. This searches the bodies of the host's VMs."""
     vms = sorted(call.load(Host, host_id).vms)
-    marked = {oid for (oid,) in call.reader.rows(_SHOWN, (json.dumps(vms), HALTED))}
+    marked = {
+        vm.oid for vm in search.matching(call.reader, Vm, HALTED, shown, among=vms, form=rows.loose)
+    }
     return [oid for oid in vms if oid in marked or f"one-{oid}" in report["halted"]]
 
 

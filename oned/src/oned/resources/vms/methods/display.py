@@ -14,6 +14,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft, derive
 from oned.model.pools import xml
+from oned.model.pools.paths import BodyPath
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.secgroups import vm_rules
@@ -48,6 +49,7 @@ _HEAD_TAGS = (
     *("RESCHED", "STIME", "ETIME", "DEPLOY_ID", "LOCK"),
 )
 _HEAD = [each for each in Vm.KIND.elements if each.tag in _HEAD_TAGS]
+_STORED_SPEC = BodyPath(Vm.KIND, "TEMPLATE")
 _CAPACITY = ("CPU", "MEMORY", "VCPU")
 _OF_NIC = (
     *("IP", "EXTERNAL_IP", "IP6", "IP6_ULA", "IP6_LINK", "IP6_GLOBAL", "MAC"),
@@ -87,8 +89,8 @@ def full(call: Call, oid: int, body: str) -> str:
         return body
     found = SPELLINGS.get(call.reader, oid)
     # The row does not fit a body that was decrypted, or read before the VM's last change.
-    if found and found.stored_xml in body:
-        return body.replace(found.stored_xml, found.shown_xml, 1)
+    if found and (shown := _STORED_SPEC.substitute(body, found.stored_xml, found.shown_xml)):
+        return shown
     return spellings.restore(Vm.parse(body)).body()
 
 
@@ -99,14 +101,7 @@ def joined(call: Call, oid: int, body: str) -> str:
     if not (rules or actions):
         return body
     # OpenNebula's schema has the rules in their alphabetical place, and the actions last.
-    at = end = body.index("<TEMPLATE>") + len("<TEMPLATE>")
-    while body[end + 1] != "/":
-        name, end = xml.skip_attribute(body, end)
-        if name < "SECURITY_GROUP_RULE":
-            at = end
-        elif not actions:
-            break
-    return "".join((body[:at], rules, body[at:end], actions, body[end:]))
+    return _STORED_SPEC.insert(body, first=rules, last=actions, behind="SECURITY_GROUP_RULE")
 
 
 def short(vm: Vm) -> str:

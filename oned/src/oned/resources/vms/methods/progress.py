@@ -60,8 +60,8 @@ def _operations(call: Call, oid: int) -> str:
 
 
 def _operation(run: Run, row: OpenOrder | None, **fields: object) -> str:
-    head = xml.record("OPERATION", fields | {"failed": int(row is None)})
-    return f"{head.removesuffix('</OPERATION>')}{_order(run, row) if row else ''}</OPERATION>"
+    fields["failed"] = int(row is None)
+    return xml.record("OPERATION", fields, _order(run, row) if row else "")
 
 
 def _order(run: Run, row: OpenOrder) -> str:

@@ -15,6 +15,7 @@ from oned.model.calls.registry import Parameter, Registry, Type, boolean, intege
 from oned.model.common import lists, sealing, verbs
 from oned.model.common.lists import Listing, Parts, Stream
 from oned.model.pools import objects
+from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.tables import series
 from oned.model.vm_states import ACTIVE, State
 from oned.resources.vms.definition.allocation import RESOURCE
@@ -24,7 +25,9 @@ from oned.resources.vms.model import Vm
 
 _ANY, _NOT_DONE, _LAST_STATE = -2, -1, 11
 _SEARCHED_AT_ONCE = 128 * 1024
-_RECORDS = "<HISTORY_RECORDS>"
+_RECORDS = BodyPath(Vm.KIND, "HISTORY_RECORDS")
+_STATE = BodyFields(Vm.KIND, "STATE")
+_POLLED = BodyFields(Vm.KIND, "LAST_POLL", "MONITORING")
 
 
 def register(registry: Registry) -> None:
@@ -56,12 +59,9 @@ def _with_sample(call: Call, oid: int, body: str) -> str:
     """Return the full form, with the current monitoring sample of an active VM."""
     body = display.full(call, oid, body)
     sample = call.reader.observed.samples.vms.get(oid)
-    if sample is None:
+    if sample is None or _STATE.read(body) != [ACTIVE]:
         return body
-    head, _, rest = body.partition("<MONITORING/>")
-    if f"<STATE>{ACTIVE}<" not in head:
-        return body
-    return head.replace("<LAST_POLL>0<", f"<LAST_POLL>{sample.time}<") + sample.to_xml() + rest
+    return _POLLED.replace(body, f"<LAST_POLL>{sample.time}</LAST_POLL>", sample.to_xml())
 
 
 def brief(call: Call, oid: int) -> str:
@@ -75,7 +75,7 @@ def brief(call: Call, oid: int) -> str:
 def _with_history(call: Call, oid: int, body: str) -> str:
     body = _with_sample(call, oid, body)
     body = display.joined(call, oid, body)
-    return (_RECORDS + series.HISTORY.read(call.reader, oid)).join(body.rsplit(_RECORDS, 1))
+    return _RECORDS.insert(body, first=series.HISTORY.read(call.reader, oid))
 
 
 def _pool(  # noqa: PLR0917

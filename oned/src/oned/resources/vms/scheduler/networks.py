@@ -15,7 +15,7 @@ from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.slices import QUERY, UNPARSED, Paced, Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks
-from oned.model.pools import xml
+from oned.model.pools import markup, xml
 from oned.resources.networks import views
 from oned.resources.networks.model import Network
 from oned.resources.vms.attributes.requirements.expressions import Attributes
@@ -57,7 +57,7 @@ class Candidates:
             if network and may(Right.USE, network):
                 shown = yield from views.summary(call, network)
                 usable[oid], self._clusters[oid] = xml.leaves(shown), network.cluster_ids
-                yield len(shown) // UNPARSED + shown.count("</") * 16
+                yield len(shown) // UNPARSED + markup.count_elements(shown) * 16
         settings = call.config.network_policy
         default = ("USED_LEASES", "-USED_LEASES", settings.rank, "PRIORITY")[settings.policy]
         for number, nic in self._nics.items():

@@ -6,9 +6,11 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from oned.model.pools import xml
+from oned.model.pools.paths import BodyFields
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
+from oned.resources.vms.model import Vm
 
 OWNER = -1
 """As ``uid``: the VM's owner when the action is due."""
@@ -103,9 +105,11 @@ JOB_SCHEDULES = Table(
 )
 """Those of backup jobs: ``vm`` is the job. Their ids come from the counter of ``SCHEDULES``."""
 
+_LISTED = BodyFields(Vm.KIND, "SCHED_ACTIONS")
+
 
 def to_xml(reader: Reader, oid: int, body: str) -> str:
     """Render the scheduled actions of the VM with this body."""
-    if "<SCHED_ACTIONS><ID>" not in body:
+    if not _LISTED.read(body)[0]:
         return ""
     return "".join(row.to_xml() for row in SCHEDULES.find(reader, vm=oid))

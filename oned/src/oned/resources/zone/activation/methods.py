@@ -15,7 +15,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
 from oned.model.common import checks, verbs
-from oned.model.pools import xml
+from oned.model.pools import search, xml
 from oned.model.tables import attributes, rows
 from oned.model.tables.levels import Level
 from oned.model.zones import Zone
@@ -39,7 +39,6 @@ _VMS = rows.loose(
 _OPEN_IMAGES = rows.loose(
     "open_orders", "SELECT COUNT(*) FROM open_orders WHERE name LIKE 'image-%' AND instr(body, ?)"
 )
-_FAILED_IMAGES = rows.loose("image_pool", "SELECT oid FROM image_pool WHERE instr(body, ?)")
 
 
 class _Machine(types.Type[str]):
@@ -134,8 +133,10 @@ def _status(call: Call) -> _Status:
     vms = call.reader.rows(*_VMS(adopt.NAME))
     parked = sorted(int(oid or 0) for oid, order in vms if order is None)
     ((images,),) = call.reader.rows(*_OPEN_IMAGES(f'"purpose":"{adoption.PURPOSE}"'))
-    suspects = [int(oid or 0) for (oid,) in call.reader.rows(*_FAILED_IMAGES(adoption.FAILED))]
-    failed = [it.oid for it in Image.load_all(call.reader, suspects) if adoption.has_failed(it)]
+    found = search.matching(
+        call.reader, Image, adoption.FAILED, adoption.has_failed, form=rows.loose
+    )
+    failed = [it.oid for it in found]
     return _Status(len(vms) - len(parked), int(images or 0), parked, failed)
 
 

@@ -18,6 +18,7 @@ from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
 from oned.model.pools import xml
+from oned.model.pools.paths import BodyPath
 from oned.model.tables import counters, rows, series
 from oned.model.tables.series import HISTORY, LOG, Series
 from oned.model.vm_states import State
@@ -59,7 +60,7 @@ _ACCOUNTS = rows.loose(
     LEDGER.name, "SELECT oid, etime FROM vm_accounting WHERE oid >= ? ORDER BY oid LIMIT ?"
 )
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
-_TIME = re.compile(r"<TIME>([0-9]+)<")
+_TIME = BodyPath(None, "TIME")
 
 
 class Batch(NamedTuple):
@@ -157,7 +158,7 @@ def _record_times(body: str) -> tuple[int, int]:
 
 
 def _line_times(body: str) -> list[int]:
-    return [int(time) for time in _TIME.findall(body)[:1]] or [0]
+    return [_TIME.number(body, 0)]
 
 
 def _prune(deletions: _Deletions, oid: int, period: Period) -> bool:

@@ -1,0 +1,143 @@
+"""Finds elements in stored XML without parsing it. Others use it through ``paths``.
+
+Users' text can look like markup, in two ways. A CDATA section may hold anything except its own end,
+even the beginning of another: only ``find`` knows how to look past that. And users name the
+elements in templates and vectors, so a name alone identifies nothing: ``element_at`` steps over
+whole elements, whatever they hold.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from html import unescape
+from typing import TypeAlias
+
+Span: TypeAlias = tuple[int, int, int, int]
+"""The positions of an element: its start, the start and the end of its content, and its end."""
+
+USUAL_CDATA = r"<!\[CDATA\[([^\]\r]*+)\]\]>"
+"""A pattern that is exact and quick, because it leaves every text with a bracket to ``find``."""
+
+_OPEN, _CLOSE = "<![CDATA[", "]]>"
+_TAG = re.compile(rf"[^<]*+<([^\s/>!]++)[^>]*+>()(?:(?:{USUAL_CDATA}|[^<]*+)()</)?")
+_PIECE = re.compile(r"<!\[CDATA\[(.*?)\]\]>|([^<]++)|<.*", re.DOTALL)
+_REFERENCE = re.compile(r"&#(x?)(\w+);|&\w+;")
+
+
+def find(body: str, markup: str, start: int = 0, end: int | None = None) -> int:
+    """Like ``str.find``, but skip CDATA sections. ``start`` must be outside of them."""
+    while (at := body.find(markup, start, end)) >= 0:
+        if body[at - 3 : at] == _CLOSE or not is_text(body, at, start):
+            break
+        start = body.index(_CLOSE, at)
+    return at
+
+
+def is_text(body: str, at: int, start: int = 0) -> bool:
+    """Whether a position is in a CDATA section, given an earlier one that is not."""
+    return body.find(_OPEN, max(start, body.rfind(_CLOSE, start, at)), at) >= 0
+
+
+def element_at(body: str, at: int) -> tuple[str, Span] | None:
+    """Return the name and span of the next element, or None where its parent ends.
+
+    Raises:
+        ValueError: the element has no end.
+    """
+    if not (tag := _TAG.match(body, at)):
+        return None
+    name, start, inner = tag[1], tag.start(1) - 1, tag.end(2)
+    if body[inner - 2] == "/":
+        return name, (start, inner, inner, inner)
+    if (end := tag.end(4)) >= 0:  # It has only text.
+        return name, (start, inner, end, tag.end() + len(name) + 1)
+    opening, closing = f"<{name}>", f"</{name}>"
+    nested, end = start, find(body, closing, inner)
+    while end >= 0 and (nested := find(body, opening, nested + 1, end)) >= 0:
+        end = find(body, closing, end + 1)
+    if end < 0:
+        raise ValueError(f"body is not XML: {name} has no end")
+    return name, (start, inner, end, end + len(closing))
+
+
+def sorted_place(body: str, at: int, name: str) -> int:
+    """Step over the elements whose names sort before ``name``."""
+    while (found := element_at(body, at)) and found[0] < name:
+        at = found[1][3]
+    return at
+
+
+def span_of(body: str, start: int, end: int) -> Span:
+    """Complete the span of an element whose start and end are known."""
+    inner = body.index(">", start) + 1
+    return start, inner, max(inner, body.rindex("<", start, end)), end
+
+
+def descendants(body: str, opening: re.Pattern[str]) -> Iterator[Span]:
+    """Yield the elements, at any depth, that have a certain start tag."""
+    at = 0
+    while tag := opening.search(body, at):
+        if is_text(body, start := tag.start(), at):
+            at = body.index(_CLOSE, start)
+        elif found := element_at(body, start):
+            yield found[1]
+            at = start + 1
+
+
+def text(content: str) -> str:
+    """Decode an element's content as a parser does. The text ends at the first child."""
+    if "\r" in content:
+        content = content.replace("\r\n", "\n").replace("\r", "\n")
+    if content.startswith(_OPEN) and content.find(_CLOSE) == len(content) - len(_CLOSE):
+        return content[len(_OPEN) : -len(_CLOSE)]
+    if "<" not in content and "&" not in content:
+        return content
+    pieces = _PIECE.findall(content)
+    return "".join([quoted or _REFERENCE.sub(_character, rest) for quoted, rest in pieces])
+
+
+def _character(found: re.Match[str]) -> str:
+    return chr(int(found[2], 16 if found[1] else 10)) if found[2] else unescape(found[0])
+
+
+def spliced(body: str, changes: Iterable[tuple[int, int, str]]) -> str:
+    """Replace stretches of a body, each given by start, end and new XML, in ascending order."""
+    parts, at = [], 0
+    for start, end, new in changes:
+        if start >= at:  # Otherwise it was inside the one before.
+            parts += body[at:start], new
+            at = end
+    return "".join((*parts, body[at:]))
+
+
+def content(element: str) -> str:
+    """Return an element's XML without its own tags."""
+    return element[element.index(">") + 1 : element.rindex("<")]
+
+
+def extended(element: str, more: str) -> str:
+    """Add children at the end of an element that has an end tag."""
+    end = element.rindex("</")
+    return f"{element[:end]}{more}{element[end:]}"
+
+
+def count_elements(stored: str) -> int:
+    """Estimate the number of elements, as a measure of work. A user's text can only raise it."""
+    return stored.count("</")
+
+
+def count_values(stored: str) -> int:
+    """Count the values in a template's XML, as a measure of work."""
+    return stored.count(_CLOSE)
+
+
+def split_vectors(stored: str, name: str, key: str) -> tuple[list[str], list[str]] | None:
+    """Split a run of vectors called ``name``. Also return the number in each one's item ``key``.
+
+    Both patterns contain the end of a CDATA section, which no value does. None for any other form.
+    """
+    *parts, rest = re.split(rf"(\]\]></\w++></{name}>)", stored)
+    vectors = list(map(str.__add__, parts[::2], parts[1::2]))
+    keys = re.findall(rf"<{key}><!\[CDATA\[(\d+)\]\]></{key}>", stored)
+    return (vectors, keys) if not rest and len(vectors) == len(keys) else None

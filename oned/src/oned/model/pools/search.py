@@ -1,0 +1,39 @@
+"""Finds objects by what their bodies say. SQL only narrows the search, and the object decides."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from typing import TypeVar
+
+from oned.model.pools.objects import PoolObject
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader
+
+T = TypeVar("T", bound=PoolObject)
+
+
+def matching(
+    reader: Reader,
+    model: type[T],
+    stored: str,
+    is_wanted: Callable[[T], object],
+    *,
+    among: Collection[int] | None = None,
+    form: Callable[[str, str], rows.Form] = rows.search,
+) -> Iterator[T]:
+    """Yield objects in the order of their IDs.
+
+    Args:
+        reader: the tables.
+        model: what to find.
+        stored: text that each wanted body contains, such as ``BodyPath.written`` returns.
+        is_wanted: decides, because a user may have written that text anywhere.
+        among: the IDs to look at, instead of all.
+        form: ``rows.loose`` if the search must not wait for changes of the table.
+    """
+    table, ids = model.KIND.table, () if among is None else (str(sorted(among)),)
+    chosen = " AND oid IN (SELECT value FROM json_each(?))" if ids else ""
+    sql = f"SELECT oid FROM {table} WHERE instr(body, ?){chosen} ORDER BY oid"  # noqa: S608
+    for (oid,) in reader.rows(*form(table, sql)(stored, *ids)):
+        if (found := model.load(reader, int(oid or 0))) and is_wanted(found):
+            yield found
