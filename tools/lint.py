@@ -14,6 +14,7 @@ CHECKS = {
     "format": ("ruff", "format", "--check", "."),
     "types": ("mypy", *(f"--package={name}" for name in PACKAGES)),
     "imports": ("lint-imports", "--no-logo"),
+    "bodies": ("python", "-m", "tools.body_searches"),
     "generated": ("python", "-m", "tools.generate", "--check"),
 }
 

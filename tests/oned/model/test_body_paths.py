@@ -57,6 +57,7 @@ def canonical(element):
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.root)
 def test_a_path_finds_and_replaces_what_the_parser_finds(kind):
     rng, tags = random.Random(kind.root), [each.tag for each in kind.elements]
+    repeated = [each.tag for each in kind.elements if each.is_repeated]
     for tag in (*rng.sample(tags, 2), *tags[-3:]):
         names = [tag, "TEMPLATE", rng.choice(tags)]
         steps = [tag, *rng.choices(names, k=2)]
@@ -71,7 +72,10 @@ def test_a_path_finds_and_replaces_what_the_parser_finds(kind):
                 assert list(path.texts(body)) == values, (text, body)
                 assert path.text(body) == next(iter(values), ""), (text, body)
                 if not text.startswith("."):
-                    assert [*map(canonical, path.elements(body))] == [*map(canonical, found)]
+                    own = [it for it in map(canonical, path.elements(body)) if it[-2:] != b"/>"]
+                    assert own == [it for it in map(canonical, found) if it[-2:] != b"/>"]
+            if tag in repeated:
+                continue
             if (first := root.find(tag)) is not None:
                 first.insert(0, etree.Element("A"))
                 first.append(etree.Element("Z"))

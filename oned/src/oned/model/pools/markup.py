@@ -68,12 +68,6 @@ def sorted_place(body: str, at: int, name: str) -> int:
     return at
 
 
-def span_of(body: str, start: int, end: int) -> Span:
-    """Complete the span of an element whose start and end are known."""
-    inner = body.index(">", start) + 1
-    return start, inner, max(inner, body.rindex("<", start, end)), end
-
-
 def descendants(body: str, opening: re.Pattern[str]) -> Iterator[Span]:
     """Yield the elements, at any depth, that have a certain start tag."""
     at = 0
@@ -109,6 +103,10 @@ def spliced(body: str, changes: Iterable[tuple[int, int, str]]) -> str:
             parts += body[at:start], new
             at = end
     return "".join((*parts, body[at:]))
+
+
+def has_root(stored: str, name: str) -> bool:
+    return stored.startswith(f"<{name}>")
 
 
 def content(element: str) -> str:

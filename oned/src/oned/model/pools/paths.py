@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import islice, takewhile
+from itertools import takewhile
 from typing import Any, Protocol
 
 from oned.model.pools import markup, xml
@@ -58,114 +58,128 @@ def _position(kind: Declared, tag: str) -> int:
     raise ValueError(f"{kind.root} declares no element {tag}")
 
 
-class _Step:
-    """Chooses children by their names. ``others`` matches siblings that are small and usual."""
-
-    def __init__(self, step: str) -> None:
-        self.names = step.split("|")
-        value = rf"(?:{_uncaptured(markup.USUAL_CDATA)}|[^<]*+)"
-        items = rf"(?:<\w++>{value}</\w++>)+"
-        self.others = rf"(?>(?:<(?!(?:{step})>)\w++>(?:{value}|{items})</\w++>)*)"
-        self.opening = f"<(?:{step})>"
-
-    @cached_property
-    def _skip(self) -> Any:
-        return re.compile(self.others).match
-
-    def spans(self, body: str, at: int) -> Iterator[Span]:
-        while found := markup.element_at(body, self._skip(body, at).end()):
-            if found[0] in self.names:
-                yield found[1]
-            at = found[1][3]
+def _others(step: str) -> str:
+    """Match the siblings that a step does not name, as far as they are usual values or vectors."""
+    value = rf"(?:{_uncaptured(markup.USUAL_CDATA)}|[^<]*+)"
+    return rf"(?>(?:<(?!(?:{step})>)\w++>(?:{value}|(?:<\w++>{value}</\w++>)+)</\w++>)*)"
 
 
 class BodyPath:
     """Elements below the root of a body, such as ``BACKUPS/BACKUP_CONFIG/MODE``.
 
     A step may be ``A|B``. ``**/NAME`` is at any depth, so it also finds what users have named so.
-    Without a kind, the path applies to any stored XML, and is a little slower. Methods raise
-    ``ValueError`` if they come to a place where a body is cut off.
+    Without a kind, the path applies to any stored XML, and is a little slower. ``<NAME/>`` counts
+    only as a child of a kind's root. Methods raise ``ValueError`` where a body is cut off.
     """
 
     def __init__(self, kind: Declared | None, path: str) -> None:
-        self._steps = [_Step(each) for each in path.removeprefix(_ANY_DEPTH).split("/")]
-        self._anywhere = re.compile(self._steps[0].opening) if path[:3] == _ANY_DEPTH else None
-        self._openings = [f"<{name}" for name in self._steps[-1].names]
-        self._elements: Sequence[Element] = ()
-        self._at, self._is_last = 0, False
-        if kind and not self._anywhere:
-            (tag,) = self._steps[0].names
-            self._elements, self._at = kind.elements, _position(kind, tag)
-            templates = [at for at, each in enumerate(kind.elements) if each.is_template]
-            is_single = not kind.elements[self._at].is_repeated
-            self._is_last = is_single and self._at > max(templates, default=self._at)
+        self._steps = path.removeprefix(_ANY_DEPTH).split("/")
+        self._names = [step.split("|") for step in self._steps]
+        self._openings = [f"<{name}>" for name in self._names[-1]]
+        self._anywhere = re.compile("|".join(self._openings)) if _ANY_DEPTH in path else None
+        self._elements = kind.elements if kind else ()
+        self._at = _position(kind, self._steps[0]) if kind else 0
+        self._is_single = bool(kind) and not self._elements[self._at].is_repeated
+        self._is_top = self._is_single and len(self._steps) == 1
+        templates = [at for at, each in enumerate(self._elements) if each.is_template]
+        self._is_behind = self._is_single and self._at > max(templates, default=self._at)
+        self._opening = f"<{self._steps[0]}>"
+        self._ending = f"</{self._steps[0]}></{kind.root if kind else ''}>"
 
     @cached_property
     def _lead(self) -> re.Pattern[str]:
-        """Steps over the elements before the first step's. Searching is quicker in templates."""
+        """Matches the elements before the first step's, up to a template, where searching wins."""
         before = takewhile(lambda it: not it.is_template, self._elements[: self._at])
-        return re.compile(rf"<[^>]*+>(?>{_skipping([*before])})")
+        return re.compile(rf"(?:<[^>]*+>(?>{_skipping([*before])}))?")
 
     @cached_property
     def _trail(self) -> re.Pattern[str]:
         """Matches from the first step's element to the end of the body."""
         element, *after = self._elements[self._at :]
-        own = rf"{_pattern(element)}|<{element.tag}/>"
+        own = rf"{_uncaptured(_pattern(element))}|<{element.tag}/>"
         return re.compile(rf"({own}){_skipping(after)}</\w++>\Z")
+
+    @cached_property
+    def _skips(self) -> list[Any]:
+        return [re.compile(_others(step)).match for step in self._steps]
 
     @cached_property
     def _first_text(self) -> re.Pattern[str]:
         """Matches up to the path's first text, if all before it is usual."""
-        steps = "".join(each.others + each.opening for each in self._steps)
-        lead = "" if self._is_last else self._lead.pattern
+        steps = "".join(f"{_others(step)}<(?:{step})>" for step in self._steps)
+        lead = "" if self._is_behind else f"(?>{self._lead.pattern})"
         return re.compile(rf"{lead}{steps}(?:{markup.USUAL_CDATA}|([^<&\r]*+))</")
 
     def _from_end(self, body: str) -> re.Match[str] | None:
         """Find the first step's element behind the templates, without reading these."""
-        at = body.rfind(f"<{self._steps[0].names[0]}")
-        if at < 0 or len(body) - at > _TRAIL_MAX or markup.is_text(body, at):
-            return None
-        return self._trail.match(body, at)
+        at = body.rfind(self._opening[:-1], -_TRAIL_MAX)
+        found = self._trail.match(body, at) if at >= 0 else None
+        return None if found is None or markup.is_text(body, at) else found
 
-    def _tops(self, body: str) -> Iterable[Span]:
-        if self._is_last and (found := self._from_end(body)):
-            return (markup.span_of(body, *found.span(1)),)
-        at = lead.end() if (lead := self._lead.match(body)) else 0
-        spans = self._steps[0].spans(body, at)
-        is_single = self._elements and not self._elements[self._at].is_repeated
-        return islice(spans, 1) if is_single else spans
+    def _start(self, body: str) -> int:
+        """Return a position among the root's children that is not behind the first step's."""
+        found = self._from_end(body) if self._is_behind else None
+        return found.start() if found else self._lead.match(body).end()  # type: ignore[union-attr]
+
+    def _walk(self, body: str, at: int, depth: int, last: int) -> Iterator[Span]:
+        """Follow the steps from one on, among siblings, until no match can follow ``last``."""
+        skip, names, is_deepest = (
+            self._skips[depth],
+            self._names[depth],
+            depth + 1 == len(self._steps),
+        )
+        while at <= last and (found := markup.element_at(body, skip(body, at).end())):
+            name, (_, inner, _, at) = found
+            if name in names and is_deepest and (inner < at or self._is_top):
+                yield found[1]
+            elif name in names and inner < at:
+                yield from self._walk(body, inner, depth + 1, last)
 
     def spans(self, body: str) -> Iterable[Span]:
         """Return the places of the elements, in the body's order."""
+        if self._is_top:
+            return [span] if (span := self.first(body)) else []
+        if (last := max(map(body.rfind, self._openings))) < 0:
+            return ()
         if self._anywhere:
             return markup.descendants(body, self._anywhere)
-        if len(self._steps) == 1:
-            return self._tops(body)
-        return self._below(body, self._tops(body), 1) if self.may_be_in(body) else ()
-
-    def _below(self, body: str, parents: Iterable[Span], depth: int) -> Iterator[Span]:
-        for _, start, end, _ in parents:
-            if self.may_be_in(body[start:end]):
-                found = self._steps[depth].spans(body, start)
-                is_deepest = depth == len(self._steps) - 1
-                yield from found if is_deepest else self._below(body, found, depth + 1)
+        if body.startswith(self._opening, at := self._start(body)) and self._is_single:
+            return self._walk(body, at + len(self._opening), 1, last)
+        return self._walk(body, at, 0, last)
 
     def first(self, body: str) -> Span | None:
-        return next(iter(self.spans(body)), None)
+        if not self._is_top:
+            return next(iter(self.spans(body)), None)
+        size = len(self._opening)
+        if self._is_behind and (found := self._from_end(body)):
+            at, end = found.span(1)
+            return (
+                (at, end, end, end)
+                if end - at == size + 1
+                else (at, at + size, end - size - 1, end)
+            )
+        at = self._lead.match(body).end()  # type: ignore[union-attr]
+        if not body.startswith(self._opening, at):
+            return next(self._walk(body, at, 0, len(body)), None)
+        if body.endswith(self._ending):
+            close = len(body) - len(self._ending)
+            return at, at + size, close, close + size + 1
+        return found_at[1] if (found_at := markup.element_at(body, at)) else None
 
     def may_be_in(self, stored: str) -> bool:
         """A quick test of any piece of stored XML. Only the answer False is certain."""
         return any(map(stored.__contains__, self._openings))
 
-    def texts(self, body: str) -> Iterator[str]:
-        """Yield the texts that are not empty."""
-        return filter(None, (markup.text(body[it[1] : it[2]]) for it in self.spans(body)))
+    def texts(self, body: str) -> list[str]:
+        """Return the texts that are not empty."""
+        spans = self.spans(body)
+        return [text for _, start, end, _ in spans if (text := markup.text(body[start:end]))]
 
     def text(self, body: str) -> str:
         """Return the first text that is not empty, if any."""
-        at = 0 if not self._is_last else last.start() if (last := self._from_end(body)) else -1
+        at = 0 if not self._is_behind else last.start() if (last := self._from_end(body)) else -1
         found = at >= 0 and not self._anywhere and self._first_text.match(body, at)
-        return (found and (found[1] or found[2])) or next(self.texts(body), "")
+        return (found and (found[1] or found[2])) or next(iter(self.texts(body)), "")
 
     def number(self, body: str, default: int = -1) -> int:
         return int(self.text(body) or default)
@@ -193,9 +207,12 @@ class BodyPath:
 
     def substitute(self, body: str, old: str, new: str) -> str | None:
         """Replace a known piece of XML in the first element. None if it is not there."""
-        span = self.first(body)
-        if span is None or (at := body.find(old, span[0], span[3])) < 0:
-            return None
+        at = body.find(old, start := self._start(body))
+        closing = self._opening.replace("<", "</")
+        if at < 0 or not body.startswith(self._opening, start) or closing in body[start:at]:
+            span = self.first(body)
+            if span is None or (at := body.find(old, span[0], span[3])) < 0:
+                return None
         return f"{body[:at]}{new}{body[at + len(old) :]}"
 
     def insert(self, body: str, *, first: str = "", last: str = "", behind: str = "") -> str:
@@ -215,7 +232,7 @@ class BodyPath:
 
     def written(self, value: Any) -> str:
         """Return XML that a body contains if the path has this value. Others may contain it too."""
-        element, name = self._elements[self._at], self._steps[-1].names[0]
+        element, name = self._elements[self._at], self._names[-1][0]
         if len(self._steps) == 1:
             return element.write(value)
         encode = xml.cdata if element.is_template else xml.escape

@@ -78,15 +78,13 @@ def record(name: str, fields: Mapping[str, object], children: str = "") -> str:
 
 
 def _split_templates(text: str) -> tuple[str, dict[str, str]]:
-    """Replace the first element with the name of each template by a marked, empty one."""
-    contents, cuts, at = {}, [], 0
-    for name in ("TEMPLATE", "USER_TEMPLATE"):
-        start = markup.find(text, f"<{name}>", at)
-        if start >= 0 and (found := markup.element_at(text, start)):
-            _, inner, close, at = found[1]
-            contents[name] = text[inner:close]
-            cuts.append((start, at, f'<{name} cut=""/>'))
-    return markup.spliced(text, cuts), contents
+    """Replace each template whose tags occur only once by a marked, empty element."""
+    contents = {}
+    for name in ("USER_TEMPLATE", "TEMPLATE"):
+        head, *others = text.split(f"<{name}>", 2)
+        if len(others) == 1 and len(parts := others[0].split(f"</{name}>", 2)) == 2:  # noqa: PLR2004
+            contents[name], text = parts[0], f'{head}<{name} cut=""/>{parts[1]}'
+    return text, contents
 
 
 def _parse_around_templates(text: str) -> tuple[etree._Element, dict[str, str]]:
@@ -94,7 +92,7 @@ def _parse_around_templates(text: str) -> tuple[etree._Element, dict[str, str]]:
     rest, contents = _split_templates(text)
     with suppress(etree.XMLSyntaxError):
         root = etree.fromstring(rest, _PARSER)
-        # Otherwise the tags were those of a nested element.
+        # Otherwise the tags were part of a user's text, or of a nested element.
         if all(root.find(f"{name}[@cut]") is not None for name in contents):
             return root, contents
     return etree.fromstring(text, _PARSER), {}

@@ -128,8 +128,7 @@ def _status(call: Call) -> str:
         known = {name: value for name, value in each._asdict().items() if value is not None}
         named = {"name": zone.name if zone else "", "addresses": addresses.get(each.id, "")}
         zones.append(xml.record("ZONE", known | named))
-    end = "</FEDERATION>"
-    return xml.record("FEDERATION", fields).removesuffix(end) + "".join(zones) + end
+    return xml.record("FEDERATION", fields, "".join(zones))
 
 
 def _report(call: Call) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
+from oned.model.pools.paths import BodyPath
 from oned.errors import TemplateError
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, internal_error
@@ -27,7 +28,7 @@ _ROOTS = {
     "vmgroup": "VM_GROUP",
 }
 _URL = re.compile(r"://(?:[^/\s\"<]*@)?([^?#;\s\"<]*)(?:[?#;][^\s\"<\]]*)?")
-_READY = "<READY><![CDATA[YES]]></READY>"
+_READY = BodyPath(Vm.KIND, "USER_TEMPLATE/READY")
 
 
 class CallEvent(NamedTuple):
@@ -99,9 +100,7 @@ def ready_report(oid: int, before: str, after: str) -> CallEvent | None:
 
     OneFlow waits for this call, which only the leader sees.
     """
-    if not before or _READY not in after or _READY in before:
-        return None
-    if Vm.parse(after).template.get("READY") != "YES":
+    if not before or "YES" not in _READY.texts(after) or "YES" in _READY.texts(before):
         return None
     return _event("one.vm.update", (oid, "READY=YES", 1), ("true", oid, 0), "", succeeded=True)
 

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from oned.model.pools import markup
 from oned.constants import LEVEL
 from oned.fitness.clocks import is_future
 from oned.model import activation, standby
@@ -93,7 +94,7 @@ def _adapt(draft: Draft, statement: Statement) -> Statement | None:
 
 
 def _is_body(value: Value, root: str) -> bool:
-    return isinstance(value, str) and value.startswith(f"<{root}>")
+    return isinstance(value, str) and markup.has_root(value, root)
 
 
 def _own_zone(draft: Draft, body: Value) -> Value:
