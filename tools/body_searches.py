@@ -20,7 +20,7 @@ WITHOUT_BODIES = ("agent/",)
 """It runs on hosts, which never get a body."""
 
 EXCEPTIONS = {
-    "importing/plain.py": "parses OpenNebula's bodies, which it must also check to be XML",
+    "importing/fast_templates.py": "parses OpenNebula's bodies, which it must also check to be XML",
     "resources/federation/secrets.py:in_texts": "searches a client's arguments, of any form",
     "resources/images/model.py:SOURCE_END": "a released index; no CDATA can precede SOURCE",
     "template/model.py:Template": "only skips parsing where a name occurs nowhere",

@@ -256,6 +256,7 @@ MODULES = {
     "oned.methods.values": "oned.model.calls.values",
     "oned.methods.verbs": "oned.model.common.verbs",
     "oned.model.calls.migrations": "oned.model.calls.data_migrations",
+    "oned.model.pools.plain_bodies": "oned.model.pools.paths",
     "oned.net.pki.possession": "oned.net.pki.validation",
     "oned.node.callers": "oned.node.pending_proposals",
     "oned.node.core": "oned.node.replica",

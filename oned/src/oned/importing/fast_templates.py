@@ -1,16 +1,17 @@
-"""Reads the templates of a VM as OpenNebula's daemon writes them, without an XML parser.
+"""Reads VMs and their history records as OpenNebula's daemon writes them, without an XML parser.
 
-Without it and the patterns in ``steps.history``, a VM of ``benchmarks.importing`` takes 13 % more
-CPU time. Any other form, such as an indented one, is left to ``bodies``.
+Without it, a VM of ``benchmarks.importing`` takes 13 % more CPU time.
+Any other form, such as an indented one, is left to ``bodies``.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Container
+from collections.abc import Container, Iterable
 from functools import lru_cache
 from typing import NamedTuple
 
+from oned.model.pools import markup
 from oned.template import Attribute, Template, Vector
 
 _NAME = "[A-Z_][A-Z0-9_]*"
@@ -20,6 +21,7 @@ _ATTRIBUTE = re.compile(
     rf"<({_NAME})>(?:<!\[CDATA\[({_TEXT})\]\]>|((?:<({_NAME})><!\[CDATA\[{_TEXT}\]\]></\4>)+))</\1>"
 )
 _ITEM = re.compile(r"<(\w+)><!\[CDATA\[(.*?)\]\]></\w+>", re.DOTALL)
+_FIELD = re.compile(r"<(\w+)>([^<]*)</")
 _OPENING, _BETWEEN, _CLOSING = "<TEMPLATE>", "</TEMPLATE><USER_TEMPLATE>", "</USER_TEMPLATE>"
 _LENGTH_MAX = 128 << 10
 """The patterns need memory for each item."""
@@ -40,12 +42,32 @@ def split(body: str, only: Container[str] | None = None) -> Parts | None:
         return None
     start = body.index(_OPENING)
     spec, middle = _template(body, start + len(_OPENING), only)
-    if not body.startswith(_BETWEEN, middle):
+    if not body.startswith(_BETWEEN, middle) or markup.is_text(body, start):
         return None
     template, end = _template(body, middle + len(_BETWEEN), only)
     if not body.startswith(_CLOSING, end):
         return None
     return Parts(body[:start], spec, template, body[end + len(_CLOSING) :])
+
+
+def split_head(head: str) -> tuple[dict[str, str], str] | None:
+    """Return the texts in the head of a history record's VM, and its element MONITORING."""
+    start = markup.find(head, "<VM>")
+    end = markup.find(head, "<MONITORING", start) if start >= 0 else -1
+    if end < 0 or "&" in (own := head[start:end]) or "<!" in own:
+        return None
+    sample = markup.element_at(head, end)
+    return dict(_FIELD.findall(own)), head[end : sample[1][3] if sample else end]
+
+
+def record_pattern(tags: Iterable[str], optional: Container[str]) -> re.Pattern[str]:
+    """Match a history record up to its VM, with a named group for each element."""
+    elements = (
+        rf"(?:<{tag}>(?P<cdata_{tag}><!\[CDATA\[)?(?P<{tag}>[\w.:-]*)(?(cdata_{tag})\]\]>)</{tag}>)"
+        + ("?" if tag in optional else "")
+        for tag in tags
+    )
+    return re.compile(f"<HISTORY>{''.join(elements)}(?:<VM>|</HISTORY>)")
 
 
 def _template(body: str, position: int, only: Container[str] | None) -> tuple[Template, int]:

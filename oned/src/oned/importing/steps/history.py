@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import fields
 from itertools import pairwise
@@ -13,6 +12,7 @@ from oned.importing.bodies import Element
 from oned.importing.workspace import Workspace
 from oned.model.calls.draft import Draft
 from oned.model.pools import xml
+from oned.model.pools.paths import BodyPath
 from oned.model.tables import series
 from oned.model.vm_states import State
 from oned.resources.usage.accounting.showback import IMPORTED, ImportedBill
@@ -31,19 +31,8 @@ _OF_VM = {
 }
 _COUNTERS = ("NETRX", "NETTX")
 _KEPT = frozenset({*ledger.KEPT, "LABELS"})
-
-# The forms that OpenNebula writes. Any other is left to the XML parser.
-_FAST_RECORD = re.compile(
-    "<HISTORY>"
-    + "".join(
-        rf"(?:<{tag}>(?P<cdata_{tag}><!\[CDATA\[)?(?P<{tag}>[\w.:-]*)(?(cdata_{tag})\]\]>)</{tag}>)"
-        + ("?" if tag in _SINCE_7 else "")
-        for _, tag, _ in _FIELDS
-    )
-    + "(?:<VM>|</HISTORY>)"
-)
-_FAST_FIELD = re.compile(rf"<({'|'.join(_OF_VM)})>([^<]*)</")
-_FAST_COUNTER = re.compile(rf"<({'|'.join(_COUNTERS)})>(?:<!\[CDATA\[)?([^<\]]*)")
+_RECORD = fast_templates.record_pattern([tag for _, tag, _ in _FIELDS], optional=_SINCE_7)
+_SAMPLE = {tag: BodyPath(None, tag) for tag in _COUNTERS}
 
 
 class _Stay(NamedTuple):
@@ -99,7 +88,7 @@ def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]])
 
 def _head(oid: int, seq: int, body: str) -> HistoryRecord:
     """Parse a record without its VM, which comes last and is far larger."""
-    if found := _FAST_RECORD.match(body):
+    if found := _RECORD.match(body):
         record = _built(found.groupdict())
     else:
         record = _built(bodies.fields(bodies.parse(body, "HISTORY")))
@@ -132,11 +121,10 @@ def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
 
 def _fast_copy(body: str) -> _Copy | None:
     parts = fast_templates.split(body, _KEPT)
-    own, has_sample, sample = parts.head.partition("<MONITORING") if parts else ("", "", "")
-    _, has_vm, own = own.partition("<VM>")
-    if not (parts and has_vm and has_sample) or "&" in own or "<!" in own:
+    if not parts or not (head := fast_templates.split_head(parts.head)):
         return None
-    fields, counters = dict(_FAST_FIELD.findall(own)), dict(_FAST_COUNTER.findall(sample))
+    fields, sample = head
+    counters = {tag: path.text(sample) for tag, path in _SAMPLE.items()}
     return _Copy(fields, counters, parts.spec, parts.template)
 
 

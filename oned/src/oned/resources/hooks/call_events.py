@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
-from oned.model.pools.paths import BodyPath
 from oned.errors import TemplateError
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, internal_error
@@ -15,6 +14,7 @@ from oned.model.calls.registry import Method, Parameter
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.pools import encryption, xml
 from oned.model.pools.objects import MODELS
+from oned.model.pools.paths import BodyPath
 from oned.model.tables.entry import Statement
 from oned.resources.hooks import bodies
 from oned.resources.vms.model import Vm

@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from oned.model.pools import markup
 from oned.constants import LEVEL
 from oned.fitness.clocks import is_future
 from oned.model import activation, standby
@@ -22,6 +21,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.federation import membership
+from oned.model.pools import markup
 from oned.model.standby import Standby
 from oned.model.tables import attributes, counters, kept_leader, levels, recognition, rows
 from oned.model.tables.entry import Statement, Value
