@@ -83,6 +83,14 @@ def test_a_path_finds_and_replaces_what_the_parser_finds(kind):
             assert canonical(paths[0][1].insert(body, first="<A/>", last="<Z/>")) == canonical(root)
 
 
+@pytest.mark.parametrize("text", ["a", "", "a]", "<A>b</A>", "a&b", "a]]>b", "a\rb"])
+@pytest.mark.parametrize("encode", [xml.cdata, xml.escape])
+def test_texts_at_any_depth_are_decoded(text, encode):
+    body = f"<R><A><A>{encode(text)}</A></A><B>{encode(text)}</B><A>1</A></R>"
+    expected = [it.text for it in etree.fromstring(body).iter("A") if it.text]
+    assert BodyPath(None, "**/A").texts(body) == expected
+
+
 VM = Vm(oid=3, name="a", stime=5, state=3, lcm_state=18, sched_actions={2, 11})
 MARKUP = Template.parse('STATE=9 A="<STATE>8</STATE><MONITORING/>" LOCK=[LOCKED=4]')
 

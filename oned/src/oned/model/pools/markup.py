@@ -21,6 +21,7 @@ USUAL_CDATA = r"<!\[CDATA\[([^\]\r]*+)\]\]>"
 
 _OPEN, _CLOSE = "<![CDATA[", "]]>"
 _TAG = re.compile(rf"[^<]*+<([^\s/>!]++)[^>]*+>()(?:(?:{USUAL_CDATA}|[^<]*+)()</)?")
+_ODD_CDATA = re.compile(r"<!\[CDATA\[[^<\]]*+(?!\]\]></)")
 _PIECE = re.compile(r"<!\[CDATA\[(.*?)\]\]>|([^<]++)|<.*", re.DOTALL)
 _REFERENCE = re.compile(r"&#(x?)(\w+);|&\w+;")
 
@@ -37,6 +38,13 @@ def find(body: str, markup: str, start: int = 0, end: int | None = None) -> int:
 def is_text(body: str, at: int, start: int = 0) -> bool:
     """Whether a position is in a CDATA section, given an earlier one that is not."""
     return body.find(_OPEN, max(start, body.rfind(_CLOSE, start, at)), at) >= 0
+
+
+def is_literal(body: str) -> bool:
+    """Whether no text has a bracket, or needs decoding. Then all that looks like markup is."""
+    return not (_ODD_CDATA.search(body) or "&" in body or "\r" in body) and (
+        body.count("]") == 2 * body.count(_CLOSE)
+    )
 
 
 def element_at(body: str, at: int) -> tuple[str, Span] | None:
@@ -59,13 +67,6 @@ def element_at(body: str, at: int) -> tuple[str, Span] | None:
     if end < 0:
         raise ValueError(f"body is not XML: {name} has no end")
     return name, (start, inner, end, end + len(closing))
-
-
-def sorted_place(body: str, at: int, name: str) -> int:
-    """Step over the elements whose names sort before ``name``."""
-    while (found := element_at(body, at)) and found[0] < name:
-        at = found[1][3]
-    return at
 
 
 def descendants(body: str, opening: re.Pattern[str]) -> Iterator[Span]:

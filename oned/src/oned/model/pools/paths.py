@@ -40,9 +40,9 @@ def _pattern(element: Element) -> str:
     """Match an element in its usual form, with one group."""
     if element.usual:
         return element.usual.pattern
-    tag = element.tag  # Without a namesake inside, the first end tag is its own.
-    piece = rf"<(?!/?{tag}>|!)|{_uncaptured(markup.USUAL_CDATA)}"
-    return rf"(<{tag}>[^<]*+(?:(?:{piece})[^<]*+)*</{tag}>)"
+    # Outside of CDATA, the next mention of its name must be its end tag.
+    tag, cdata = element.tag, _uncaptured(markup.USUAL_CDATA).removeprefix("<")
+    return rf"(<{tag}>(?:[^!{tag[0]}]++|(?!{tag}>){tag[0]}|{cdata})*(?<=</){tag}>)"
 
 
 def _skipping(elements: Sequence[Element]) -> str:
@@ -110,6 +110,10 @@ class BodyPath:
         lead = "" if self._is_behind else f"(?>{self._lead.pattern})"
         return re.compile(rf"{lead}{steps}(?:{markup.USUAL_CDATA}|([^<&\r]*+))</")
 
+    @cached_property
+    def _literals(self) -> re.Pattern[str]:
+        return re.compile(rf"<(?:{self._steps[0]})>(?:<!\[CDATA\[)?+([^<\]]*+)")
+
     def _from_end(self, body: str) -> re.Match[str] | None:
         """Find the first step's element behind the templates, without reading these."""
         at = body.rfind(self._opening[:-1], -_TRAIL_MAX)
@@ -139,7 +143,8 @@ class BodyPath:
         """Return the places of the elements, in the body's order."""
         if self._is_top:
             return [span] if (span := self.first(body)) else []
-        if (last := max(map(body.rfind, self._openings))) < 0:
+        rest = max(body.find(self._opening), 0) if self._is_single else 0
+        if (last := max([body.rfind(each, rest) for each in self._openings])) < 0:
             return ()
         if self._anywhere:
             return markup.descendants(body, self._anywhere)
@@ -160,6 +165,8 @@ class BodyPath:
             )
         at = self._lead.match(body).end()  # type: ignore[union-attr]
         if not body.startswith(self._opening, at):
+            at = self._skips[0](body, at).end()
+        if not body.startswith(self._opening, at):
             return next(self._walk(body, at, 0, len(body)), None)
         if body.endswith(self._ending):
             close = len(body) - len(self._ending)
@@ -172,6 +179,8 @@ class BodyPath:
 
     def texts(self, body: str) -> list[str]:
         """Return the texts that are not empty."""
+        if self._anywhere and self.may_be_in(body) and markup.is_literal(body):
+            return [*filter(None, self._literals.findall(body))]
         spans = self.spans(body)
         return [text for _, start, end, _ in spans if (text := markup.text(body[start:end]))]
 
@@ -227,7 +236,9 @@ class BodyPath:
             name = body[start + 1 : end - len("/>")]
             return f"{body[:start]}<{name}>{first}{last}</{name}>{body[end:]}"
         if first and behind:
-            at = markup.sorted_place(body, at, behind)
+            at = re.compile(_others(rf"[{behind[0]}-z]\w*")).match(body, at).end()  # type: ignore[union-attr]
+            while (found := markup.element_at(body, at)) and found[0] < behind:
+                at = found[1][3]
         return f"{body[:at]}{first}{body[at:close]}{last}{body[close:]}"
 
     def written(self, value: Any) -> str:

@@ -57,7 +57,10 @@ def register(registry: Registry) -> None:
 
 def _with_sample(call: Call, oid: int, body: str) -> str:
     """Return the full form, with the current monitoring sample of an active VM."""
-    body = display.full(call, oid, body)
+    return _sampled(call, oid, display.full(call, oid, body))
+
+
+def _sampled(call: Call, oid: int, body: str) -> str:
     sample = call.reader.observed.samples.vms.get(oid)
     if sample is None or _STATE.read(body) != [ACTIVE]:
         return body
@@ -73,9 +76,9 @@ def brief(call: Call, oid: int) -> str:
 
 
 def _with_history(call: Call, oid: int, body: str) -> str:
-    body = _with_sample(call, oid, body)
-    body = display.joined(call, oid, body)
-    return _RECORDS.insert(body, first=series.HISTORY.read(call.reader, oid))
+    body = display.joined(call, oid, display.full(call, oid, body))
+    body = _RECORDS.insert(body, first=series.HISTORY.read(call.reader, oid))
+    return _sampled(call, oid, body)
 
 
 def _pool(  # noqa: PLR0917
