@@ -97,7 +97,7 @@ def add_infrastructure(leader: Leader, hosts: int) -> None:
     present = set(leader.column("name FROM host_pool"))
     names = [name for it in range(hosts) if (name := f"host-{it}") not in present]
     leader.rate("host.allocate", [(name, "dummy", "dummy", 0) for name in names])
-    leader.wait_for(1, "image_pool", "body LIKE '%<STATE>1<%'")
+    leader.wait_for(1, "image_pool", "body GLOB '*<STATE>[12]<*'")  # ready or in use
     leader.wait_for(hosts, "host_pool", "body LIKE '%<STATE>2<%'")
 
 
