@@ -80,6 +80,7 @@ KIND = Kind(
         TEMPLATE,
     ),
     same=(("uid", "oid"), ("uname", "name")),
+    is_read_mostly=True,
     taken_by="USER",
     last_id=1,
     last_counts=True,

@@ -29,6 +29,13 @@ class Usual(NamedTuple):
     read: Callable[[str], Any]
     is_escaped: bool = True
 
+    @classmethod
+    def of(cls, *forms: str, read: Callable[[list[str]], Any]) -> Usual:
+        """For an element of fixed shapes, with ``{}`` for each text. No text is empty."""
+        text = r"[^<>&\r]++"
+        either, texts = "|".join(forms).replace("{}", text), re.compile(f">({text})").findall
+        return cls(f"({either})", lambda stored: read(texts(stored)))
+
 
 class Element(NamedTuple):
     """One attribute of a model.

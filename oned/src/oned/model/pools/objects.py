@@ -6,9 +6,9 @@ they are stored. Bodies, tables, counters and the statements of a change are mad
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 from typing import Any, ClassVar, Self
 
 from oned.model.access.acl import ObjectType
@@ -35,6 +35,7 @@ MODELS: dict[ObjectType, type[PoolObject]] = {}
 _COLUMNS = ("name", "body", "uid", "gid", "owner_u", "group_u", "other_u")
 _CACHED_LENGTH_MAX = 16 * 1024
 _PARSED_WHOLE_MAX = 4096
+_Maker = Callable[[], object]
 
 
 @dataclass(frozen=True)
@@ -56,6 +57,7 @@ class Kind:
         has_sizes: the sizes of an owner's objects can be summed without reading them.
         found_by: an SQL expression over the body, which gets an index.
         is_read_mostly: many calls load the same body, so it is cached in parsed form.
+        mostly_same: the tags of elements without a usual form that most objects have in common.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
         private_in: the table whose column ``oid`` lists its private objects, if it has any.
@@ -79,6 +81,7 @@ class Kind:
     stored_in: str = ""
     private_in: str = ""
     configured_as: str = ""
+    mostly_same: tuple[str, ...] = ()
     shared: bool | None = None
 
     @property
@@ -92,7 +95,7 @@ class Kind:
 
     @cached_property
     def usual_bodies(self) -> UsualBodies:
-        return UsualBodies(self.root, self.elements)
+        return UsualBodies(self.root, self.elements, self.mostly_same)
 
     @property
     def setting_prefix(self) -> str:
@@ -209,15 +212,16 @@ class PoolObject:
         if not kind.same and (usual := kind.usual_bodies.read(text)):
             return cls(**usual)
         if kind.is_read_mostly and len(text) <= _CACHED_LENGTH_MAX:
-            body, fixed, others = _parse_shared(kind.type, text)
+            fixed, makers = _parse_shared(kind.type, text)
+            values = fixed | {name: make() for name, make in makers}
         else:
             is_long = len(text) > _PARSED_WHOLE_MAX and "TEMPLATE" in kind.tags
             body = Body(text, has_vm_templates=is_long or "USER_TEMPLATE" in kind.tags)
-            fixed, others = {}, kind.elements
-        values = fixed | {each.name: each.read(body) for each in others if each.name}
+            values = {each.name: each.read(body) for each in kind.elements if each.name}
+            values["unknown_xml"] = body.other_than(kind.tags)
         for name, other in kind.same:
             values[name] = values[other]
-        return cls(**values, unknown_xml=body.other_than(kind.tags))
+        return cls(**values)
 
     def reference_sets(self) -> dict[str, ReferenceSet]:
         if not (relations := self.KIND.relations):
@@ -269,17 +273,21 @@ class PoolObject:
         return found
 
 
-@lru_cache(maxsize=64)
-def _parse_shared(of: ObjectType, text: str) -> tuple[Body, dict[str, Any], tuple[Element, ...]]:
-    """Return a parsed body, its immutable values, and the elements that each copy must read."""
-    body, named = Body(text), {each.name: each for each in MODELS[of].KIND.elements if each.name}
-    values = {name: each.read(body) for name, each in named.items()}
-    fixed = {
-        name: it
-        for name, it in values.items()
-        if isinstance(it, int | str | Permissions) or named[name].is_immutable
-    }
-    return body, fixed, tuple(each for name, each in named.items() if name not in fixed)
+@lru_cache(maxsize=128)
+def _parse_shared(of: ObjectType, text: str) -> tuple[dict[str, Any], list[tuple[str, _Maker]]]:
+    """Return the immutable values of a body, and what makes the others for each copy."""
+    kind, body = MODELS[of].KIND, Body(text)
+    fixed, makers = {"unknown_xml": body.other_than(kind.tags)}, list[tuple[str, _Maker]]()
+    for name, element in {each.name: each for each in kind.elements if each.name}.items():
+        value: Any = element.read(body)
+        if isinstance(value, int | str | Permissions | None) or element.is_immutable:
+            fixed[name] = value
+        elif isinstance(value, Template):
+            value.names()  # Copies share what is parsed.
+            makers.append((name, value.copy))
+        else:
+            makers.append((name, value.copy if type(value) is set else partial(element.read, body)))
+    return fixed, makers
 
 
 def exists(reader: Reader, kind: Kind, oid: int) -> bool:

@@ -8,18 +8,21 @@ Without the patterns, the writes of 64 clients in ``benchmarks.together`` cost 1
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from functools import cached_property
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import cached_property, lru_cache
 from itertools import takewhile
 from typing import Any, Protocol
 
 from oned.model.pools import markup, xml
-from oned.model.pools.elements import Element
+from oned.model.pools.elements import Element, Usual
 from oned.model.pools.markup import Span
+from oned.template import Template
 
 _ANY_DEPTH = "**/"
 _TRAIL_MAX = 4096
 """Over more characters, searching is quicker than a pattern."""
+_SHARED_MAX = 1024
+"""The longest element that is kept parsed."""
 
 
 class Declared(Protocol):
@@ -297,17 +300,46 @@ class BodyFields:
 
 
 class UsualBodies:
-    """Reads whole objects with one pattern, if every element of their kind has a usual form."""
+    """Reads whole objects with one pattern, if every element of their kind has a usual form.
 
-    def __init__(self, root: str, elements: Sequence[Element]) -> None:
-        forms = [(each.name, each.usual) for each in elements if each.usual]
-        self._readers = [(at, name, it.read) for at, (name, it) in enumerate(forms, 1) if name]
+    Those named in ``mostly_same`` need none. They are parsed, once for all objects that share them.
+    """
+
+    def __init__(
+        self, root: str, elements: Sequence[Element], mostly_same: Collection[str] = ()
+    ) -> None:
+        self._cut = {it.tag: it.name for it in elements[:-1] if it.is_template}
+        forms = [_form(it) if it.tag in mostly_same else it.usual for it in elements]
+        for at, each in enumerate(elements):
+            if each.tag in self._cut:
+                forms[at] = Usual(f"({xml.CUT.format(each.tag)})", str)
+        pairs = list(zip(elements, filter(None, forms), strict=False))
+        self._readers = [(at, it.name, form.read) for at, (it, form) in enumerate(pairs, 1)]
         self._pattern = None
-        if len(forms) == len(elements):
-            self._pattern = re.compile(f"<{root}>{''.join(it.pattern for _, it in forms)}</{root}>")
+        if all(forms):
+            self._pattern = re.compile(f"<{root}>{''.join(it.pattern for _, it in pairs)}</{root}>")
 
     def read(self, body: str) -> dict[str, Any] | None:
         """Return the attributes of an object, or None if its body needs the XML parser."""
-        if self._pattern is None or not (found := self._pattern.fullmatch(body)):
+        if self._pattern is None:
             return None
-        return {name: read(found[at]) for at, name, read in self._readers}
+        rest, contents = xml.split_templates(body) if self._cut else (body, {})
+        if not (found := self._pattern.fullmatch(rest)) or contents.keys() != self._cut.keys():
+            return None
+        values = {name: read(found[at]) for at, name, read in self._readers if name}
+        for tag, content in contents.items():
+            values[self._cut[tag]] = Template.from_stored_xml(content)
+        return values
+
+
+def _form(element: Element) -> Usual:
+    def read(stored: str) -> Any:
+        is_short = len(stored) <= _SHARED_MAX
+        return element.read(_parsed(stored)) if is_short else element.parse(stored)
+
+    return Usual(f"({_skipping([element])})", read)
+
+
+@lru_cache(maxsize=64)
+def _parsed(stored: str) -> xml.Body:
+    return xml.Body(f"<BODY>{stored}</BODY>")

@@ -23,6 +23,9 @@ _PARSER = etree.XMLParser(
     strip_cdata=False,
 )
 
+CUT = '<{} cut=""/>'
+"""What ``split_templates`` leaves of a template."""
+
 
 def escape(text: str) -> str:
     """``text`` as the content of an element."""
@@ -77,19 +80,19 @@ def record(name: str, fields: Mapping[str, object], children: str = "") -> str:
     return f"<{name}>{''.join(inner)}{children}</{name}>"
 
 
-def _split_templates(text: str) -> tuple[str, dict[str, str]]:
+def split_templates(text: str) -> tuple[str, dict[str, str]]:
     """Replace each template whose tags occur only once by a marked, empty element."""
     contents = {}
     for name in ("USER_TEMPLATE", "TEMPLATE"):
         head, *others = text.split(f"<{name}>", 2)
         if len(others) == 1 and len(parts := others[0].split(f"</{name}>", 2)) == 2:  # noqa: PLR2004
-            contents[name], text = parts[0], f'{head}<{name} cut=""/>{parts[1]}'
+            contents[name], text = parts[0], f"{head}{CUT.format(name)}{parts[1]}"
     return text, contents
 
 
 def _parse_around_templates(text: str) -> tuple[etree._Element, dict[str, str]]:
     """Parse a body, but return its templates as text: most decisions never read them."""
-    rest, contents = _split_templates(text)
+    rest, contents = split_templates(text)
     with suppress(etree.XMLSyntaxError):
         root = etree.fromstring(rest, _PARSER)
         # Otherwise the tags were part of a user's text, or of a nested element.

@@ -12,6 +12,7 @@ from oned.model.pools.elements import (
     NAME,
     TEMPLATE,
     Element,
+    Usual,
     constant,
     ids,
     number,
@@ -38,6 +39,14 @@ _CAPACITY = ("MEM_USAGE", "CPU_USAGE", "TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX
 _SHARE = (*_CAPACITY, "RUNNING_VMS", "VMS_THREAD")
 _DISK = ("DISK_USAGE", "FREE_DISK", "MAX_DISK", "USED_DISK")
 _NO_CAPACITY = dict.fromkeys((*_SHARE, *_DISK), 0) | {"VMS_THREAD": 1}
+_SHARE_XML = xml.record(
+    "HOST_SHARE",
+    dict.fromkeys(_SHARE, "{}"),
+    xml.record("DATASTORES", dict.fromkeys(_DISK, "{}")) + NO_INVENTORY,
+)
+_USUAL_SHARE = Usual.of(
+    _SHARE_XML, read=lambda texts: dict(zip(_NO_CAPACITY, map(int, texts), strict=True))
+)
 _DRIVER = types.Choice(*DRIVERS)
 
 
@@ -48,9 +57,7 @@ def target_of(name: str, vm_mad: str) -> Target | None:
 
 
 def _write_share(share: dict[str, int]) -> str:
-    numbers = "".join([f"<{name}>{share[name]}</{name}>" for name in _SHARE])
-    disk = xml.record("DATASTORES", {name: share[name] for name in _DISK})
-    return f"<HOST_SHARE>{numbers}{disk}{NO_INVENTORY}</HOST_SHARE>"
+    return _SHARE_XML.format(*map(share.__getitem__, _NO_CAPACITY))
 
 
 def _read_share(body: Body) -> dict[str, int]:
@@ -78,7 +85,7 @@ class Host(PoolObject):
         elements=(
             *(ID, NAME, number("state"), number("state", "PREV_STATE")),
             *(quoted("im_mad"), quoted("vm_mad"), number("cluster_id"), text("cluster")),
-            Element("share", "HOST_SHARE", _write_share, _read_share),
+            Element("share", "HOST_SHARE", _write_share, _read_share, usual=_USUAL_SHARE),
             *(ids("vms"), TEMPLATE, constant("MONITORING")),
         ),
         taken_by="HOST",

@@ -81,9 +81,9 @@ def decrypted(call: Call, order: Order) -> Order:
         return {**order, "work": {**work, "repository": repository}}
     if "context" not in work:
         return order
-    template = Template.stored([Attribute("CONTEXT", Vector(work["context"]))])
+    template = Template.stored([Attribute("CONTEXT", Vector.stored(dict(work["context"])))])
     sealing.unseal(call, Vm.KIND, template)
-    context = dict(template.vector("CONTEXT") or {})
+    context = dict((template.vector("CONTEXT") or {}).items())
     oid = int(work["machine"]["domain"].removeprefix("one-"))
     vm = Vm.load(call.reader, oid) if "TOKEN" in context else None
     if vm and (token := gate_tokens.token(call, vm)):

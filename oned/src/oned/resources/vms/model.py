@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field, fields
 from functools import cache
 from typing import Any, ClassVar, Self
@@ -16,6 +17,7 @@ from oned.model.pools.elements import (
     OWNER,
     PERMISSIONS,
     Element,
+    Usual,
     attributes,
     constant,
     ids,
@@ -75,15 +77,22 @@ class HistoryRecord:
             if getattr(self, f"{phase}stime") and not getattr(self, f"{phase}etime"):
                 setattr(self, f"{phase}etime", now)
 
-    def to_xml(self) -> str:
+    def to_xml(self, form: str = "") -> str:
+        """Render it whole, or in a ``record_form``."""
         texts = map(xml.escape, (self.hostname, self.vm_mad, self.tm_mad))
-        return _RECORD_XML.format(self, *texts)
+        return (form or _RECORD_XML).format(self, *texts)
 
 
+_RECORD_TYPES = {it.name: int if it.type == "int" else str for it in fields(HistoryRecord)}
 _ESCAPED = {"hostname": "{1}", "vm_mad": "{2}", "tm_mad": "{3}"}
-_RECORD_XML = xml.record(
-    "HISTORY", {it.name: _ESCAPED.get(it.name, f"{{0.{it.name}}}") for it in fields(HistoryRecord)}
-)
+
+
+def record_form(*names: str) -> str:
+    """Return the format of a history record with these attributes."""
+    return xml.record("HISTORY", {name: _ESCAPED.get(name, f"{{0.{name}}}") for name in names})
+
+
+_RECORD_XML = record_form(*_RECORD_TYPES)
 
 
 def _write_record(record: HistoryRecord | None) -> str:
@@ -92,12 +101,28 @@ def _write_record(record: HistoryRecord | None) -> str:
 
 def _read_record(body: Body) -> HistoryRecord | None:
     for found in body.nested("HISTORY_RECORDS"):
-        values: dict[str, Any] = {
-            each.name: (int if each.type == "int" else str)(found[each.name.upper()])
-            for each in fields(HistoryRecord)
-        }
-        return HistoryRecord(**values)
+        return _record(found[name.upper()] for name in _RECORD_TYPES)
     return None
+
+
+def _record(texts: Iterable[str]) -> HistoryRecord:
+    pairs = zip(_RECORD_TYPES.items(), texts, strict=True)
+    values: dict[str, Any] = {name: convert(text) for (name, convert), text in pairs}
+    return HistoryRecord(**values)
+
+
+_RECORDS = Element(
+    "record",
+    "HISTORY_RECORDS",
+    _write_record,
+    _read_record,
+    usual=Usual.of(
+        _write_record(None),
+        f"<HISTORY_RECORDS>{xml.record('HISTORY', dict.fromkeys(_RECORD_TYPES, '{}'))}"
+        "</HISTORY_RECORDS>",
+        read=lambda texts: _record(texts) if texts else None,
+    ),
+)
 
 
 @cache
@@ -127,11 +152,12 @@ class Vm(PoolObject):
             *(number("resched"), number("stime"), number("etime"), text("deploy_id"), LOCK),
             *(constant("MONITORING"), ids("sched_actions")),
             *(attributes("spec", "TEMPLATE"), attributes("template", "USER_TEMPLATE")),
-            Element("record", "HISTORY_RECORDS", _write_record, _read_record),
+            _RECORDS,
             snapshot_tree.OF_DISKS,
             backup_settings.ELEMENT,
             EGID,
         ),
+        mostly_same=("SNAPSHOTS", "BACKUPS", "EGID"),
         called="virtual machine",
         level=Level.VMS,
         shared=False,

@@ -52,8 +52,10 @@ def editing(draft: Draft, vm: Vm) -> Iterator[Run]:
     for each in placements:
         if each not in run.placements:
             draft.delete(PLACEMENTS, vm.oid, each.epoch)
+    stored = draft.find(PLACEMENTS, vm=vm.oid) if placements else ()  # not those of level 3
     for each in run.placements:
-        draft.put(PLACEMENTS, each)
+        if each not in stored:
+            draft.put(PLACEMENTS, each)
     if run.open:
         draft.put(OPERATIONS, run.open)
     elif had_operation:

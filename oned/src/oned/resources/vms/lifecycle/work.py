@@ -98,7 +98,7 @@ def boot(call: Call, vm: Vm) -> Boot:
         xml=domain.build_xml(call, vm, where, drives),
         bridges=list(bridges.values()),
         context_disk=disks.file_name(context) if context else "",
-        context=dict(context),
+        context=dict(context.items()),
     )
     if domain.needs_validation(call, vm):
         order["validate"] = True

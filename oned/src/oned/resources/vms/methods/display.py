@@ -13,14 +13,13 @@ from typing import NamedTuple
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft, derive
-from oned.model.pools import xml
 from oned.model.pools.paths import BodyPath
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.secgroups import vm_rules
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.definition import spellings
-from oned.resources.vms.model import Vm
+from oned.resources.vms.model import Vm, record_form
 from oned.resources.vms.schedules import model as schedules
 from oned.template import Attribute, Template, Vector
 from oned.template.xml import element
@@ -50,6 +49,7 @@ _HEAD_TAGS = (
 )
 _HEAD = [each for each in Vm.KIND.elements if each.tag in _HEAD_TAGS]
 _STORED_SPEC = BodyPath(Vm.KIND, "TEMPLATE")
+_LISTED_SPEC = BodyPath(None, "TEMPLATE")
 _CAPACITY = ("CPU", "MEMORY", "VCPU")
 _OF_NIC = (
     *("IP", "EXTERNAL_IP", "IP6", "IP6_ULA", "IP6_LINK", "IP6_GLOBAL", "MAC"),
@@ -80,7 +80,7 @@ _TEMPLATE = dict.fromkeys(
     ),
     (),
 )
-_RECORD = ("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
+_RECORD = record_form("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
 
 
 def full(call: Call, oid: int, body: str) -> str:
@@ -104,14 +104,16 @@ def joined(call: Call, oid: int, body: str) -> str:
     return _STORED_SPEC.insert(body, first=rules, last=actions, behind="SECURITY_GROUP_RULE")
 
 
-def short(vm: Vm) -> str:
-    """Render the short form. A change of it needs a data migration for the stored ones."""
+def short(vm: Vm, spec: str = "") -> str:
+    """Render the short form. A change of it needs a data migration for the stored ones.
+
+    ``spec`` is its TEMPLATE, if that is known.
+    """
     head = "".join([each.write(getattr(vm, each.name, None)) for each in _HEAD])
-    record = ""
-    if vm.record:
-        record = xml.record("HISTORY", {name: getattr(vm.record, name) for name in _RECORD})
+    record = vm.record.to_xml(_RECORD) if vm.record else ""
+    spec = spec or f"<TEMPLATE>{_part(_listed_spec(vm), _SPEC)}</TEMPLATE>"
     return (
-        f"<VM>{head}<TEMPLATE>{_part(_listed_spec(vm), _SPEC)}</TEMPLATE><MONITORING/>"
+        f"<VM>{head}{spec}<MONITORING/>"
         f"<USER_TEMPLATE>{_part(vm.template, _TEMPLATE)}</USER_TEMPLATE>"
         f"<HISTORY_RECORDS>{record}</HISTORY_RECORDS></VM>"
     )
@@ -157,6 +159,12 @@ def _shown_spec(vm: Vm) -> Template:
     return spellings.restore(replace(vm, spec=vm.spec.copy())).spec
 
 
+def _short_form(call: Call, vm: Vm) -> ShortForm:
+    stored = SHORT_FORMS.get(call.reader, vm.oid) if vm.keeps_spec() else None
+    spec = next(_LISTED_SPEC.elements(stored.body), "") if stored else ""
+    return ShortForm(vm.oid, short(vm, spec))
+
+
 def _spelling(_call: Call, vm: Vm) -> Spelling | None:
     stored, shown = vm.spec.to_xml(), _shown_spec(vm).to_xml()
     if stored == shown:
@@ -178,7 +186,7 @@ def _derive_rows(draft: Draft, oid: int) -> None:
     draft.edit(Vm, oid).loaded_as = None
 
 
-derive(Vm, SHORT_FORMS, lambda _call, vm: ShortForm(vm.oid, short(vm)))
+derive(Vm, SHORT_FORMS, _short_form)
 derive(Vm, SPELLINGS, _spelling, unless=Vm.keeps_spec)
 DATA_MIGRATION = DataMigration("vm-short-forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
 # The short forms gain aliases and PCI NICs, and volatile disks their datastore.

@@ -47,7 +47,7 @@ def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
         raise action_error(reason)
     if _MODE not in vm.spec:  # OpenNebula's schema requires it
         vm.spec.set(_MODE, "local" if datastore.tm_mad == DUMMY else datastore.tm_mad)
-    disks = [dict(disk) for disk in vm.spec.vectors("DISK")]
+    disks = [dict(disk.items()) for disk in vm.spec.vectors("DISK")]
     vm.spec.remove("DISK")
     for disk in disks:
         bind_disk(draft, vm, disk, datastore)
