@@ -46,11 +46,11 @@ class Vector(Mapping[str, str]):
         *,
         lines: Mapping[str, int] | None = None,
     ) -> None:
-        pairs = values.items() if isinstance(values, _MAPPINGS) else values
-        self._values: dict[str, str] = {}
-        for name, value in pairs:
-            check_value(value)
-            self._values.setdefault(normal_item_name(name), value)
+        pairs = [*(values.items() if isinstance(values, _MAPPINGS) else values)]
+        check_value(" ".join([value for _, value in pairs]))
+        self._values = {normal_item_name(name): value for name, value in pairs}
+        if len(self._values) < len(pairs):
+            self._values |= {normal_item_name(name): value for name, value in reversed(pairs)}
         self._lines = dict(lines or {})
         self._xml, self._hash = "", 0
 

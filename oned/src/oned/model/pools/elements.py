@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import lru_cache
+from operator import attrgetter, call
 from typing import Any, NamedTuple
 
 from oned.model.access.permissions import Lock, Permissions
@@ -67,6 +68,15 @@ class Element(NamedTuple):
     def parse(self, stored: str) -> Any:
         """Return the value for the element's own XML, which is empty if a body lacks it."""
         return self.read(Body(f"<BODY>{stored}</BODY>"))
+
+
+def writer(elements: Sequence[Element]) -> Callable[[object], str]:
+    """Return a function that renders these elements of an object. There must be several."""
+    writes, values = (
+        [it.write for it in elements],
+        attrgetter(*[it.name or "oid" for it in elements]),
+    )
+    return lambda found: "".join(map(call, writes, values(found)))
 
 
 def number(name: str, tag: str = "", *, column: bool = False) -> Element:

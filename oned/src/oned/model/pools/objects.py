@@ -14,7 +14,7 @@ from typing import Any, ClassVar, Self
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
 from oned.model.pools import xml
-from oned.model.pools.elements import Element
+from oned.model.pools.elements import Element, writer
 from oned.model.pools.paths import UsualBodies
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
@@ -96,6 +96,11 @@ class Kind:
     @cached_property
     def usual_bodies(self) -> UsualBodies:
         return UsualBodies(self.root, self.elements, self.mostly_same)
+
+    @cached_property
+    def write(self) -> Callable[[PoolObject], str]:
+        """Renders the elements of an object."""
+        return writer(self.elements)
 
     @property
     def setting_prefix(self) -> str:
@@ -202,8 +207,7 @@ class PoolObject:
     def body(self) -> str:
         """Render the object as the XML that is stored."""
         kind = self.KIND
-        inner = "".join([each.write(getattr(self, each.name, None)) for each in kind.elements])
-        return f"<{kind.root}>{inner}{self.unknown_xml}</{kind.root}>"
+        return f"<{kind.root}>{kind.write(self)}{self.unknown_xml}</{kind.root}>"
 
     @classmethod
     def parse(cls, text: str) -> Self:

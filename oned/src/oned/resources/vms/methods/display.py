@@ -13,6 +13,7 @@ from typing import NamedTuple
 from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft, derive
+from oned.model.pools.elements import writer
 from oned.model.pools.paths import BodyPath
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
@@ -47,7 +48,7 @@ _HEAD_TAGS = (
     *("ID", "UID", "GID", "UNAME", "GNAME", "NAME", "LAST_POLL", "STATE", "LCM_STATE"),
     *("RESCHED", "STIME", "ETIME", "DEPLOY_ID", "LOCK"),
 )
-_HEAD = [each for each in Vm.KIND.elements if each.tag in _HEAD_TAGS]
+_write_head = writer([each for each in Vm.KIND.elements if each.tag in _HEAD_TAGS])
 _STORED_SPEC = BodyPath(Vm.KIND, "TEMPLATE")
 _LISTED_SPEC = BodyPath(None, "TEMPLATE")
 _CAPACITY = ("CPU", "MEMORY", "VCPU")
@@ -109,11 +110,10 @@ def short(vm: Vm, spec: str = "") -> str:
 
     ``spec`` is its TEMPLATE, if that is known.
     """
-    head = "".join([each.write(getattr(vm, each.name, None)) for each in _HEAD])
     record = vm.record.to_xml(_RECORD) if vm.record else ""
     spec = spec or f"<TEMPLATE>{_part(_listed_spec(vm), _SPEC)}</TEMPLATE>"
     return (
-        f"<VM>{head}{spec}<MONITORING/>"
+        f"<VM>{_write_head(vm)}{spec}<MONITORING/>"
         f"<USER_TEMPLATE>{_part(vm.template, _TEMPLATE)}</USER_TEMPLATE>"
         f"<HISTORY_RECORDS>{record}</HISTORY_RECORDS></VM>"
     )
