@@ -1,6 +1,6 @@
 """Parses the usual call with regular expressions instead of lxml.
 
-Without it, the reads of ``benchmarks.together`` cost the leader 30 % more CPU time.
+Without it, a write of ``benchmarks.together`` costs the leader 15 % more CPU time, a read 40 %.
 
 It accepts a strict subset of what ``xmlrpc`` does, with the same result: ASCII, only strings, short
 integers and booleans, and the entities that clients write. It never reports an error.

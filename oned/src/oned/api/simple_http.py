@@ -1,6 +1,6 @@
 """Serves the usual HTTP request of a call without aiohttp.
 
-Without it, the reads of ``benchmarks.together`` cost the leader 30 % more CPU time.
+Without it, a write of ``benchmarks.together`` costs the leader 30 % more CPU time, a read 80 %.
 
 It accepts a strict subset of what aiohttp does: a short POST to ``PATH`` with the few headers that
 clients send. It never reports an error. At the first other request, it passes the connection and
