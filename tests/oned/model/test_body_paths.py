@@ -1,6 +1,7 @@
 """Reading and splicing without a parser agree with the parser, whatever form a body has."""
 
 import random
+import re
 from dataclasses import replace
 
 import pytest
@@ -116,6 +117,14 @@ def test_an_element_that_a_release_did_not_store_is_not_found_in_a_template():
     body = vm.body().replace("<BACKUPS><BACKUP_CONFIG/><BACKUP_IDS/></BACKUPS>", "")
     assert BodyPath(Vm.KIND, "BACKUPS").first(body) is None
     assert BodyPath(Vm.KIND, "BACKUPS/BACKUP_CONFIG/BACKUP_JOB_ID").number(body) == -1
+
+
+@pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.root)
+def test_a_usual_form_is_that_of_its_own_element(kind):
+    for each in kind.elements:
+        if each.usual:
+            assert f"<{each.tag}>" in each.usual.pattern.replace("/>", ">")
+            assert re.compile(each.usual.pattern).groups == 1
 
 
 def test_an_undeclared_element_is_refused():

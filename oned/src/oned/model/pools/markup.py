@@ -98,7 +98,7 @@ def _character(found: re.Match[str]) -> str:
 
 def spliced(body: str, changes: Iterable[tuple[int, int, str]]) -> str:
     """Replace stretches of a body, each given by start, end and new XML, in ascending order."""
-    parts, at = [], 0
+    parts, at = list[str](), 0
     for start, end, new in changes:
         if start >= at:  # Otherwise it was inside the one before.
             parts += body[at:start], new

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from functools import cached_property, lru_cache
+from functools import cache, cached_property, lru_cache
 from itertools import takewhile
 from typing import Any, Protocol
 
@@ -61,10 +61,12 @@ def _position(kind: Declared, tag: str) -> int:
     raise ValueError(f"{kind.root} declares no element {tag}")
 
 
+@cache
 def _others(step: str) -> str:
     """Match the siblings that a step does not name, as far as they are usual values or vectors."""
-    value = rf"(?:{_uncaptured(markup.USUAL_CDATA)}|[^<]*+)"
-    return rf"(?>(?:<(?!(?:{step})>)\w++>(?:{value}|(?:<\w++>{value}</\w++>)+)</\w++>)*)"
+    start, end = "<[A-Z][^>]*+(?<!/)>", "</[^>]*+>"  # Several times as quick as \w.
+    value = rf"(?:{_uncaptured(markup.USUAL_CDATA)}|[^<]*+){end}"
+    return rf"(?>(?:(?!<(?:{step})>){start}(?:{value}|(?:{start}{value})+{end}))*)"
 
 
 class BodyPath:
@@ -130,11 +132,8 @@ class BodyPath:
 
     def _walk(self, body: str, at: int, depth: int, last: int) -> Iterator[Span]:
         """Follow the steps from one on, among siblings, until no match can follow ``last``."""
-        skip, names, is_deepest = (
-            self._skips[depth],
-            self._names[depth],
-            depth + 1 == len(self._steps),
-        )
+        skip, names = self._skips[depth], self._names[depth]
+        is_deepest = depth + 1 == len(self._steps)
         while at <= last and (found := markup.element_at(body, skip(body, at).end())):
             name, (_, inner, _, at) = found
             if name in names and is_deepest and (inner < at or self._is_top):
@@ -146,6 +145,8 @@ class BodyPath:
         """Return the places of the elements, in the body's order."""
         if self._is_top:
             return [span] if (span := self.first(body)) else []
+        if len(self._openings) == 1 and self._openings[0] not in body:
+            return ()
         rest = max(body.find(self._opening), 0) if self._is_single else 0
         if (last := max([body.rfind(each, rest) for each in self._openings])) < 0:
             return ()
@@ -161,11 +162,8 @@ class BodyPath:
         size = len(self._opening)
         if self._is_behind and (found := self._from_end(body)):
             at, end = found.span(1)
-            return (
-                (at, end, end, end)
-                if end - at == size + 1
-                else (at, at + size, end - size - 1, end)
-            )
+            close = end - size - 1
+            return (at, at + size, close, end) if close > at else (at, end, end, end)
         at = self._lead.match(body).end()  # type: ignore[union-attr]
         if not body.startswith(self._opening, at):
             at = self._skips[0](body, at).end()
@@ -178,11 +176,16 @@ class BodyPath:
 
     def may_be_in(self, stored: str) -> bool:
         """A quick test of any piece of stored XML. Only the answer False is certain."""
-        return any(map(stored.__contains__, self._openings))
+        for opening in self._openings:  # noqa: SIM110  # Twice as quick as ``any``.
+            if opening in stored:
+                return True
+        return False
 
     def texts(self, body: str) -> list[str]:
         """Return the texts that are not empty."""
-        if self._anywhere and self.may_be_in(body) and markup.is_literal(body):
+        if not self._is_top and not self.may_be_in(body):
+            return []
+        if self._anywhere and markup.is_literal(body):
             return [*filter(None, self._literals.findall(body))]
         spans = self.spans(body)
         return [text for _, start, end, _ in spans if (text := markup.text(body[start:end]))]

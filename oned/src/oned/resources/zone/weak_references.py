@@ -64,6 +64,7 @@ _BY_NAME = (
     ("VMGROUP", "VMGROUP", VmGroup.KIND),
 )
 """The vectors of a VM template that may have a name and its owner instead."""
+_OWNERS = BodyPath(None, "|".join(f"{it[1]}_UID|{it[1]}_UNAME" for it in _BY_NAME))
 
 _VALUES_MAX = 1024
 """Of one attribute in one object. Further ones are not checked."""
@@ -83,7 +84,7 @@ def _by_id(
 ) -> Iterator[str]:
     found: dict[tuple[str, ObjectType], set[int]] = {}
     for path, kind in named.items():
-        for text in set(islice(_path(model, path).texts(body), _VALUES_MAX)):
+        for text in _path(model, path).texts(body)[:_VALUES_MAX]:
             # A network from level 3 names the default security group, which comes with level 4.
             if _LIST.fullmatch(text) and call.has(kind.level):
                 key = path.rpartition("/")[2], kind.type
@@ -108,7 +109,7 @@ def _forbidden(call: Call, groups: list[int]) -> Iterator[str]:
 
 def _by_name(call: Call, body: str) -> Iterator[str]:
     """A name without an owner depends on the instantiating user, so it is not checked."""
-    for vector, key, kind in _BY_NAME:
+    for vector, key, kind in _BY_NAME if _OWNERS.may_be_in(body) else ():
         stored = _path(VmTemplate, f"TEMPLATE/{vector}").elements(body)
         for number, attribute in enumerate(parse_stored("".join(islice(stored, _VECTORS_MAX)))):
             given = attribute.value.items() if isinstance(attribute.value, Vector) else ()
