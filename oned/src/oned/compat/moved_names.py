@@ -107,6 +107,7 @@ NAMES = {
     "oned.model.pools.objects:Kind.plain_bodies": "usual_bodies",
     "oned.model.pools.paths:PlainBodies": "oned.model.pools.paths:UsualBodies",
     "oned.model.pools.xml:find": "oned.model.pools.markup:find",
+    "oned.model.pools.xml:skip_attribute": "oned.compat.retired:skip_attribute",
     "oned.model.calls.failures:later": "oned.model.calls.failures:not_supported",
     "oned.model.calls.template_argument:Given": (
         "oned.model.calls.template_argument:TemplateArgument"

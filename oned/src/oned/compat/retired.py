@@ -21,6 +21,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.slices import at_once
 from oned.model.common import checks
+from oned.model.pools import markup
 from oned.model.tables import attributes, levels, orders, rows
 from oned.model.tables.entry import Reader, Statement
 from oned.resources.apps import files
@@ -200,3 +201,10 @@ async def can_create() -> bool:
 async def halted_domains() -> dict[str, str]:
     states = await libvirt.query("domstats", "--state", "--nowait", "--list-active")
     return libvirt.parse_halted(states)
+
+
+def skip_attribute(body: str, start: int) -> tuple[str, int]:
+    """Return the name and the end of the stored attribute that begins at ``start``."""
+    if (found := markup.element_at(body, start)) is None:
+        raise ValueError("no attribute begins there")
+    return found[0], found[1][3]
