@@ -24,6 +24,7 @@ from functools import cache
 from importlib import import_module
 from inspect import Parameter, Signature
 from pathlib import Path
+from types import FunctionType, MethodType
 from typing import Any
 
 POSITIONS = "positions"
@@ -84,9 +85,9 @@ def lost_of(found: Any, name: str) -> set[str]:
     now = _method(found, member) if member else (found, _signature(found))
     if not is_called:
         return {member} if now else set()
-    if not now or now[1] is None:
+    function, signature = now or (None, None)
+    if function is None or signature is None:
         return {f"{member}()"}
-    function, signature = now
     is_awaited = inspect.iscoroutinefunction(inspect.unwrap(function))
     if name.startswith(_AWAIT):
         is_awaited |= bool(re.search("Future|Awaitable", str(signature.return_annotation)))
@@ -123,8 +124,8 @@ def _members(found: Any) -> set[str]:
 
 def _method(owner: Any, name: str) -> tuple[Any, Signature] | None:
     """Return a method, and its signature without ``self``."""
-    found = getattr(owner, name, None)
-    if name in _PROTOCOLS or not (inspect.isfunction(found) or inspect.ismethod(found)):
+    found: Any = getattr(owner, name, None)
+    if name in _PROTOCOLS or type(found) not in (FunctionType, MethodType):
         return None
     if isinstance(inspect.getattr_static(owner, name), (classmethod, staticmethod)):
         return found, inspect.signature(found)

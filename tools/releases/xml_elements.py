@@ -39,7 +39,7 @@ MONITORING_INTERVAL_DATASTORE = 1
 """
 
 _ALL = (-2, -1, -1)
-_POOLS: dict[str, tuple[int, ...]] = {
+_POOLS: dict[str, tuple[object, ...]] = {
     **dict.fromkeys(("cluster", "datastore", "group", "hook", "host", "market"), ()),
     **dict.fromkeys(("user", "vdc", "zone"), ()),
     **dict.fromkeys(("backupjob", "image", "marketapp", "secgroup", "template"), _ALL),
