@@ -19,7 +19,7 @@ from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.vms.model import Vm
 from onezone_operator import compat as operator_aliases
-from tools.releases import python_names
+from tools.releases import python_names, released
 
 
 def python(*arguments: str) -> str:
@@ -66,28 +66,21 @@ def test_every_module_of_a_release_imports_and_is_loaded_once(commit, source, tm
         )
 
 
-@pytest.mark.parametrize("commit", list(history.RELEASES.values())[1:])
+@pytest.mark.parametrize("commit", history.RELEASES.values())
 @pytest.mark.parametrize("source", ["oned/src", "operator/src"])
 def test_every_public_name_of_a_release_is_still_there(commit, source, tmp_path):
-    lost = [
-        f"{name}:{each}"
-        for name, path in modules(commit, source, tmp_path)
-        for each in defined_names(path)
-        if not each.startswith("_") and not hasattr(import_module(name), each)
-    ]
-    assert not lost, "keep them, or add them to oned.compat.moved_names"
-
-
-@pytest.mark.parametrize("commit", list(history.RELEASES.values())[1:])
-@pytest.mark.parametrize("source", ["oned/src", "operator/src"])
-def test_a_star_still_imports_what_a_module_without_a_list_defined(commit, source, tmp_path):
-    assert not [
-        f"{name}:{each}"
-        for name, path in modules(commit, source, tmp_path)
-        if "__all__" not in (defined := set(defined_names(path)))
-        for each in sorted(defined - python_names.starred(name))
-        if not each.startswith("_")
-    ]
+    """A star gave them too, unless their module had a list: ``test_released`` checks those."""
+    lost = set()
+    for name, path in modules(commit, source, tmp_path):
+        defined = set(defined_names(path))
+        if "__all__" in defined:
+            gone = {each for each in defined if not hasattr(import_module(name), each)}
+        else:
+            gone = defined - python_names.starred(name)
+        lost.update(f"{name}.{each}" for each in gone if not each.startswith("_"))
+    notes = released.excused("Internal Python names") | released.excused("Exported Python names")
+    excused = {f"{group}.{name}" for _, group, name in notes}
+    assert not lost - excused, "keep them, or add them to oned.compat.moved_names"
 
 
 def test_helpers_without_a_successor_still_work():

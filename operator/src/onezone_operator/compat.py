@@ -28,6 +28,7 @@ _MOVED = {
     "models.onezone:RetentionPolicy": "models.storage:RetentionPolicy",
     "models.onezone:StringMap": "models.base:StringMap",
     "models.onezone:Toleration": "models.scheduling:Toleration",
+    "naming:FOUNDING_KEY": "naming:FORCED_BOOTSTRAP_KEY",
     "plugin.acts": "plugin.operations",
     "reconcile.allowance": "reconcile.allowlist",
     "reconcile.backup_status": "reconcile.backup.backup_status",

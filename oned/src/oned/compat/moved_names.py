@@ -50,13 +50,16 @@ NAMES = {
     "oned.cli.programs.onegroup.commands:main": "oned.cli.programs:main",
     "oned.cli.programs.onemarketapp.exporting:DISK_OPTIONS": "oned.compat.retired:DISK_OPTIONS",
     "oned.cli.programs.onetemplate.user_inputs:is_valid": "oned.compat.retired:is_valid_user_input",
+    "oned.cli.programs.oneuser.commands:SELF": "oned.cli.programs.oneuser.tokens:SELF",
+    "oned.cli.programs.oneuser.commands:TOKEN_SECONDS": (
+        "oned.cli.programs.oneuser.tokens:TOKEN_SECONDS"
+    ),
     "oned.cli.programs.oneuser.commands:main": "oned.cli.programs:main",
     "oned.cli.programs.onezone.commands:STATUS_CALLS_AT_ONCE": (
         "oned.cli.programs.onezone.survey:STATUS_CALLS_AT_ONCE"
     ),
     "oned.cli.programs.onezone.commands:main": "oned.cli.programs:main",
     "oned.cli.programs:PREFIX": "oned.cli.toolkit.builder:PREFIX",
-    "oned.model.calls.wording:words": "oned.model.calls.wording:sentence",
     "oned.cli.programs:Prepare": "oned.cli.toolkit.builder:Prepare",
     "oned.cli.programs:TOP_SECONDS": "oned.cli.toolkit.builder:TOP_SECONDS",
     "oned.cli.server.onedb:F": "oned.cli.server.onedb.group:F",
@@ -112,6 +115,7 @@ NAMES = {
     "oned.model.calls.template_argument:Given": (
         "oned.model.calls.template_argument:TemplateArgument"
     ),
+    "oned.model.calls.wording:words": "oned.model.calls.wording:sentence",
     "oned.model.common.checks:INT_MAX": "oned.template.types:INT_MAX",
     "oned.model.common.checks:choose": "oned.compat.retired:choose",
     "oned.model.common.checks:integer": "oned.compat.retired:integer",
@@ -137,6 +141,7 @@ NAMES = {
     "oned.net.listener:Listener.is_at_work": "oned.compat.members:is_at_work",
     "oned.node.driver:Node": "oned.node.node:Node",
     "oned.node.driver:READ_SECONDS": "oned.node.node:READ_SECONDS",
+    "oned.node.exports:Writer": "oned.node.runtime:Exporter",
     "oned.node.group_commit:Writing": "oned.node.group_commit:GroupCommit",
     "oned.node.mailbox:Post": "oned.node.mailbox:Mailbox",
     "oned.node.pending_proposals:Callers": "oned.node.pending_proposals:PendingProposals",
@@ -247,11 +252,15 @@ NAMES = {
     ),
     "oned.resources.vms.storage.volumes:is_pooled": "oned.compat.storage:is_pooled",
     "oned.resources.zone.activation.old_settings:CEPH": "oned.compat.storage:SETTINGS_FILE",
+    "oned.resources.zone.maintenance:LEADER_KNOWN_SECONDS": (
+        "oned.transactions.effects:LEADER_KNOWN_SECONDS"
+    ),
     "oned.resources.zone.unsupported:METHODS": "oned.compat.retired:LATER_METHODS",
     "oned.resources.zone.unsupported:RESOURCES": "oned.compat.retired:LATER",
     "oned.server.daemon:FIRST_NEWS": "oned.server.stopping:FIRST_NEWS",
     "oned.server.daemon:OPEN_PAUSE_SECONDS": "oned.server.database:OPEN_PAUSE_SECONDS",
     "oned.server.daemon:SEED": "oned.server.database:SEED",
+    "oned.server.daemon:SERVICES": "oned.server.service_files:SERVICES",
     "oned.server.daemon:VOTERS_TO_HAND_OVER": "oned.server.stopping:VOTERS_TO_HAND_OVER",
     "oned.server.fence_file:Fence": "oned.server.fence_file:FenceFile",
     "oned.server.forced_bootstrap:Founding": "oned.server.forced_bootstrap:Request",
@@ -259,14 +268,19 @@ NAMES = {
     "oned.storage.durability_note:Mark": "oned.storage.durability_note:NoteFile",
     "oned.storage.mirror_schema:Misfit": "oned.storage.mirror_schema:SchemaMismatch",
     "oned.storage.schema:acl": "oned.compat.retired:acl",
+    "oned.storage.schema:document_pool": "oned.compat.retired:document_pool",
+    "oned.storage.schema:group_pool": "oned.compat.retired:group_pool",
     "oned.storage.schema:group_quotas": "oned.compat.retired:group_quotas",
     "oned.storage.schema:group_vlans": "oned.compat.retired:group_vlans",
     "oned.storage.schema:open_orders": "oned.compat.retired:open_orders",
+    "oned.storage.schema:user_pool": "oned.compat.retired:user_pool",
     "oned.storage.schema:user_quotas": "oned.compat.retired:user_quotas",
     "oned.storage.schema:vm_history": "oned.compat.retired:vm_history",
     "oned.storage.schema:vm_log": "oned.compat.retired:vm_log",
+    "oned.storage.schema:zone_pool": "oned.compat.retired:zone_pool",
     "oned.storage.server_state:Facts": "oned.storage.server_state:ServerState",
     "oned.storage.store:ATTRIBUTES": "oned.storage.writing:ATTRIBUTES",
+    "oned.storage.store:Applied": "oned.storage.applying:Applied",
     "oned.storage.store:LARGE_RECORD": "oned.storage.log_outline:LARGE_RECORD",
     "oned.storage.store:LARGE_RECORDS": "oned.storage.log_outline:LARGE_RECORDS",
     "oned.storage.store:PAGE": "oned.storage.writing:PAGE",
@@ -283,5 +297,6 @@ NAMES = {
     "oned.transactions.readers:Gathered": "oned.transactions.readers:TrackedReader",
     "oned.transactions.readers:Unasked": "oned.transactions.readers:NeedsHostQuery",
     "oned.transactions.reservations:Room": "oned.transactions.reservations:WriteBudget",
+    "oned.transactions.reservations:WAITING_MAX": "oned.transactions.row_locks:WAITING_MAX",
     "oned.transactions.templates:read": "oned.transactions.templates:parse_long",
 }

@@ -57,6 +57,10 @@ DISK_OPTIONS = ("SIZE", "DEV_PREFIX", "TARGET", "READONLY", "CACHE", "IO", "DISC
 MOUNTED = ("shared", "qcow2")
 ORDERS_LEVEL, VLANS_LEVEL = levels.Level.VMS, levels.Level.HOSTS
 
+document_pool = schema.metadata.tables["document_pool"]
+group_pool = schema.metadata.tables["group_pool"]
+user_pool = schema.metadata.tables["user_pool"]
+zone_pool = schema.metadata.tables["zone_pool"]
 acl = schema.metadata.tables["acl"]
 user_quotas = schema.metadata.tables["user_quotas"]
 group_quotas = schema.metadata.tables["group_quotas"]
