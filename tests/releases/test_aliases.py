@@ -80,7 +80,8 @@ def test_every_public_name_of_a_release_is_still_there(commit, source, tmp_path)
         lost.update(f"{name}.{each}" for each in gone if not each.startswith("_"))
     notes = released.excused("Internal Python names") | released.excused("Exported Python names")
     excused = {f"{group}.{name}" for _, group, name in notes}
-    assert not lost - excused, "keep them, or add them to oned.compat.moved_names"
+    lost -= excused
+    assert not lost, f"keep them, or add them to oned.compat.moved_names: {sorted(lost)}"
 
 
 def test_helpers_without_a_successor_still_work():
