@@ -2,6 +2,7 @@
 
 from contextlib import closing
 from dataclasses import replace
+from datetime import UTC, datetime
 from importlib import import_module
 from ipaddress import ip_address
 
@@ -16,8 +17,10 @@ from oned.resources.datastores import Datastore
 from oned.resources.images import Image, attributes
 from oned.resources.networks import Network
 from oned.telemetry.metrics import Metrics
+from onezone_operator.models.observed import ObservedAuthority, ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile import steps
+from onezone_operator.reconcile import plan, steps
+from onezone_operator.reconcile.forecast import forecast
 from onezone_operator.resources import configuration, services
 from tests.oned.resources.support.decisions import ONEADMIN, new_call
 from tests.oned.resources.support.inventory import Inventory
@@ -91,6 +94,19 @@ def test_only_a_new_disk_that_stays_writable_is_refused():
         attributes.check_read_only([disk], [])
 
 
+@pytest.mark.parametrize(
+    "attribute", ["<A/>", "<A><![CDATA[</A><B>]]></A>", "<A><A><![CDATA[a]]></A><B/></A>"]
+)
+def test_an_attribute_is_skipped_whatever_it_holds(attribute):
+    skip = import_module("oned.model.pools.xml").skip_attribute
+    assert skip(f"<T>{attribute}<A/></T>", 3) == ("A", 3 + len(attribute))
+
+
+def test_a_short_response_has_the_answer():
+    response = import_module("oned.api.short_response").ShortResponse(b"<a/>")
+    assert (response.status, response.content_type, response.body) == (200, "text/xml", b"<a/>")
+
+
 def test_a_renamed_keyword_reaches_its_parameter():
     attempt = import_module("oned.agent.execution.attempt").Attempt
     rest = dict.fromkeys(("system", "mounts", "journal", "order", "entry", "lock"))
@@ -155,6 +171,18 @@ def test_the_operators_builders_take_their_former_keywords():
     built = configuration.build_config_map(ZONE, bootstrap="", founding="{}")
     assert built == configuration.build_config_map(ZONE, bootstrap="", forced_bootstrap="{}")
     assert "{}" in built["data"].values()
+
+
+def test_the_plan_builds_for_the_given_address_type():
+    observed = ObservedZone(authority=ObservedAuthority("uuid", False, "1"))
+    zone, now = (
+        ZONE.completed(image="oned", operator_namespace=None),
+        datetime(2026, 1, 1, tzinfo=UTC),
+    )
+    six = zone.model_copy(update={"address_type": "IPv6"})
+    given = forecast(zone, observed, now, address_type="IPv6")
+    assert given == forecast(six, observed, now) != forecast(zone, observed, now)
+    assert plan(zone, observed, now, address_type="IPv6") == given[0]
 
 
 def test_a_step_is_described_by_functions():

@@ -54,6 +54,7 @@ BRIDGE_NETWORKS_MAX, BRIDGE_TEXT_MAX = 1024, 2 << 20
 Extents: TypeAlias = Mapping[tuple[int, str], int]
 
 DISK_OPTIONS = ("SIZE", "DEV_PREFIX", "TARGET", "READONLY", "CACHE", "IO", "DISCARD")
+OF_NETWORKS = r"(?i)network|lease|address"
 MOUNTED = ("shared", "qcow2")
 ORDERS_LEVEL, VLANS_LEVEL = levels.Level.VMS, levels.Level.HOSTS
 
@@ -71,6 +72,8 @@ vm_log = schema.metadata.tables["vm_log"]
 
 ensure = network.before
 
+_TOKEN = re.compile(r"<!\[CDATA\[.*?]]>|<(/?)([^<>/]+)(/?)>", re.DOTALL)
+
 
 @dataclass(frozen=True)
 class Layout:
@@ -85,6 +88,16 @@ class Layout:
 
 def quoted(value: str) -> str:
     return assignment("", value).removeprefix("=")
+
+
+def skip_attribute(body: str, start: int) -> tuple[str, int]:
+    depth = 0
+    for token in _TOKEN.finditer(body, start):
+        if token[2]:
+            depth += -1 if token[1] else int(not token[3])
+            if not depth:
+                return token[2], token.end()
+    raise ValueError("the attribute does not end")
 
 
 def integer(values: Mapping[str, str], key: str, least: int = 1, most: int = INT_MAX) -> int:
