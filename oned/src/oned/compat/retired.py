@@ -72,8 +72,6 @@ vm_log = schema.metadata.tables["vm_log"]
 
 ensure = network.before
 
-_TOKEN = re.compile(r"<!\[CDATA\[.*?]]>|<(/?)([^<>/]+)(/?)>", re.DOTALL)
-
 
 @dataclass(frozen=True)
 class Layout:
@@ -91,13 +89,9 @@ def quoted(value: str) -> str:
 
 
 def skip_attribute(body: str, start: int) -> tuple[str, int]:
-    depth = 0
-    for token in _TOKEN.finditer(body, start):
-        if token[2]:
-            depth += -1 if token[1] else int(not token[3])
-            if not depth:
-                return token[2], token.end()
-    raise ValueError("the attribute does not end")
+    if not (found := markup.element_at(body, start)):
+        raise ValueError("no attribute begins there")
+    return found[0], found[1][-1]
 
 
 def integer(values: Mapping[str, str], key: str, least: int = 1, most: int = INT_MAX) -> int:

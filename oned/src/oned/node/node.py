@@ -313,10 +313,11 @@ class Node:
     def configuration(self) -> Configuration:
         return self._replica.core.configuration
 
-    def table_version(self, *tables: str) -> int:
-        versions, total = self._replica.store.table_versions, 0
-        for table in tables:
-            total += versions[table]
+    def table_version(self, table: str, *others: str) -> int:
+        versions = self._replica.store.table_versions
+        total = versions[table]
+        for other in others:
+            total += versions[other]
         return total
 
     def status(self) -> RaftStatus:

@@ -46,7 +46,7 @@ class ReplicatedDatabase(Protocol):
         """The latest configuration in the log, committed or not."""
         ...
 
-    def table_version(self, *tables: str) -> int:
+    def table_version(self, table: str, *others: str) -> int:
         """Return a counter that grows whenever one of the tables changes, to validate caches."""
         ...
 
