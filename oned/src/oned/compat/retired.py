@@ -88,12 +88,6 @@ def quoted(value: str) -> str:
     return assignment("", value).removeprefix("=")
 
 
-def skip_attribute(body: str, start: int) -> tuple[str, int]:
-    if not (found := markup.element_at(body, start)):
-        raise ValueError("no attribute begins there")
-    return found[0], found[1][-1]
-
-
 def integer(values: Mapping[str, str], key: str, least: int = 1, most: int = INT_MAX) -> int:
     return checks.required(values, key, Integer(least, most))
 
