@@ -36,6 +36,8 @@ def sources():
 
 def disguises(text):
     """Yield tests for an order's key ``volume``, and comparisons with a backend's identity."""
+    if not re.search(r"volume['\"]|(backend|disk_type)[\s)]*\.\s*(name|title|backend)", text):
+        return  # Parsing every file would take seconds.
     for node in ast.walk(ast.parse(text)):
         if isinstance(node, ast.Compare):
             sides = [ast.unparse(it) for it in (node.left, *node.comparators)]

@@ -6,8 +6,10 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import sqlite3
 from collections import Counter
+from contextlib import closing
 from dataclasses import replace
 
 import pyone
@@ -42,10 +44,13 @@ ENDPOINT = "http://localhost:2633/RPC2"
 class Database:
     """A ``ReplicatedDatabase`` over one SQLite database; counts what it applied."""
 
-    def __init__(self) -> None:
+    def __init__(self, content: bytes = b"") -> None:
         self.connection = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
-        for statement in tables.CREATE:
-            self.connection.execute(statement)
+        if content:
+            self.connection.deserialize(content)
+        else:
+            for statement in tables.CREATE:
+                self.connection.execute(statement)
         self.versions = Counter()
         self.applied = 0
         self.members = Configuration()
@@ -191,8 +196,16 @@ def member(number: int, *, endpoint: str = "", voter: bool = True) -> Member:
 
 def make_database(*servers: Member) -> Database:
     """A new zone's database."""
+    content, versions = _bootstrapped(servers[0] if servers else None)
+    database = Database(content)
+    database.versions.update(versions)
+    database.members = Configuration(servers)
+    return database
+
+
+@functools.cache
+def _bootstrapped(seed: Member | None) -> tuple[bytes, Counter]:
     database = Database()
-    seed = servers[0] if servers else None
     database.apply(
         bootstrap_change(
             oneadmin=tuple(ONEADMIN.split(":")),
@@ -202,9 +215,8 @@ def make_database(*servers: Member) -> Database:
             now=1_700_000_000,
         )
     )
-    database.applied = 0
-    database.members = Configuration(servers)
-    return database
+    with closing(database):
+        return database.connection.serialize(), database.versions
 
 
 @pytest.fixture

@@ -1,5 +1,6 @@
 """Certificates that change while they are in use: what is taken, and what is refused."""
 
+import re
 import ssl
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
@@ -142,7 +143,7 @@ def test_a_certificate_is_taken_only_once_it_is_valid(directory, authority, monk
     assert certificates.report() == before | {"refused": True}
     with pytest.raises(ssl.SSLCertVerificationError) as refused:
         shake(watched(directory).server, certificates.client)
-    assert "not yet valid. This machine's date is" in pki.date_trouble(refused.value)
+    assert re.search(r"not yet valid.*\. This machine's date is", pki.date_trouble(refused.value))
 
     monkeypatch.setattr(tls, "datetime", SimpleNamespace(now=lambda _zone: begin))
     certificates.look()

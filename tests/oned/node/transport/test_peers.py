@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from contextlib import AsyncExitStack
 from datetime import UTC, datetime, timedelta
 
@@ -93,4 +94,4 @@ async def test_a_certificate_that_is_refused_for_its_dates_is_explained(tmp_path
         await until(lambda: any(it["event"] == "peer unreachable" for it in logs))
     said = next(it for it in logs if it["event"] == "peer unreachable")
     assert said["log_level"] == "warning"
-    assert "not yet valid. This machine's date is" in said["error"]
+    assert re.search(r"not yet valid.*\. This machine's date is", said["error"])

@@ -49,8 +49,7 @@ def arguments(method) -> list:
     return found
 
 
-@pytest.fixture
-def filled(known):
+def fill(known):
     for name in ("lab", "other"):
         known(ONEADMIN, "one.group.allocate", name)
     known(ONEADMIN, "one.user.allocate", "alice", "secret", "core", ())
@@ -75,6 +74,11 @@ def filled(known):
     known(ONEADMIN, "one.hook.allocate", TemplateArgument.parse(hook))
     for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores
         known(ONEADMIN, "one.acl.delrule", rule.oid)
+
+
+@pytest.fixture
+def filled(known):
+    known.fill(lambda: fill(known))
     return known
 
 

@@ -58,7 +58,7 @@ class Jobs(Backups):
 def zone():
     with closing(Jobs()) as made:
         for _ in range(4):
-            made.boot()
+            made.fill(made.boot)
         yield made
 
 

@@ -42,7 +42,7 @@ def empty():
 
 @pytest.fixture
 def zone(empty):
-    empty.boot(INCREMENTAL)
+    empty.fill(empty.boot, INCREMENTAL)
     return empty
 
 

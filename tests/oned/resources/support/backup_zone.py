@@ -32,6 +32,13 @@ class Backups(Zone):
     def __init__(self, **options):
         super().__init__(**options)
         self.works, self._sources, self._turns = [], count(0xA0000000), Turns()
+        self.fill(self._add_vault)
+
+    def fill(self, step, *arguments):
+        super().fill(step, *arguments)
+        self.works = []
+
+    def _add_vault(self):
         assert self.admin("datastore.allocate", text(RESTIC), -1) == VAULT
         self.admin("datastore.chmod", VAULT, 1, 1, 0, 1, 0, 0, 1, 0, 0)
 

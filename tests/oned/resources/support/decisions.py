@@ -1,6 +1,8 @@
 """Calls are decided without a server: what is known goes in, an answer and changes come out."""
 
+import hashlib
 import sqlite3
+import weakref
 from contextlib import contextmanager
 from types import SimpleNamespace
 
@@ -18,6 +20,9 @@ from oned.storage.bootstrap import bootstrap_change, raised
 METHODS = all_methods()
 ONEADMIN = Caller(0, 0, "oneadmin", "oneadmin", frozenset({0}), umask=0o177)
 ALICE = Caller(2, 1, "alice", "users", frozenset({1}), umask=0o177)
+
+_DEFAULTS = Config()
+_FILLED: dict[tuple, bytes] = {}
 
 
 class Known:
@@ -40,7 +45,31 @@ class Known:
         self.asked = []
         self.observed = Observed()
         self.config = Config()
-        self._connection = sqlite3.connect(":memory:")
+        self._connection = sqlite3.connect(":memory:", check_same_thread=False)
+        weakref.finalize(self, self._connection.close)  # A test need not close a zone in memory.
+        self.fill(self._create, level)
+
+    def fill(self, step, *arguments) -> None:
+        """Run a step of a fixture, or copy the tables that it made from the same ones before.
+
+        The step must change nothing but the tables.
+        """
+        self._connection.commit()
+        is_new = not self._connection.execute("PRAGMA page_count").fetchone()[0]
+        before = b"" if is_new else hashlib.sha256(self._connection.serialize()).digest()
+        owner = type(getattr(step, "__self__", None))
+        key = step.__code__, owner, arguments, before, self.now, self.cipher is None
+        if self.config != _DEFAULTS:
+            step(*arguments)
+        elif key in _FILLED:
+            self._connection.deserialize(_FILLED[key])
+        else:
+            step(*arguments)
+            self._connection.commit()
+            _FILLED[key] = self._connection.serialize()
+        self.asked.clear()
+
+    def _create(self, level) -> None:
         for statement in tables.CREATE:
             self._connection.execute(statement)
         self.write(

@@ -25,6 +25,10 @@ class Zone:
     def __init__(self, known):
         self.known, self.seconds = known, 0
         known.cipher = AttributeCipher("k" * 32)
+        known.fill(self._furnish)
+
+    def _furnish(self):
+        known = self.known
         self.call("user.allocate", "alice", "password", "core", [])
         for name in "abc":
             oid = self.call("host.allocate", f"kvm-{name}", "kvm", "kvm", -1)

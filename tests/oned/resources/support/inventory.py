@@ -23,6 +23,9 @@ class Inventory(Known):
 
     def __init__(self, image_format="qcow2", level=LATEST) -> None:
         super().__init__(level)
+        self.fill(self._stock, image_format)
+
+    def _stock(self, image_format) -> None:
         storage_zone.prepared(self)
         self(ONEADMIN, "one.host.allocate", "node1", "qemu", "qemu", -1)
         self.network(LAN)

@@ -40,6 +40,10 @@ class Cloud:
 
     def __init__(self, known) -> None:
         self.known = known
+        known.fill(self._furnish)
+
+    def _furnish(self) -> None:
+        known = self.known
         self.admin("user.allocate", "alice", "secret", "core", ())
         self.admin("datastore.update", 1, TemplateArgument.parse("BRIDGE_LIST=store"), 1)
         known.decide(measurements.record, 1, {"outcome": "done", "space": SPACE})

@@ -55,7 +55,7 @@ class Zone(Cloud):
 @pytest.fixture
 def zone(known):
     made = Zone(known)
-    made.start()
+    known.fill(made.start)
     return made
 
 

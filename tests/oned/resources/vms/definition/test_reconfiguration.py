@@ -29,9 +29,10 @@ def empty():
 
 @pytest.fixture
 def zone(empty):
-    empty.start(
+    empty.fill(
+        empty.start,
         f"DISK=[IMAGE=linux, TARGET=vda] {NIC} {ALIAS} VCPU_MAX=4 MEMORY_MAX=512"
-        " GRAPHICS=[TYPE=vnc, KEYMAP=de] FEATURES=[ACPI=yes]"
+        " GRAPHICS=[TYPE=vnc, KEYMAP=de] FEATURES=[ACPI=yes]",
     )
     return empty
 

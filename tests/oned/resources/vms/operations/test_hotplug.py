@@ -31,7 +31,7 @@ def empty():
 
 @pytest.fixture
 def zone(empty):
-    empty.start()
+    empty.fill(empty.start)
     return empty
 
 

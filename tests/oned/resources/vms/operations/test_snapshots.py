@@ -80,7 +80,10 @@ class Disks(Zone):
 @pytest.fixture
 def zone():
     with closing(Disks()) as zone:
-        zone.start(f"DISK=[IMAGE=linux] {DATA} DISK=[IMAGE=cd] DISK=[TYPE=fs,SIZE=32,FORMAT=qcow2]")
+        zone.fill(
+            zone.start,
+            f"DISK=[IMAGE=linux] {DATA} DISK=[IMAGE=cd] DISK=[TYPE=fs,SIZE=32,FORMAT=qcow2]",
+        )
         assert zone.used() == (800, 768)
         yield zone
 
