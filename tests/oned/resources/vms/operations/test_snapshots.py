@@ -80,10 +80,8 @@ class Disks(Zone):
 @pytest.fixture
 def zone():
     with closing(Disks()) as zone:
-        zone.fill(
-            zone.start,
-            f"DISK=[IMAGE=linux] {DATA} DISK=[IMAGE=cd] DISK=[TYPE=fs,SIZE=32,FORMAT=qcow2]",
-        )
+        disks = f"DISK=[IMAGE=linux] {DATA} DISK=[IMAGE=cd] DISK=[TYPE=fs,SIZE=32,FORMAT=qcow2]"
+        zone.fill(zone.start, disks)
         assert zone.used() == (800, 768)
         yield zone
 
