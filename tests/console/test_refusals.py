@@ -49,14 +49,14 @@ BAD = [
     (ADMIN, "vn-create", "NAME", "public", "This name is taken by network"),
     (ADMIN, "vn-create", "BRIDGE", "", "A network that is set up by hand", {"VN_MAD": "dummy"}),
     (ADMIN, "vn-create", "VLAN_ID", "5000", "The ID must be", {"VN_MAD": "802.1Q", "PHYDEV": "e"}),
-    (ADMIN, "vn-create", "SIZE", "300", "SIZE must be", {"IP": "255.255.255.0"}),
-    (ADMIN, "vn-add-range", "SIZE", "300", "SIZE must be", {"IP": "255.255.255.0"}),
+    (ADMIN, "vn-create", "SIZE", "300", "The number of addresses", {"IP": "255.255.255.0"}),
+    (ADMIN, "vn-add-range", "SIZE", "300", "The number of addresses", {"IP": "255.255.255.0"}),
     (ADMIN, "vn-rename", "NAME", "a/b", "A name cannot contain /."),
     (ADMIN, "secgroup-create", "NAME", "web", "This name is taken by security group"),
     (ADMIN, "secgroup-rule", "RANGE", "22;23", "Write ports as in"),
     (ADMIN, "secgroup-rule", "RANGE", "90:80", "Write the lower port first."),
-    (ADMIN, "secgroup-rule", "ICMP_TYPE", "300", "ICMP_TYPE must be", {"PROTOCOL": "ICMP"}),
-    (ADMIN, "secgroup-rule", "IP", "::1", "PROTOCOL ICMP does not", {"PROTOCOL": "ICMP"}),
+    (ADMIN, "secgroup-rule", "ICMP_TYPE", "300", "ICMP type must be", {"PROTOCOL": "ICMP"}),
+    (ADMIN, "secgroup-rule", "IP", "::1", "ICMP does not apply", {"PROTOCOL": "ICMP"}),
     (ADMIN, "secgroup-rule", "NETWORK_ID", "0", "A rule has either", {"IP": "10.0.0.1"}),
     (ADMIN, "image-rename", "NAME", "pg-data", "This name is taken by image"),
     (ADMIN, "image-upload", "DATASTORE_ID", "0", "New images can only be"),
@@ -181,7 +181,7 @@ def test_the_dialog_shows_the_refusal_at_the_field(demo, objects, visit):
 
 def test_the_masters_refusal_marks_the_field_in_a_slave_zone(demo, objects):
     demo.python("-m", "oned", "demo", "--zones", "2", "--dir", str(demo.directory))
-    slave = fromstring(demo.call("zonepool.info")).findall("ZONE")[-1]
+    (slave,) = fromstring(demo.call("zonepool.info")).xpath("ZONE[ID != 0]")
     url = slave.findtext("TEMPLATE/ENDPOINT").replace("/RPC2", "/console/")
     assert url != demo.url
     page = Page(url, demo.session, objects)

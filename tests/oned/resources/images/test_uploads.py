@@ -58,7 +58,7 @@ def test_the_file_counts_first_and_then_the_disk(zone):
 @pytest.mark.parametrize(
     ("result", "reason"),
     [
-        ({"size_mb": 101}, "The disk has 101 MB: user [2] limit of 100"),
+        ({"size_mb": 101}, "The disk has 101 MB: This would exceed the user's quota"),
         ({"size_mb": 999}, "Not enough space"),
         ({"size_mb": 2**44}, "at most"),
         ({"outcome": "failed", "message": "abandoned"}, "abandoned"),

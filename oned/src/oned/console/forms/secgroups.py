@@ -93,7 +93,7 @@ class Rule(_OfRule):
             yield Field("RANGE", "Ports", default=now.get("RANGE", ""), hint=hint)
         elif protocol in {"ICMP", "ICMPV6"}:
             name = f"{protocol}_TYPE"
-            yield Field(name, "ICMP type", default=now.get(name, ""), hint="Empty: all types.")
+            yield Field(name, "ICMP type", rules.ICMP_TYPE, now.get(name, ""), "Empty: all types.")
         hint = "The other side, such as 192.0.2.0/24. Empty: any address, or those of the network."
         yield Field(
             "IP", "Addresses", _Addresses(), rule_addresses(now), hint, supplies=("RULE/SIZE",)

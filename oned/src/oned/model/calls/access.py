@@ -120,7 +120,7 @@ def _reason(caller: Caller, check: AccessCheck, rules: Rules) -> str:
 
 
 def _word(check: AccessCheck) -> str:
-    return MODELS[check.type].KIND.word if check.type in MODELS else check.type.name
+    return MODELS[check.type].KIND.word if check.type in MODELS else str(check.type.name)
 
 
 def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:

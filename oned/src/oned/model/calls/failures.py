@@ -66,7 +66,7 @@ class Failure(Exception):
     ) -> None:
         super().__init__(text)
         self.code = code
-        self.text = text
+        self.text = str(text)  # Messages between zones cannot encode a subclass.
         self.object_id = object_id
         self.kind = kind
         self.attribute = attribute

@@ -210,8 +210,14 @@ def _size(of: Range, text: str) -> int:
     is_ip6_only = of.type in ("IP6", "IP6_STATIC")
     most = ipv6.INTERFACE_BITS if is_ip6_only else min(types.INT_MAX, 2**32 - (of.ip or 0))
     allowed = types.Integer(1, min(most, 2**128 - (of.ip6 or 0)))
-    with checks.within("Wrong SIZE for address range", is_in_reason=False):
-        return checks.required({"SIZE": text}, "SIZE", allowed)
+    try:
+        return allowed.parse(text)
+    except types.BadValue as error:
+        raise internal_error(
+            f"Wrong SIZE for address range: SIZE must be {error}",
+            attribute="SIZE",
+            reason=f"The number of addresses must be {error.brief}",
+        ) from None
 
 
 def _check_extent(changed: Range) -> None:

@@ -20,6 +20,7 @@ _PORT_MAX = 65535
 
 PROTOCOL = types.Choice("TCP", "UDP", "ICMP", "ICMPV6", "IPSEC", "ALL")
 DIRECTION = types.Choice("INBOUND", "OUTBOUND")
+ICMP_TYPE = types.Integer(0, 255)
 _ITEMS = ("PROTOCOL", "RULE_TYPE", "RANGE", "ICMP_TYPE", "ICMPV6_TYPE", "IP", "SIZE", "NETWORK_ID")
 _LABELS = ("NAME", "DESCRIPTION", "ID", "RANGE_TYPE", "TARGET")
 
@@ -86,7 +87,7 @@ def _spans(given: Mapping[str, str], protocol: str) -> list[list[int]]:
                 f"{name}_TYPE is supported only for {name} protocol.", attribute=f"{name}_TYPE"
             )
     if "RANGE" not in given:
-        number = checks.optional(given, f"{protocol}_TYPE", types.Integer(0, 255), None)
+        number = checks.optional(given, f"{protocol}_TYPE", ICMP_TYPE, None)
         return [] if number is None else [[number, number]]
     if protocol not in ("TCP", "UDP"):
         raise internal_error(
@@ -136,7 +137,9 @@ def _addresses(given: Mapping[str, str], protocol: str) -> list[str]:
         )
     if (protocol, first.version) in (("ICMP", 6), ("ICMPV6", 4)):
         raise internal_error(
-            f"PROTOCOL {protocol} does not apply to an IPv{first.version} address", attribute="IP"
+            f"PROTOCOL {protocol} does not apply to an IPv{first.version} address",
+            attribute="IP",
+            reason=f"{protocol} does not apply to an IPv{first.version} address",
         )
     most, size = 2**first.max_prefixlen - int(first), given.get("SIZE", "")
     if not re.fullmatch(r"[0-9]{1,39}", size) or not 1 <= int(size) <= most:
