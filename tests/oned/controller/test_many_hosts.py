@@ -41,7 +41,7 @@ class Leader:
         self.services = SimpleNamespace(
             config=known.config,
             observed=known.observed,
-            database=SimpleNamespace(reader=known, table_version=self.versions.__getitem__),
+            database=SimpleNamespace(reader=known, table_version=self.table_version),
             sources=SimpleNamespace(now=self.loop.time),
             now=lambda: known.now,
             zone_disabled=False,
@@ -50,6 +50,9 @@ class Leader:
         self.logins, self.decisions, self.down = [], [], set()
         self.tasks = Tasks(lambda: 0)
         self.links = links.Links({SSH: self, DUMMY: self}, {"history": "h", "term": 1}, self.tasks)
+
+    def table_version(self, *tables):
+        return sum(self.versions[it] for it in tables)
 
     async def connect(self, host, _token):
         self.logins.append((oid := int(host.removeprefix("node")), self.agenda.now))

@@ -191,8 +191,8 @@ class Monitor:
     async def _record(self, watched: _Watched, report: Report) -> None:
         """Store a report, unless neither it nor the rows have changed since the last one."""
         services = self._changes.services
-        versions = map(services.database.table_version, reports.SOURCES)
-        facts = reports.essence(watched.host, report), services.level, *versions
+        version = services.database.table_version(*reports.SOURCES)
+        facts = reports.essence(watched.host, report), services.level, version
         if facts != watched.shown:
             await self._changes.decide(reports.record, watched.host.oid, report)
             watched.shown = facts  # If the row has changed meanwhile, it has a new ``_Watched``.

@@ -38,7 +38,7 @@ class Vector(Mapping[str, str]):
     first one counts, as in OpenNebula.
     """
 
-    __slots__ = ("_hash", "_lines", "_values", "_xml")
+    __slots__ = ("_lines", "_values", "_xml")
 
     def __init__(
         self,
@@ -48,17 +48,17 @@ class Vector(Mapping[str, str]):
     ) -> None:
         pairs = [*(values.items() if isinstance(values, _MAPPINGS) else values)]
         check_value(" ".join([value for _, value in pairs]))
-        self._values = {normal_item_name(name): value for name, value in pairs}
+        self._values: dict[str, str] = {normal_item_name(name): value for name, value in pairs}
         if len(self._values) < len(pairs):
             self._values |= {normal_item_name(name): value for name, value in reversed(pairs)}
         self._lines = dict(lines or {})
-        self._xml, self._hash = "", 0
+        self._xml = ""
 
     @classmethod
     def stored(cls, values: dict[str, str]) -> Vector:
         """Build a vector from stored items, without validating them again."""
         vector = cls.__new__(cls)
-        vector._values, vector._lines, vector._xml, vector._hash = values, {}, "", 0  # noqa: SLF001
+        vector._values, vector._lines, vector._xml = values, {}, ""  # noqa: SLF001 - its own class
         return vector
 
     def __getitem__(self, name: str) -> str:
@@ -68,6 +68,10 @@ class Vector(Mapping[str, str]):
 
         def get(self, name: str, default: object = None) -> object:
             return self._values.get(name.upper(), default)
+
+    def pick(self, names: Iterable[str]) -> tuple[str | None, ...]:
+        """Like ``get`` for each of several upper-case names."""
+        return tuple(map(self._values.get, names))
 
     def keys(self) -> KeysView[str]:
         return self._values.keys()
@@ -91,9 +95,7 @@ class Vector(Mapping[str, str]):
         return isinstance(other, Vector) and self._values == other._values
 
     def __hash__(self) -> int:
-        if not self._hash:
-            self._hash = hash(frozenset(self._values.items()))
-        return self._hash
+        return hash(frozenset(self._values.items()))
 
     def __repr__(self) -> str:
         return f"Vector({self._values!r})"

@@ -26,7 +26,8 @@ GROUPS = [frozenset(key for key in IO_LIMITS if unit in key) for unit in ("BYTES
 
 def read(disk: Mapping[str, str]) -> dict[str, int]:
     """The limits that are in force."""
-    return {key: it for key in disk if key in _TYPES and (it := _TYPES[key].read(disk[key], 0))}
+    given = filter(_TYPES.__contains__, disk)
+    return {key: it for key in given if (it := _TYPES[key].read(disk[key], 0))}
 
 
 def check(disk: Mapping[str, str]) -> None:

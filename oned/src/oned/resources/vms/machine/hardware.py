@@ -224,17 +224,17 @@ class _Platform(NamedTuple):
     machine: str = ""
 
 
-_PLATFORM_ITEMS = ("ARCH", "MACHINE", "FIRMWARE", "FIRMWARE_SECURE")
+_PLATFORM_ITEMS = (_DEFAULTS, "ARCH", "MACHINE", "FIRMWARE", "FIRMWARE_SECURE")
 
 
 def _platform(vm: Vm) -> _Platform:
-    return _derive_platform(section(vm, "OS"))
+    return _derive_platform(section(vm, "OS").pick(_PLATFORM_ITEMS))
 
 
-@lru_cache(maxsize=16)  # one domain asks dozens of times
-def _derive_platform(given: Vector) -> _Platform:
-    own = {key: it for key, it in given.items() if it and key in _PLATFORM_ITEMS}
-    system = {**_parse_defaults(given.get(_DEFAULTS, ""), "OS"), **own}
+@lru_cache(maxsize=64)  # one domain asks dozens of times
+def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
+    own = {key: it for key, it in zip(_PLATFORM_ITEMS, values, strict=True) if it}
+    system = {**_parse_defaults(own.pop(_DEFAULTS, ""), "OS"), **own}
     arm, machine = implies_arm(system), system.get("MACHINE", "")
     loader = system.get("FIRMWARE", "UEFI" if arm else "BIOS")
     if loader != "UEFI" and not loader.startswith("/"):  # level 3 stores any spelling of BIOS
