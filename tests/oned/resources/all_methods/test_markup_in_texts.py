@@ -107,7 +107,8 @@ class Hostile:
             made.add(tag, Vector(zip(names, values, strict=False)) if names else values[0])
         # These sort before and behind all others. The vector has true names with true values.
         true = {it.tag: it.text for root in roots for it in root.iter() if it.text}
-        made.add(f"A{MARK}", Vector(rng.sample(sorted(true.items()), min(len(true), 30))))
+        items = rng.sample(sorted(true.items()), min(len(true), 30))
+        made.add(f"A{MARK}", Vector([*items, ("READY", "YES")]))
         whole = etree.tostring(rng.choice(roots), encoding="unicode")
         made.add(f"AA{MARK}", whole[:3000])
         made.add(f"ZZ{MARK}", f"{self.text(noun, 300)}<![CDATA[")
@@ -211,7 +212,6 @@ class Zone(observed_zone.Zone):
         for noun, lines in CREATIONS.items():
             self.type(f"{noun}.update {self.type(lines)} '' 1")
         self.complete, self.history = self._tables(), self.known.trace
-        self.known.may_refuse = True
 
     def _tables(self):
         self.known._connection.commit()
@@ -222,6 +222,7 @@ class Zone(observed_zone.Zone):
         self.known._connection = sqlite3.connect(":memory:")
         self.known._connection.deserialize(getattr(self, tables))
         self.known.trace, self.known.now, self.known.observed = [tables], Known.now, Observed()
+        self.known.may_refuse = tables == "complete"  # Each call on the busy zone must succeed.
         act(self)
         return self.known.trace
 
