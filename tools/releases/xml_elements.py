@@ -117,6 +117,8 @@ class Zone:
         return etree.fromstring(self.call(f"{noun}pool.info", *_POOLS[noun]))
 
     def elements(self) -> Names:
+        with suppress(Refused):  # Each time, since a VM costs nothing in its first second.
+            self.call("vmpool.calculateshowback", -1, -1, -1, -1)
         reads = list(_OTHER_READS.items())
         for noun, arguments in _POOLS.items():
             with suppress(Refused):
