@@ -111,7 +111,7 @@ def _reason(caller: Caller, check: AccessCheck, rules: Rules) -> str:
     if not (caller.is_admin or _permitted(caller, check, rules)):
         return forbidden
     if check.blocked:
-        return f"{wording.sentence(f'{what} is locked')} Unlock it first"
+        return "It is locked. Unlock it first"
     if check.read_only:
         return ""
     return (
