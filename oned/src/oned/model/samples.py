@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from operator import attrgetter
 from typing import ClassVar, TypeAlias
 
 from msgspec import Struct
@@ -23,6 +24,8 @@ _COUNTERS = {
     "NETTX": "sent",
 }
 """The elements of a VM's counters, and their fields."""
+
+_counted = attrgetter(*_COUNTERS.values())
 
 
 class _Sample(Struct, array_like=True, frozen=True, gc=False):
@@ -110,16 +113,17 @@ class VmSample(_Sample, tag=VM, frozen=True):
             f"<TIMESTAMP>{self.time}</TIMESTAMP></MONITORING>"
         )
 
-    def _counters(self, previous: VmSample | None) -> Iterator[str]:
+    def _counters(self, previous: VmSample | None) -> list[str]:
         """A counter has no rate if a boot or migration has reset it."""
-        is_same_host = previous and previous.host_id == self.host_id
-        elapsed_ms = self.clock_ms - previous.clock_ms if previous and is_same_host else 0
-        for name, field in _COUNTERS.items():
-            value = getattr(self, field)
-            text = f"<{name}>{value}</{name}>"
-            if elapsed_ms > 0 and (growth := value - getattr(previous, field)) >= 0:
-                text += f"<{name}_BW>{1000 * growth / elapsed_ms:.2f}</{name}_BW>"
-            yield text
+        values = _counted(self)
+        texts = [f"<{name}>{it}</{name}>" for name, it in zip(_COUNTERS, values, strict=True)]
+        if previous is None or previous.host_id != self.host_id:
+            return texts
+        elapsed_ms = self.clock_ms - previous.clock_ms
+        for at, (name, before) in enumerate(zip(_COUNTERS, _counted(previous), strict=True)):
+            if elapsed_ms > 0 and (growth := values[at] - before) >= 0:
+                texts[at] += f"<{name}_BW>{1000 * growth / elapsed_ms:.2f}</{name}_BW>"
+        return texts
 
 
 Sample: TypeAlias = HostSample | VmSample

@@ -261,6 +261,8 @@ class Quotas:
 
     def _section_xml(self, section: Section) -> str:
         limited = self.limits.get(section.item, {})
+        if not (limited or self.used):
+            return f"<{section.element}></{section.element}>"
         used = {key for item, key, _ in self.used if item == section.item and key not in limited}
         if section.key == _CLUSTERS:
             keys = [*(used & {""}), *limited]
