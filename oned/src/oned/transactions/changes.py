@@ -288,7 +288,7 @@ class Changes:
         term, zone = database.term, services.zone.value
         own = zone.membership
         if (level_change := database.level_change()) is not None:
-            self._pending.touch([zone.row], level_change)
+            _ = self._pending.touch([zone.row], level_change)
             return zone.row
         if (current := (term, zone.level, own.epoch)) != self._ids_valid_in:
             # Earlier ids are applied or lost by now. A new level or epoch moves the counters.

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
-from functools import cached_property, lru_cache, partial
+from functools import cache, cached_property, lru_cache, partial
 from typing import Any, ClassVar, Self
 
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
 from oned.model.pools import xml
 from oned.model.pools.elements import Element, writer
-from oned.model.pools.paths import UsualBodies
+from oned.model.pools.paths import BodyPath, UsualBodies
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
 from oned.model.tables import rows
@@ -292,6 +292,12 @@ def _parse_shared(of: ObjectType, text: str) -> tuple[dict[str, Any], list[tuple
         else:
             makers.append((name, value.copy if type(value) is set else partial(element.read, body)))
     return fixed, makers
+
+
+@cache
+def path_in(of: ObjectType, path: str) -> BodyPath:
+    """Return a path in the bodies of a kind, for code that serves several kinds."""
+    return BodyPath(MODELS[of].KIND, path)
 
 
 def exists(reader: Reader, kind: Kind, oid: int) -> bool:

@@ -194,7 +194,8 @@ class BodyPath:
         """Return the first text that is not empty, if any."""
         at = 0 if not self._is_behind else last.start() if (last := self._from_end(body)) else -1
         found = at >= 0 and not self._anywhere and self._first_text.match(body, at)
-        return (found and (found[1] or found[2])) or next(iter(self.texts(body)), "")
+        text = (found[1] or found[2]) if found else ""
+        return text or next(iter(self.texts(body)), "")
 
     def number(self, body: str, default: int = -1) -> int:
         return int(self.text(body) or default)

@@ -9,9 +9,10 @@ from functools import cache, cached_property
 from typing import NamedTuple, TypeAlias
 
 from oned.model import vm_states
+from oned.model.access.acl import ObjectType
 from oned.model.calls.call import Call
 from oned.model.pools import xml
-from oned.model.pools.objects import PoolObject
+from oned.model.pools.objects import MODELS, PoolObject
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.tables import series
 from oned.model.tables.entry import Statement
@@ -142,7 +143,7 @@ class StateEvent:
         numbers = (*self.state[:count], *self.previous[:count])
         tags = _state_tags(self.source.model)
         states = [f"<{tag}>{number}</{tag}>" for tag, number in zip(tags, numbers, strict=True)]
-        body = _states(self.source.model).replace(body, *states)
+        body = _states(self.source.model.KIND.type).replace(body, *states)
         if isinstance(vm := self._subject, Vm) and vm.record and vm.record.seq:
             former = _former_records(view, self.oid, vm.record.seq, entry)
             return _RECORDS.insert(body, first=former)
@@ -164,12 +165,12 @@ def _state_tags(model: type[PoolObject]) -> list[str]:
 
 
 @cache
-def _states(model: type[PoolObject]) -> BodyFields:
-    return BodyFields(model.KIND, *_state_tags(model))
+def _states(of: ObjectType) -> BodyFields:
+    return BodyFields(MODELS[of].KIND, *_state_tags(MODELS[of]))
 
 
 def _numbers(source: Source, body: str) -> Numbers:
-    state, second, *_ = _states(source.model).read(body)
+    state, second, *_ = _states(source.model.KIND.type).read(body)
     return int(state), second if source is VM else 0
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from functools import cache, partial
+from functools import partial
 from itertools import islice
 
 from oned.model.access.acl import ObjectType
@@ -74,17 +74,12 @@ _LIST = re.compile(r"[-0-9, ]{1,400}")
 _MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {}) ORDER BY 1"
 
 
-@cache
-def _path(model: type[PoolObject], path: str) -> BodyPath:
-    return BodyPath(model.KIND, path)
-
-
 def _by_id(
     model: type[PoolObject], named: Mapping[str, Kind], call: Call, body: str
 ) -> Iterator[str]:
     found: dict[tuple[str, ObjectType], set[int]] = {}
     for path, kind in named.items():
-        for text in _path(model, path).texts(body)[:_VALUES_MAX]:
+        for text in objects.path_in(model.KIND.type, path).texts(body)[:_VALUES_MAX]:
             # A network from level 3 names the default security group, which comes with level 4.
             if _LIST.fullmatch(text) and call.has(kind.level):
                 key = path.rpartition("/")[2], kind.type
@@ -110,7 +105,7 @@ def _forbidden(call: Call, groups: list[int]) -> Iterator[str]:
 def _by_name(call: Call, body: str) -> Iterator[str]:
     """A name without an owner depends on the instantiating user, so it is not checked."""
     for vector, key, kind in _BY_NAME if _OWNERS.may_be_in(body) else ():
-        stored = _path(VmTemplate, f"TEMPLATE/{vector}").elements(body)
+        stored = objects.path_in(ObjectType.TEMPLATE, f"TEMPLATE/{vector}").elements(body)
         for number, attribute in enumerate(parse_stored("".join(islice(stored, _VECTORS_MAX)))):
             given = attribute.value.items() if isinstance(attribute.value, Vector) else ()
             items = {item: it for item, it in given if 0 < len(it) <= NAME_LENGTH_MAX}
