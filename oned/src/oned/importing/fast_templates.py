@@ -1,6 +1,6 @@
 """Reads VMs and their history records as OpenNebula's daemon writes them, without an XML parser.
 
-Without it, a VM of ``benchmarks.importing`` takes 13 % more CPU time.
+Without it, a VM of ``benchmarks.importing`` takes 20 % more CPU time.
 Any other form, such as an indented one, is left to ``bodies``.
 """
 

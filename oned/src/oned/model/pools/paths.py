@@ -2,7 +2,7 @@
 
 A kind's declaration becomes patterns that step over its elements in their usual form. Whatever else
 a body holds, such as the elements of another release, is walked by ``markup``, with equal results.
-Without the patterns, the writes of 64 clients in ``benchmarks.together`` cost 15 % more CPU time.
+Without the patterns, the writes of 64 clients in ``benchmarks.together`` cost 30 % more CPU time.
 """
 
 from __future__ import annotations
