@@ -13,7 +13,7 @@ from tests.oned.api.conftest import ONEADMIN
 ALICE = "alice:secret"
 VM, DISK = "CPU=1 MEMORY=64", "DISK=[TYPE=fs, SIZE=1]"
 NETWORK = "VN_MAD=dummy BRIDGE=b AR=[TYPE=IP4, IP=10.0.0.1, SIZE=1]"
-LEASE = "NIC=[NETWORK_ID=0]"
+LEASE, ALIAS = "NIC=[NETWORK_ID=0]", "NIC_ALIAS=[NETWORK_ID=0, PARENT=none]"
 
 CASES = [
     (ONEADMIN, "host.allocate", ("h", "kvm", "kvm", -1), "name"),
@@ -30,6 +30,9 @@ CASES = [
     (ONEADMIN, "user.quota", (2, "VM=["), "quota_template"),
     (ONEADMIN, "vn.allocate", (f"NAME=lan {NETWORK}", -1), "NAME"),
     (ONEADMIN, "vn.add_ar", (0, "AR=[TYPE=IP4, IP=x, SIZE=1]"), "AR/IP"),
+    (ONEADMIN, "vn.allocate", (f"NAME=b {NETWORK} AR=[TYPE=IP4, IP=x, SIZE=1]", -1), "AR[1]/IP"),
+    (ONEADMIN, "vn.reserve", (0, "SIZE=1 NETWORK_ID=9"), "NETWORK_ID"),
+    (ONEADMIN, "vn.reserve", (9, "SIZE=1 NETWORK_ID=0"), "id"),
     (ONEADMIN, "vn.rename", (0, "a/b"), "name"),
     (ONEADMIN, "vn.chown", (0, 9, -1), "user_id"),
     (ONEADMIN, "vm.allocate", ("CPU=1 MEMORY=much", False), "MEMORY"),
@@ -39,6 +42,13 @@ CASES = [
     (ONEADMIN, "vm.allocate", (f"{VM} {LEASE} {LEASE}", False), "NIC[1]/NETWORK_ID"),
     (ONEADMIN, "vm.allocate", (f"{VM} NIC=[NETWORK=wan]", False), "NIC/NETWORK"),
     (ONEADMIN, "vm.allocate", (f"{VM} NIC=[NETWORK=lan, IP=10.9.9.9]", False), "NIC/IP"),
+    (
+        ONEADMIN,
+        "vm.allocate",
+        (f"{VM} NIC=[NETWORK_ID=0, SECURITY_GROUPS=9]", False),
+        "NIC/SECURITY_GROUPS",
+    ),
+    (ONEADMIN, "vm.allocate", (f"{VM} {ALIAS} {ALIAS}", False), "NIC_ALIAS[0]/PARENT"),
     (ONEADMIN, "vm.action", ("poweroff", 0), "id"),
     (ONEADMIN, "vm.action", ("dance", 0), "action"),
     (ONEADMIN, "vm.deploy", (0, 9, False, -1), "host_id"),

@@ -1,5 +1,6 @@
 """A failed reply states its kind and attribute in headers, on every way that it can take."""
 
+import asyncio
 import base64
 import contextlib
 import xmlrpc.client
@@ -138,6 +139,25 @@ async def test_what_is_no_valid_call_is_refused(url):
     ):
         assert await stated(url, body) == ("refused", None), body[:200]
     assert await stated(url, None, method="GET") == ("refused", None)
+
+
+async def test_what_a_stale_server_may_lack_is_transient(url, database, monkeypatch):
+    monkeypatch.setattr("oned.api.freshness.GRACE_SECONDS", 0)
+    calls = (
+        call("one.group.allocate", "lab", session="oneadmin:new"),
+        call("one.group.allocate", "x" * 500_000, session="oneadmin:new"),
+        call("one.host.info", 0, session="oneadmin:new"),
+        call("one.host.info", 3),
+        call("one.vmpool.info", -2, -1, -1, 99),
+    )
+
+    async def kinds():
+        return [(await stated(url, body))[0] for body in calls]
+
+    database.follow(ServerId(1))
+    assert await kinds() == [*["transient"] * 4, "refused"]
+    monkeypatch.setattr(database, "read_barrier", lambda: asyncio.sleep(0))
+    assert await kinds() == ["refused"] * 5
 
 
 async def test_a_throttled_login_is_transient(url):

@@ -20,7 +20,7 @@ from oned.api.steps.route import Routing
 from oned.api.steps.system import SystemMethods
 from oned.errors import NotLeader
 from oned.model.calls.failures import Failure
-from oned.model.calls.registry import Registry
+from oned.model.calls.registry import Registry, Where
 from oned.model.calls.values import Fault
 from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
@@ -56,6 +56,10 @@ class Dispatcher:
                     response = await self._execution.execute(request, caller)
             except (NotLeader, PassToNewLeader) as reason:
                 response = await self._routing.forward_to_successor(request, reason)
+            except Failure as failure:
+                if request.method.where is Where.ANYWHERE:
+                    tables.qualify(failure)
+                raise
             finally:
                 self._in_progress.remove(caller)
         except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 - the root of a call

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from enum import Enum, auto
 
 from oned.errors import Busy, NotLeader
+from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.raft.types import NO_SERVER, RaftStatus, Role
 from oned.transactions.database import ReplicatedDatabase
 
@@ -22,6 +23,7 @@ REMOVED = (
 )
 
 _POLL_SECONDS = 0.02
+_FROM_TABLES = (Code.AUTHENTICATION, Code.AUTHORIZATION, Code.NO_EXISTS)
 
 
 class Tables(Enum):
@@ -35,6 +37,13 @@ class Tables(Enum):
     """There is a leader, but this server did not catch up with it in time."""
     UNCONFIRMED = auto()
     """No leader has confirmed them."""
+    UNASKED = auto()
+    """The call did not need a confirmation, so none was sought."""
+
+    def qualify(self, failure: Failure) -> None:
+        """Make a refusal transient if it may be due to a change that this server lacks."""
+        if self in (Tables.BEHIND, Tables.UNCONFIRMED) and failure.code in _FROM_TABLES:
+            failure.kind = FailureKind.TRANSIENT
 
 
 class Freshness:

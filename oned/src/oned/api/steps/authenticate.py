@@ -44,21 +44,30 @@ class Authentication:
     async def authenticate(self, request: Request) -> tuple[Caller, Tables]:
         """Return the caller, and how recent this server's tables are."""
         leads = self._database.leads(is_confirmed=request.method.linearizable)
+        tables = Tables.LEADING
         try:
-            tables = Tables.LEADING if leads else await self._catch_up(request)
+            if not leads:
+                tables = await self._catch_up(request)
             if self._services.ask_directory:
                 await self._ask_directory(request)
             return self.check_session(request), tables
+        except Failure as failure:
+            tables.qualify(failure)
+            raise
         except StorageError as error:
             raise transient(failures.NO_DATABASE) from error
 
     async def authenticate_early(self, request: Request) -> None:
         """Check the session of a call whose body has not been read to its end."""
+        tables = Tables.UNASKED
         try:
             self._charge_known_user(request)
-            await self._catch_up_for_new_session(request)
+            tables = await self._catch_up_for_new_session(request)
             await self._ask_directory(request)
             self.check_session(request)
+        except Failure as failure:
+            tables.qualify(failure)
+            raise
         except StorageError as error:
             raise transient(failures.NO_DATABASE) from error
 
@@ -93,16 +102,17 @@ class Authentication:
             return Tables.UNCONFIRMED
         self._charge_known_user(request)
         if method.where is Where.LEADER:
-            await self._catch_up_for_new_session(request)
+            tables = await self._catch_up_for_new_session(request)
             await freshness.wait_for_election()
             if method.linearizable and self._database.status().role is not Role.FOLLOWER:
                 return await freshness.confirm()
-        elif request.needs_linearizable_read:
+            return tables
+        if request.needs_linearizable_read:
             await freshness.wait_for_election()
             return await freshness.confirm()
-        elif method.linearizable and not request.envelope.stale:
+        if method.linearizable and not request.envelope.stale:
             return await freshness.catch_up()
-        return Tables.UNCONFIRMED
+        return Tables.UNASKED
 
     def _charge_known_user(self, request: Request) -> None:
         """Charge a cached session's user before the call waits: anonymous work is throttled."""
@@ -115,11 +125,13 @@ class Authentication:
         ):
             work.account, work.is_authenticated = services.turns.account(caller.uid), True
 
-    async def _catch_up_for_new_session(self, request: Request) -> None:
+    async def _catch_up_for_new_session(self, request: Request) -> Tables:
         """Catch up before a follower checks a new session: its user or password may be new too."""
-        is_known = request.envelope.work.is_authenticated
-        if not is_known and self._database.status().role is Role.FOLLOWER:
-            await self._services.freshness.confirm()
+        if request.envelope.work.is_authenticated:
+            return Tables.UNASKED
+        if self._database.status().role is Role.FOLLOWER:
+            return await self._services.freshness.confirm()
+        return Tables.UNASKED if self._database.leads() else Tables.UNCONFIRMED
 
     async def _ask_directory(self, request: Request) -> None:
         if self._services.ask_directory and (session := request.session) is not None:

@@ -40,10 +40,15 @@ def id_of(word: str) -> str:
     return f"{_KINDS.get(word) or word.replace(' ', '').upper()}_ID"
 
 
+def in_template(attribute: str) -> str:
+    """Name an attribute that ``in_call`` must not take for a parameter."""
+    return f"/{attribute}"
+
+
 def in_call(method: Method, attribute: str) -> str:
     """Return the parameter or template attribute by which a call gave ``attribute``, if any."""
-    if not attribute:
-        return ""
+    if not attribute or attribute.startswith("/"):
+        return attribute[1:]
     names = [it.name for it in method.parameters]
     template = next((it.name for it in method.parameters if it.is_template), "")
     if attribute == TEMPLATE:

@@ -114,10 +114,11 @@ def inside(vector: str) -> Iterator[None]:
     try:
         yield
     except Failure as failure:
-        if failure.attribute in {"", vector} or "/" in vector:
+        name = vector.partition("[")[0]  # Code inside may know the vector, but not its position.
+        if failure.attribute in {"", vector, name} or "/" in vector:
             failure.attribute = vector
-        elif "/" not in failure.attribute:
-            failure.attribute = f"{vector}/{failure.attribute}"
+        elif "/" not in (item := failure.attribute.removeprefix(f"{name}/")):
+            failure.attribute = f"{vector}/{item}"
         raise
 
 

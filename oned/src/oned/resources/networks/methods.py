@@ -30,6 +30,7 @@ from oned.resources.networks import (
 from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
 from oned.resources.networks.model import RESERVATIONS, Network
 from oned.template import Template
+from oned.template.schema import nth
 
 
 def _complete(call: Call, network: Network, new: Template) -> None:
@@ -138,8 +139,9 @@ def set_up(
     new.set("SECURITY_GROUPS", filtering.listed({0, *filtering.group_ids(new)}))
     for cluster_id in cluster_ids:
         clusters.join(draft, network, cluster_id)
-    for vector in ranges:
-        definitions.add(call, network, vector)
+    for position, vector in enumerate(ranges):
+        with checks.inside(nth("AR", position, len(ranges))):
+            definitions.add(call, network, vector)
     definitions.check_shared(network)
     links.apply(draft, network, preset)
     overlaps.check(call, network)

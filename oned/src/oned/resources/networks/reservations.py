@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
+from oned.model.calls import subjects
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, unauthorized
@@ -58,7 +59,8 @@ def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateAr
         draft.update(parent)
         if "NETWORK_ID" in wanted:
             target = checks.required(wanted, "NETWORK_ID", types.Integer())
-            reservation = draft.update(_existing(call, parent, target))
+            with checks.about(subjects.in_template("NETWORK_ID")):
+                reservation = draft.update(_existing(call, parent, target))
         elif "NAME" in wanted:
             verbs.check_free_name(call, resource, text.get("NAME"))
             reservation = _create(draft, parent, text.get("NAME"))

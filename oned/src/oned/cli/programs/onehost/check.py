@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -53,9 +54,11 @@ def check(session: Session, hostid: str, form: str | None) -> None:
 
 def _ask(session: Session, host: str) -> _Element:
     """Repeat the check if the leader fails during it, but not if the zone never answered."""
+    from oned.cli.client import ApiError  # noqa: PLC0415 (as above)
     from oned.cli.toolkit.outages import through_outages  # noqa: PLC0415 (as above)
 
-    session.call("one.system.version")
+    with suppress(ApiError):  # The zone has answered. If this is a refusal, the check gets it too.
+        session.call("one.system.version")
     patient = session.within(max(ANSWER_SECONDS, session.client.timeout_seconds))
     named = (int(host), "") if re.fullmatch(r"\d{1,9}", host) else (-1, host)
     return through_outages(partial(patient.document, "one.host.check", *named))

@@ -50,11 +50,13 @@ def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
         with checks.inside(nth("NIC", number, len(wanted))):
             found.append(_first(draft, vm, number, nic))
     devices: list[dict[str, str]] = []
-    for given in attributes.take(vm, "PCI"):
-        devices.append(_pci(draft, vm, given, found, devices))
+    for number, given in enumerate(wanted := attributes.take(vm, "PCI")):
+        with checks.inside(nth("PCI", number, len(wanted))):
+            devices.append(_pci(draft, vm, given, found, devices))
     aliases: list[dict[str, str]] = []
-    for given in attributes.take(vm, "NIC_ALIAS"):
-        aliases.append(_alias(draft, vm, given, found, aliases, devices))
+    for number, given in enumerate(wanted := attributes.take(vm, "NIC_ALIAS")):
+        with checks.inside(nth("NIC_ALIAS", number, len(wanted))):
+            aliases.append(_alias(draft, vm, given, found, aliases, devices))
     for nic in found:
         nic.update(checks.given(alias_ids(nic["NIC_ID"], aliases)))
     return {"NIC": found, "PCI": devices, "NIC_ALIAS": aliases}

@@ -44,8 +44,9 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     instead = found.pop(INHERITED, "")
     groups = existing(call, filtering.group_ids({GROUPS: instead})) if instead else set(offered)
     groups |= filtering.group_ids(given if INHERITED in given else nic)
-    for oid in sorted(groups):
-        call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
+    with checks.about(GROUPS):
+        for oid in sorted(groups):
+            call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
     return found | group_items(call, groups, are_own=groups != offered)
 
 
