@@ -11,10 +11,12 @@ from aiohttp import web
 
 from oned.api.server import ApiServer
 from oned.errors import Busy, NotLeader, OutcomeUnknown, Rejected
+from oned.model.accounts.users import User
 from oned.model.calls.failures import NO_LEADER, Code, action_error, lost, transient
 from oned.model.calls.registry import Parameter, Registry, Type
 from oned.model.calls.replies import ATTRIBUTE_MAX
 from oned.model.common import checks
+from oned.model.tables.entry import Change
 from oned.raft.types import Configuration, ServerId
 from tests.oned.api.conftest import ONEADMIN, make_database, member
 
@@ -158,6 +160,23 @@ async def test_what_a_stale_server_may_lack_is_transient(url, database, monkeypa
     assert await kinds() == [*["transient"] * 4, "refused"]
     monkeypatch.setattr(database, "read_barrier", lambda: asyncio.sleep(0))
     assert await kinds() == ["refused"] * 5
+
+
+async def test_a_password_that_changes_while_a_follower_catches_up_is_refused(
+    url, database, one, monkeypatch
+):
+    uid = await one("user.allocate", "alice", "secret", "core", [])
+    read = call("one.user.info", -1, session="alice:secret")
+    assert await stated(url, read) == (None, None)
+
+    async def catch_up():
+        user = User.load(database, uid)
+        user.password = "0" * 64
+        database.apply(Change((user.update(),)))
+
+    database.follow(ServerId(1))
+    monkeypatch.setattr(database, "read_barrier", catch_up)
+    assert await stated(url, read) == ("refused", None)
 
 
 async def test_a_throttled_login_is_transient(url):

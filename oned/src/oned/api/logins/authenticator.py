@@ -172,6 +172,11 @@ class Authenticator:
                 self._sessions.popitem(last=False)
         return caller
 
+    @property
+    def has_guesses(self) -> bool:
+        """Whether any wrong passwords are being counted."""
+        return bool(self._guesses)
+
     def known(self, session: str, *, reader: Reader, version: int, address: str) -> Caller | None:
         """Return the caller of a valid session that was last accepted from this address.
 

@@ -27,6 +27,7 @@ CALLS_EACH = 1024
 The limit on connections does not bound them, since a call continues when its client disconnects.
 """
 
+_USERS = users.KIND.table
 _log = structlog.get_logger()
 
 
@@ -43,14 +44,19 @@ class Authentication:
 
     async def authenticate(self, request: Request) -> tuple[Caller, Tables]:
         """Return the caller, and how recent this server's tables are."""
-        leads = self._database.leads(is_confirmed=request.method.linearizable)
-        tables = Tables.LEADING
+        services, database, method = self._services, self._database, request.method
+        tables, known = Tables.LEADING, None
         try:
-            if not leads:
+            if not database.leads(is_confirmed=method.linearizable):
+                version = database.table_version(_USERS)
+                known = self._charge_known_user(request, version)
                 tables = await self._catch_up(request)
-            if self._services.ask_directory:
+                if database.table_version(_USERS) != version:
+                    known = None
+            if services.ask_directory:
+                known = None
                 await self._ask_directory(request)
-            return self.check_session(request), tables
+            return self.check_session(request, known), tables
         except Failure as failure:
             tables.qualify(failure)
             raise
@@ -61,7 +67,7 @@ class Authentication:
         """Check the session of a call whose body has not been read to its end."""
         tables = Tables.UNASKED
         try:
-            self._charge_known_user(request)
+            self._charge_known_user(request, self._database.table_version(_USERS))
             tables = await self._catch_up_for_new_session(request)
             await self._ask_directory(request)
             self.check_session(request)
@@ -71,8 +77,11 @@ class Authentication:
         except StorageError as error:
             raise transient(failures.NO_DATABASE) from error
 
-    def check_session(self, request: Request) -> Caller:
-        """Check the session without waiting. A write repeats this after each of its waits."""
+    def check_session(self, request: Request, known: Caller | None = None) -> Caller:
+        """Check the session without waiting. A write repeats this after each of its waits.
+
+        ``known`` is its caller when the call arrived, if no user has changed since.
+        """
         services, database = self._services, self._database
         method, session, work = request.method, request.session, request.envelope.work
         if session is None:
@@ -80,7 +89,9 @@ class Authentication:
         if database.is_removed:
             raise transient(REMOVED)
         try:
-            caller = services.caller(session, work.address)
+            # While guesses are slowed down, an answer must not reveal that a session is cached.
+            is_checked = known and not services.authenticator.has_guesses
+            caller = known if is_checked else services.caller(session, work.address)
         except NoUsers as error:
             raise transient(f"Cannot process request, {error}") from None
         except TooManyGuesses as error:
@@ -100,7 +111,6 @@ class Authentication:
         method, freshness = request.method, self._services.freshness
         if self._database.is_removed:
             return Tables.UNCONFIRMED
-        self._charge_known_user(request)
         if method.where is Where.LEADER:
             tables = await self._catch_up_for_new_session(request)
             await freshness.wait_for_election()
@@ -114,16 +124,16 @@ class Authentication:
             return await freshness.catch_up()
         return Tables.UNASKED
 
-    def _charge_known_user(self, request: Request) -> None:
+    def _charge_known_user(self, request: Request, version: int) -> Caller | None:
         """Charge a cached session's user before the call waits: anonymous work is throttled."""
-        services, database, work = self._services, self._database, request.envelope.work
+        services, work = self._services, request.envelope.work
         if (session := request.session) is None:
-            return
-        version = database.table_version(users.KIND.table)
+            return None
         if caller := services.authenticator.known(
-            session, reader=database.reader, version=version, address=work.address
+            session, reader=self._database.reader, version=version, address=work.address
         ):
             work.account, work.is_authenticated = services.turns.account(caller.uid), True
+        return caller
 
     async def _catch_up_for_new_session(self, request: Request) -> Tables:
         """Catch up before a follower checks a new session: its user or password may be new too."""
