@@ -153,6 +153,8 @@ def _plain(value: Any) -> Any:
         return sorted(value)
     if isinstance(value, bytes):
         return value.decode()
+    if isinstance(value, type):
+        return value.__name__
     if isinstance(value, Certificates) and value.version:
         return {**vars(value), "version": [f"v{each}" for each in value.version]}
     return dataclasses.asdict(value) if not hasattr(value, "__dict__") else vars(value)
