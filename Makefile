@@ -93,6 +93,7 @@ chaos-cloud: deps # run every operation under every fault of the leader, on real
 # Measuring. Options go into BENCH_ARGS; --write-table saves the result in benchmarks/results.
 WHAT := throughput
 bench.throughput = $(RUN) benchmarks
+bench.turns      = $(RUN) benchmarks.turns
 bench.compare    = $(RUN) benchmarks.compare $(or $(AGAINST),HEAD)
 bench.outages    = $(RUN) lab.apt ip && $(RUN) benchmarks.outages
 bench.stability  = $(RUN) lab.apt ip && $(RUN) benchmarks.stability
@@ -105,7 +106,7 @@ bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.imp
 bench.federation = $(RUN) benchmarks.federation
 bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), compare, outages, stability, scale, fleet, cloud, migration, firewall, import, federation, console or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, outages, stability, scale, fleet, cloud, migration, firewall, import, federation, console or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)

@@ -48,6 +48,8 @@ class Machine:
 
 def _build() -> str:
     """Name the interpreter's build, since builds of one version differ by a fifth in speed."""
+    if (Path(sys.base_prefix) / "conda-meta").is_dir():
+        return " of conda-forge"
     return " of the distribution" if sys.base_prefix == "/usr" else ", built on this machine"
 
 
