@@ -15,7 +15,7 @@ unexport PYTHONDONTWRITEBYTECODE
 IDENTITY := -c 'import os, sys; print(os.path.realpath(sys.base_prefix), sys.version)'
 ifneq ($(origin PYTHON),file)
 ifneq ($(shell $(PYTHON) $(IDENTITY)),$(shell $(BIN)/python $(IDENTITY) 2>/dev/null || echo none))
-ANEW := --anew
+RECREATE := --recreate
 .PHONY: .venv/.installed
 endif
 endif
@@ -26,7 +26,7 @@ help:
 
 # Trying it
 run: ## start a simulated cloud of three servers in ./zone; needs no root
-	@$(PYTHON) -m tools.envs.deps --runtime $(ANEW)
+	@$(PYTHON) -m tools.envs.deps --runtime $(RECREATE)
 	@$(BIN)/oned demo --dir zone
 stop: ## stop the servers of `make run`, and keep their data
 	@$(BIN)/oned zone down --dir zone
@@ -134,4 +134,4 @@ lock: deps # resolve the dependencies again (LOCK_ARGS=--upgrade)
 	requirements/lock $(LOCK_ARGS)
 deps: .venv/.installed # create .venv with the locked development requirements; installs no system package
 .venv/.installed: requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
-	$(PYTHON) -m tools.envs.deps $(ANEW)
+	$(PYTHON) -m tools.envs.deps $(RECREATE)

@@ -29,11 +29,11 @@ def checkout(tmp_path: Path) -> Path:
 
 @pytest.mark.parametrize("verb", ["test", "run"])
 def test_only_another_python_that_is_named_replaces_the_environment(checkout: Path, verb: str):
-    assert "--anew" not in planned(checkout, verb, f"PYTHON={sys.executable}")
+    assert "--recreate" not in planned(checkout, verb, f"PYTHON={sys.executable}")
     (checkout / ".venv/bin/python").unlink()
     (checkout / ".venv/bin/python").symlink_to("/bin/echo")
-    assert "--anew" in planned(checkout, verb, f"PYTHON={sys.executable}")
-    assert "--anew" not in planned(checkout, verb)
+    assert "--recreate" in planned(checkout, verb, f"PYTHON={sys.executable}")
+    assert "--recreate" not in planned(checkout, verb)
 
 
 def test_a_named_python_that_is_too_old_is_refused(monkeypatch: pytest.MonkeyPatch):

@@ -62,13 +62,13 @@ def has_runtime() -> bool:
     )
 
 
-def create_venv(*, anew: bool) -> None:
+def create_venv(*, recreate: bool) -> None:
     """Create the environment, unless it has a working pip and may stay."""
-    if not anew and commands.answers(PYTHON, "-c", "import pip"):
+    if not recreate and commands.answers(PYTHON, "-c", "import pip"):
         return
     commands.say(f"creating .venv with Python {platform.python_version()}")
     has_ensurepip = importlib.util.find_spec("ensurepip") is not None
-    venv.create(VENV, clear=anew, with_pip=has_ensurepip)
+    venv.create(VENV, clear=recreate, with_pip=has_ensurepip)
     if not has_ensurepip:
         with TemporaryDirectory() as folder:
             wheel = pip_wheel.download(Path(folder))
@@ -95,16 +95,16 @@ def install_everything() -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--runtime", action="store_true", help="install only what oned needs")
-    parser.add_argument("--anew", action="store_true", help="replace .venv, with this Python")
+    parser.add_argument("--recreate", action="store_true", help="replace .venv, with this Python")
     given = parser.parse_args()
-    if given.runtime and not given.anew and has_runtime():
+    if given.runtime and not given.recreate and has_runtime():
         return
-    python = interpreter(is_named=given.anew)
+    python = interpreter(is_named=given.recreate)
     if python != sys.executable:
         os.execv(python, [python, "-m", "tools.envs.deps", *sys.argv[1:]])  # noqa: S606
     install = install_runtime if given.runtime else install_everything
     try:
-        create_venv(anew=given.anew)
+        create_venv(recreate=given.recreate)
         install()
         RUNTIME_STAMP.write_text(runtime_digest())
     except OSError as error:
