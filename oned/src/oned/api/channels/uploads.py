@@ -59,7 +59,7 @@ class Uploads:
         caller = await authenticate(services, session_of(request), request.remote or "")
         try:
             if services.zone_disabled:
-                raise Refusal.of(failures.internal_error(failures.ZONE_DISABLED))
+                raise Refusal.of(failures.zone_disabled())
             call = services.call(PATH, caller, Current(services))
             uploads.require_level(call)
             activation.require_active(call.reader)
