@@ -605,6 +605,28 @@ tests:
       - expr: ALERTS{alertname="OneZoneFederationLagging", alertstate="firing"}
         eval_time: 8m
         exp_samples: []
+  - name: "OneZoneFederationWaiting fires for a master that keeps waiting"
+    interval: 1m
+    input_series:
+      - series: 'oned_federation_waiting{namespace="n", pod="z-0", zone="z"}'
+        values: '1x10'
+      - series: 'oned_federation_waiting{namespace="n", pod="z-1", zone="z"}'
+        values: '0x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFederationWaiting", alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneFederationWaiting", alertstate="firing", namespace="n", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneFederationWaiting does not fire for a slave that answers after two minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_federation_waiting{namespace="n", pod="z-0", zone="z"}'
+        values: '1 1 1 0x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFederationWaiting", alertstate="firing"}
+        eval_time: 8m
+        exp_samples: []
   - name: "OneZoneHostDown fires after 5 minutes"
     interval: 1m
     input_series:

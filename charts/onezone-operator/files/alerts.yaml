@@ -229,6 +229,15 @@ groups:
           summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} does not keep up with the master of its federation
           description: It does not learn of changed users and rights. onezone federation status has the reason.
           runbook_url: docs/runbooks/OneZoneFederationLagging.md
+      - alert: OneZoneFederationWaiting
+        expr: max by (namespace, zone) (oned_federation_waiting) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} is a restored master that waits for an administrator
+          description: No zone of its federation can change users or rights. onezone federation status has the reason.
+          runbook_url: docs/runbooks/OneZoneFederationWaiting.md
       - alert: OneZoneHostDown
         expr: max by (namespace, zone) (oned_hosts_silent + sum without (state) (oned_hosts_fenced)) > 0
         for: 5m

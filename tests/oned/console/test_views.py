@@ -62,6 +62,8 @@ EXPIRING = {"peer": {"not_before": "2026-01-01T00:00:00Z", "not_after": "2027-01
         (report(0, "leader", certificates=EXPIRING), {}, "CertificateExpiresSoon"),
         (report(0, "leader", floating_addresses={"a": "elsewhere"}), {}, "FloatingIPInDoubt"),
         (report(-1, "solo", members=[]), {}, ""),
+        (report(1), {0: report(0, "leader", federation={"waiting": "why"})}, "FederationWaiting"),
+        (report(0, "leader", federation={"is_recovering": True, "waiting": ""}), {}, ""),
     ],
 )
 def test_problems_follow_from_the_servers_reports(own, others, expected):

@@ -85,7 +85,14 @@ def _of_history(zone: dict[str, Any], now: int) -> Iterator[Problem]:
 
 def _of_federation(zone: dict[str, Any]) -> Iterator[Problem]:
     own = zone.get("federation") or {}
-    if own.get("silence_seconds", 0) > SILENT_MASTER_SECONDS:
+    if reason := own.get("waiting"):
+        yield Problem(
+            is_critical=True,
+            runbook="OneZoneFederationWaiting",
+            text=f"This restored master changes no shared object yet: {reason}",
+            remedy="Run 'onezone federation resume'. It first shows what will change.",
+        )
+    elif own.get("silence_seconds", 0) > SILENT_MASTER_SECONDS:
         yield _warning("OneZoneFederationLagging", "The federation's master does not answer.")
     elif (own.get("lag") or 0) > LAG_MAX:
         yield _warning(

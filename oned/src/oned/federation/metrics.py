@@ -19,6 +19,10 @@ _GAUGES = {
         "oned_federation_silence_seconds",
         "On a slave's leader: time since the master last answered it. Else 0.",
     ),
+    "waiting": (
+        "oned_federation_waiting",
+        "1 on the leader of a restored master that waits for a slave or an administrator. Else 0.",
+    ),
 }
 
 
@@ -34,7 +38,8 @@ class Metrics:
             return float((report() or {}).get("role", Role.STANDALONE) == role)
 
         def number(key: str) -> float:
-            return (report() or {}).get(key) or 0
+            value = (report() or {}).get(key) or 0
+            return 1 if isinstance(value, str) else value
 
         text = "1 for the zone's role: standalone, master or slave."
         roles = Gauge("oned_federation_role", text, ["role"], registry=registry)
