@@ -20,6 +20,7 @@ from oned.model.access.callers import SERVER
 from oned.model.activation import Phase
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, internal_error
+from oned.model.federation import membership
 from oned.model.federation.membership import ALONE, MEMBERS, Epoch, Membership, MemberZone
 from oned.model.federation.messages import (
     Cleanup,
@@ -35,7 +36,7 @@ from oned.model.federation.messages import (
 )
 from oned.raft.types import Term
 from oned.resources.apps import jobs
-from oned.resources.federation import cleanups, roles, status
+from oned.resources.federation import cleanups, roles, status, upkeep
 from oned.transactions.changes import Changes
 
 PROBE_SECONDS = 5.0
@@ -158,9 +159,13 @@ class Federation:
         while True:
             services, addresses = self._services, self._changes.read(self._addresses)
             stored = MEMBERS.get(services.database.reader, services.zone_id)
+            if not services.membership.is_slave:
+                level = membership.supported(services.database.reader)
+                await self._changes.decide(upkeep.keep_up, services.zone_id, level)
             has_moved = bool(addresses and stored and stored.addresses != " ".join(addresses))
             if has_moved or not self._slave.is_in_step:
-                probe = Probe(epoch=epoch, addresses=addresses)
+                expelled = services.membership.expelled
+                probe = Probe(epoch=epoch, addresses=addresses, expelled=expelled)
                 await asyncio.gather(*[self._probe(zone, probe) for zone in self._peers.others()])
             if has_moved and not services.membership.is_slave:
                 await self._changes.decide(roles.note_addresses, services.zone_id, addresses)
@@ -170,7 +175,8 @@ class Federation:
         # Zones need not reach each other, apart from a slave its master.
         with suppress(OnedError, Failure):
             reply = await self._peers.call(zone, probe, PROBE_SECONDS)
-            await self._peers.observe(reply.epoch)
+            expelled = reply.expelled if isinstance(reply, OtherEpoch) else ()
+            await self._peers.observe(reply.epoch, expelled)
 
     def _can_write(self) -> bool:
         """Whether a shared write can be expected to succeed."""

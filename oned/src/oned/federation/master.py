@@ -24,7 +24,7 @@ from oned.model.calls.failures import (
 from oned.model.calls.registry import Method, Registry
 from oned.model.calls.values import Fault, Warned
 from oned.model.federation import log
-from oned.model.federation.membership import Epoch, Role
+from oned.model.federation.membership import MEMBERS, Epoch, Role
 from oned.model.federation.messages import (
     Cleanup,
     Done,
@@ -42,7 +42,7 @@ from oned.model.federation.scopes import Deleted
 from oned.resources.accounts import directory_users
 from oned.resources.apps import jobs
 from oned.resources.catalogue import all_methods
-from oned.resources.federation import cleanups, promotion, roles, secrets, serving, status
+from oned.resources.federation import cleanups, promotion, roles, secrets, serving, status, upkeep
 from oned.resources.markets import monitoring
 from oned.transactions.fair_scheduling import Work
 
@@ -115,7 +115,8 @@ class Master:
         # A deposed leader would not know the cursor of a slave that its successor has served.
         await database.read_barrier()
         self._epoch_for(zone_id)
-        await self._peers.observe(request.epoch)
+        expelled = request.expelled if isinstance(request, Probe) else ()
+        await self._peers.observe(request.epoch, expelled)
         if isinstance(request, Pull) and self._is_master(request):
             await self._prepare(zone_id, request)
         elif isinstance(request, Probe) and request.addresses:
@@ -127,7 +128,7 @@ class Master:
             await self._changes.decide(promotion.promote, force=True)
         epoch = self._epoch_for(zone_id)
         if isinstance(request, Probe) or not self._is_master(request):
-            return OtherEpoch(epoch=epoch)
+            return OtherEpoch(epoch=epoch, expelled=self._services.membership.expelled)
         match request:
             case Pull():
                 return await self._pull(request)
@@ -162,6 +163,11 @@ class Master:
         services = self._services
         now = services.sources.now()
         self.slaves[zone_id] = Heard(now, asked.cursor.sequence if asked.cursor else -1)
+        member = MEMBERS.get(services.database.reader, zone_id)
+        if member and member.level != asked.level:
+            await self._changes.decide(upkeep.keep_up, zone_id, asked.level)
+        if asked.owners:
+            await self._changes.decide(promotion.skip_ids, asked.owners)
         if asked.wants_role and asked.scan is None:
             await self._changes.decide(promotion.hand_over, asked.epoch, zone_id, asked.cursor)
             self.held_until = services.sources.now() + HOLD_SECONDS

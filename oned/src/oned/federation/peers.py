@@ -11,7 +11,7 @@ import structlog
 from oned.model.federation import membership
 from oned.model.federation.membership import MEMBERS, Epoch, MemberZone
 from oned.model.federation.messages import CALL_SECONDS, Connect, LinkError, Reply, Request
-from oned.resources.federation import promotion
+from oned.resources.federation import expulsions, promotion
 from oned.transactions.changes import Changes
 
 _log = structlog.get_logger()
@@ -65,12 +65,17 @@ class Peers:
         known = membership.members(self.services.database.reader)
         return [each for each in known if each.zone_id != self.services.zone_id]
 
-    async def observe(self, heard: Epoch) -> None:
-        """Follow another zone's epoch if it is newer: see ``promotion.observe``."""
+    async def observe(self, heard: Epoch, expelled: Sequence[str] = ()) -> None:
+        """Learn another zone's expulsions, and follow its epoch: see ``promotion.observe``."""
+        own = self.services.membership
+        is_ours = own.epoch is not None and own.epoch.federation == heard.federation
+        # A recovering master hears all zones first, so that an expelled one cannot get ahead.
+        if is_ours and own.recovery is None and not set(expelled) <= set(own.expelled):
+            await self.changes.decide(expulsions.learn, expelled)
         if heard == (before := self.services.membership.epoch):
             return
         await self.changes.decide(promotion.observe, heard)
-        if (epoch := self.services.membership.epoch) and epoch != before:
+        if (epoch := self.services.membership.epoch) and epoch.rank != (before and before.rank):
             _log.warning(
                 "the federation has a new epoch", epoch=epoch.number, master=epoch.master.zone_id
             )

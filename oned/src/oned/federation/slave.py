@@ -13,8 +13,9 @@ from oned.federation.master import WAIT_SECONDS
 from oned.federation.peers import Peers
 from oned.fitness.clocks import is_future
 from oned.model.calls.failures import Failure, internal_error
+from oned.model.federation import membership
 from oned.model.federation.messages import Batch, Failed, OtherEpoch, Pull, UnknownCursor
-from oned.resources.federation import copying, promotion
+from oned.resources.federation import copying, imported, owners, promotion
 
 RETRY_SECONDS = (0.05, 2.0)
 """The first and the longest pause after a pull that failed."""
@@ -86,6 +87,11 @@ class Slave:
         self._peers.wake()
 
     async def _pull(self, asked: Pull) -> None:
+        if not self._services.membership.trusts(asked.epoch.master):
+            raise internal_error(
+                f"its master, zone {asked.epoch.master.zone_id}, was expelled. Unless another zone"
+                " is the master, run 'onezone federation promote --force'"
+            )
         until = self._services.membership.promote_until
         time = self._services.now()
         if 0 < until <= time or is_future(until - promotion.HANDOVER_SECONDS, time):
@@ -95,7 +101,15 @@ class Slave:
             return
         wants_role = bool(until) and asked.scan is None
         may_wait = self._has_caught_up and not wants_role
-        request = replace(asked, may_wait=may_wait, wants_role=wants_role)
+        reader = self._services.database.reader
+        is_new = imported.is_former_slave(reader)  # Its IDs may mean other accounts anyway.
+        request = replace(
+            asked,
+            may_wait=may_wait,
+            wants_role=wants_role,
+            level=membership.supported(reader),
+            owners=owners.highest(reader) if asked.scan and not is_new else None,
+        )
         match await self._peers.call(asked.epoch.master, request):
             case Batch() as batch:
                 self.master_head, self.heard_at = batch.head, self._services.sources.now()
@@ -107,8 +121,8 @@ class Slave:
             case UnknownCursor() as answer:
                 self._has_caught_up = False
                 await self._changes.decide(copying.rewind, asked, answer)
-            case OtherEpoch(epoch=heard):
-                await self._peers.observe(heard)
+            case OtherEpoch(epoch=heard, expelled=expelled):
+                await self._peers.observe(heard, expelled)
                 if self._services.membership.epoch == asked.epoch:
                     raise internal_error(f"zone {asked.epoch.master.zone_id} is not the master")
             case Failed(text=text):

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec import Struct
 
-from oned.model.federation.membership import LEVEL
+from oned.model.federation.membership import LEVEL, read
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader, Row, Statement
 from oned.model.tables.table import Table
@@ -107,18 +107,20 @@ class Scan(Struct, frozen=True):
     after: Row = ()
 
 
-class Replica(Struct, frozen=True):
+class Replica(Struct, frozen=True, omit_defaults=True):
     """What this zone's shared rows are a copy of.
 
     Attributes:
         branch: None until the first page of a new slave's snapshot.
         scan: None unless a snapshot is due or under way.
         is_partial: some pages have been copied, so the rows are not those of one moment.
+        reached: the last record in the rows, if the log has dropped it for a snapshot.
     """
 
     branch: Branch | None = None
     scan: Scan | None = None
     is_partial: bool = False
+    reached: int = 0
 
     def row(self) -> attributes.Attribute:
         return attributes.Attribute(REPLICA, msgspec.json.encode(self).decode())
@@ -130,6 +132,11 @@ REPLICA = "ONED_FEDERATION_REPLICA"
 
 def replica(reader: Reader) -> Replica:
     return msgspec.json.decode(attributes.read(reader, REPLICA) or "{}", type=Replica)
+
+
+def is_recovering(reader: Reader) -> bool:
+    """Whether this zone is a master that has yet to compare its shared rows with its slaves'."""
+    return read(reader).recovery is not None
 
 
 def head(reader: Reader) -> Position | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from enum import StrEnum
 from functools import lru_cache
 from typing import NamedTuple
@@ -9,7 +10,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec import Struct
 
-from oned.model.tables import attributes
+from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
@@ -21,8 +22,15 @@ NAME = "ONED_FEDERATION"
 LEVEL = Level.SAFEGUARDS
 """The zone level that federation needs."""
 
-FEDERATION_LEVEL = 1
+FIRST_LEVEL = 1
+RECOVERY = 2
+"""The federation level with recorded expulsions and revocations, and replaceable keys."""
+
+FEDERATION_LEVEL = RECOVERY
 """The newest version of the shared rows and the messages that this release knows."""
+
+EXPELLED_MAX = 1024
+"""Certificates that a zone remembers as expelled."""
 
 ZONES_MAX = 16
 
@@ -40,7 +48,7 @@ class MemberZone(NamedTuple):
         slot: below ``ZONES_MAX``. It selects the IDs that the zone uses after a forced promotion.
         certificate: in PEM.
         addresses: ``host:port`` of its servers, separated by blanks.
-        level: the newest federation level that it knew when it joined.
+        level: the newest federation level that all its servers know.
     """
 
     zone_id: int
@@ -84,7 +92,7 @@ class Epoch(Struct, frozen=True, kw_only=True):
     branch: str
     block: int = 0
     handed_over_at: str = ""
-    level: int = FEDERATION_LEVEL
+    level: int = FIRST_LEVEL
 
     @property
     def rank(self) -> tuple[int, int, int]:
@@ -98,7 +106,21 @@ class Credentials(Struct, frozen=True):
     sealed_key: str
 
 
-class Membership(Struct, frozen=True, kw_only=True):
+class Recovery(Struct, frozen=True, kw_only=True):
+    """A master may lack rows that its slaves have. It writes none until it has compared them.
+
+    Attributes:
+        is_held: it waits for an administrator, whatever it finds.
+        approved: the mark of the differences that an administrator has accepted.
+        without: the zones that it need not wait for.
+    """
+
+    is_held: bool = False
+    approved: str = ""
+    without: tuple[int, ...] = ()
+
+
+class Membership(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """This zone's identity in a federation. Every decision reads it, so it changes rarely.
 
     Attributes:
@@ -107,6 +129,8 @@ class Membership(Struct, frozen=True, kw_only=True):
         promote_until: a slave asks for the master's role until this time.
         promotion_error: why its last such request failed.
         left: the epoch in which it left, until it has told the master or given up.
+        expelled: the ``digest`` of each certificate that any zone is known to have expelled.
+        recovery: set only in a master.
     """
 
     zone_id: int = LOCAL_ZONE
@@ -116,6 +140,8 @@ class Membership(Struct, frozen=True, kw_only=True):
     promote_until: int = 0
     promotion_error: str = ""
     left: Epoch | None = None
+    expelled: tuple[str, ...] = ()
+    recovery: Recovery | None = None
 
     @property
     def role(self) -> Role:
@@ -127,11 +153,23 @@ class Membership(Struct, frozen=True, kw_only=True):
     def is_slave(self) -> bool:
         return self.epoch is not None and self.epoch.master.zone_id != self.zone_id
 
+    @property
+    def writes_shared(self) -> bool:
+        """Whether this zone may change shared rows by itself."""
+        return not self.is_slave and self.recovery is None
+
+    def trusts(self, zone: MemberZone) -> bool:
+        return bool(zone.certificate) and digest(zone.certificate) not in self.expelled
+
     def row(self) -> attributes.Attribute:
         return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
 
 
 ALONE = Membership()
+
+
+def digest(certificate: str) -> str:
+    return hashlib.sha256(certificate.encode()).hexdigest()[:32]
 
 
 def read(reader: Reader) -> Membership:
@@ -151,9 +189,26 @@ def zone_id(reader: Reader) -> int:
 
 def members(reader: Reader) -> list[MemberZone]:
     """The zones of the federation, including this one; none if it stands alone."""
-    if (epoch := read(reader).epoch) is None:
+    own = read(reader)
+    if (epoch := own.epoch) is None:
         return []
-    known = MEMBERS.find(reader)
-    if all(each.zone_id != epoch.master.zone_id for each in known):  # its row has yet to arrive
-        known.append(epoch.master)
-    return [each for each in known if each.certificate]
+    known = {each.zone_id: each for each in MEMBERS.find(reader) if own.trusts(each)}
+    stored = known.get(epoch.master.zone_id)
+    if own.trusts(epoch.master) and not (stored and stored.certificate == epoch.master.certificate):
+        known[epoch.master.zone_id] = epoch.master  # Its row has yet to arrive.
+    return list(known.values())
+
+
+def supported(reader: Reader) -> int:
+    """The newest federation level that all servers of this zone know."""
+    return RECOVERY if levels.of(reader) >= Level.FITNESS else FIRST_LEVEL
+
+
+def has_level(reader: Reader, level: int) -> bool:
+    """Whether all zones know a federation level, so that its rows and messages may be used."""
+    epoch = read(reader).epoch
+    if epoch and level <= epoch.level:
+        return True
+    return level <= supported(reader) and (
+        epoch is None or [it.zone_id for it in members(reader)] == [zone_id(reader)]
+    )

@@ -9,7 +9,7 @@ from msgspec import Struct
 from oned.errors import OnedError
 from oned.model.access.callers import Caller
 from oned.model.federation.log import Branch, Position, Record, Scan
-from oned.model.federation.membership import FEDERATION_LEVEL, Epoch, MemberZone
+from oned.model.federation.membership import FEDERATION_LEVEL, FIRST_LEVEL, Epoch, MemberZone
 from oned.model.tables.entry import Row
 
 MESSAGE_MAX = 32 * 2**20
@@ -66,9 +66,10 @@ class _Message(Struct, frozen=True, kw_only=True, tag=True):
 
 
 class Probe(_Message, frozen=True, kw_only=True):
-    """Ask any zone for its epoch, and tell it where the sender is reached."""
+    """Ask any zone for its epoch. Tell it where the sender is reached, and whom it has expelled."""
 
     addresses: tuple[str, ...] = ()
+    expelled: tuple[str, ...] = ()
 
 
 class Pull(_Message, frozen=True, kw_only=True):
@@ -79,12 +80,16 @@ class Pull(_Message, frozen=True, kw_only=True):
         scan: also ask for the next pages of a snapshot.
         may_wait: if there is nothing new, the master may wait a few seconds for it.
         wants_role: ask the master to hand over once the sender has all records.
+        level: the newest federation level that the sender knows.
+        owners: during a snapshot, the highest user and group ID that the sender has seen.
     """
 
     cursor: Position | None
     scan: Scan | None = None
     may_wait: bool = False
     wants_role: bool = False
+    level: int = FIRST_LEVEL
+    owners: tuple[int, int] | None = None
 
 
 class Forward(_Message, frozen=True, kw_only=True):
@@ -165,6 +170,8 @@ class Failed(_Message, frozen=True, kw_only=True):
 
 class OtherEpoch(_Message, frozen=True, kw_only=True):
     """Nothing was done: this zone is not the master of the request's epoch. It answers a probe."""
+
+    expelled: tuple[str, ...] = ()
 
 
 Reply: TypeAlias = Batch | UnknownCursor | Done | Failed | OtherEpoch

@@ -45,6 +45,7 @@ def apply(call: Call, token: Token, password: str) -> JoinFederation | None:
         certificate=credentials.certificate,
         addresses=_addresses(call),
         endpoint=call.view(Zone, call.zone_id).template.get("ENDPOINT"),
+        level=membership.supported(call.reader),
         former=imported.claim(call),
     )
     hashed = users.stored_password(users.CORE_DRIVER, password)

@@ -12,14 +12,15 @@ from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
 from oned.model.calls.failures import Failure, internal_error
-from oned.model.federation import log
+from oned.model.federation import log, membership
 from oned.model.federation.log import Record, Replica, Scan
+from oned.model.federation.membership import MEMBERS
 from oned.model.federation.messages import Batch, Page, Pull, UnknownCursor
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Row, Statement
 from oned.model.zones import Zone
 from oned.resources.accounts import groups, users
-from oned.resources.federation import imported, secrets, shared, status
+from oned.resources.federation import expulsions, imported, owners, secrets, shared, status
 from oned.resources.federation.shared import PARTS, Part
 
 SURPLUS_MAX = 128
@@ -79,8 +80,17 @@ def store(call: Call, asked: Pull, batch: Batch) -> None:
         draft.put(attributes.ROWS, Replica(batch.branch, rest, is_partial).row())
     statements = _statements(call, wanted)
     if scan:
+        owners.check(call.reader, wanted)
         imported.review(draft, wanted, is_last=rest is None)
+    expulsions.remember(draft, _expelled(call, wanted))
     draft.commit(*statements, *log.append(call.reader, records))
+
+
+def _expelled(call: Call, wanted: _Wanted) -> Iterator[str]:
+    for (part, key), row in wanted.items():
+        if part.table is MEMBERS and row and not row[2]:
+            if (before := MEMBERS.get(call.reader, *key)) and before.certificate:
+                yield membership.digest(before.certificate)
 
 
 def _row(row: Row, reseal: Callable[[str], str]) -> Row:

@@ -1,30 +1,25 @@
 """Lets a zone that was a slave of OpenNebula join its imported master, with its ID and objects.
 
 Its shared rows are an old copy of the master's, and both zones may have changed them since the
-import. The master's rows win. The first snapshot reports each row that it replaces, and pauses
-while it would give a local object to another user or group.
+import. The master's rows win. The first snapshot reports each row that it replaces.
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping
-from itertools import islice
+from collections.abc import Mapping
 from typing import TypeAlias
 
 from oned.errors import TemplateError
 from oned.model.access import rules
 from oned.model.access.acl import Rule
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
-from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.federation.messages import FormerSlave
-from oned.model.federation.scopes import SHARED
-from oned.model.pools.objects import MODELS
-from oned.model.tables import attributes, counters, rows
+from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Reader, Row
 from oned.model.zones import Zone
 from oned.resources.accounts.vdcs.grants import GROUPS
@@ -40,8 +35,6 @@ TEMPLATE_BYTES_MAX = 8192
 """Of the zone's own attributes, which are a part of its application."""
 
 _FIRST_USERS = (0, 1)
-_OWNERS = ((User, "uid", "uname"), (Group, "gid", "gname"))
-_NAMED_MAX = 10
 
 _Wanted: TypeAlias = Mapping[tuple[Part, Row], Row | None]
 
@@ -101,22 +94,10 @@ def welcome(draft: Draft, former: FormerSlave, invited: str) -> Zone:
 
 
 def review(draft: Draft, wanted: _Wanted, *, is_last: bool) -> None:
-    """Report the rows that a batch of the first snapshot replaces.
-
-    Raises:
-        Failure: a local object would get another owner, now or with the master's next ID.
-    """
+    """Report the rows that a batch of the first snapshot replaces."""
     call = draft.call
     if not is_former_slave(call.reader):
         return
-    if found := list(islice(_misowned(call.reader, wanted), _NAMED_MAX + 1)):
-        more = " and more" if len(found) > _NAMED_MAX else ""
-        raise action_error(
-            "The copy waits, because the master has other users or groups for these IDs, or will"
-            f" have: {', '.join(found[:_NAMED_MAX])}{more}."
-            " Give these objects to oneadmin with chown, or remove VMs that are DONE with"
-            " 'onedb purge-done'"
-        )
     for (part, key), row in wanted.items():
         before = shared.without_local(part, part.table.read(call.reader, key))
         if before and before != row and (name := _named(part, before)):
@@ -134,27 +115,3 @@ def _named(part: Part, row: Row) -> str:
     if part.table is rules.ROWS:
         return f"ACL rule {row[0]} ({Rule(*(int(each or 0) for each in row[1:]))})"
     return f"group {row[2]} in VDC {row[1]}" if part.only == GROUPS else ""
-
-
-def _misowned(reader: Reader, wanted: _Wanted) -> Iterator[str]:
-    """Name the local objects whose owner's ID means someone else in the master, or is unused."""
-    for owner, column, name_in in _OWNERS:
-        arriving: dict[int, str] = {}
-        unused = range(0)
-        for (part, key), row in wanted.items():
-            if row and part.model is owner:
-                before = part.table.read(reader, key)
-                if before is None or before[1] != row[1]:
-                    arriving[int(row[0] or 0)] = str(row[1])
-            elif row and part.table is counters.ROWS and part.only == owner.KIND.table:
-                unused = range(int(row[1] or 0) + 1, counters.OID_MAX + 1)
-        if not (ids := [*arriving, *unused[:1], *unused[-1:]]):
-            continue
-        for model in (MODELS[each] for each in sorted(MODELS) if each not in SHARED):
-            table = model.KIND.table
-            sql = f"SELECT oid, {column} FROM {table} WHERE {column} BETWEEN ? AND ? ORDER BY oid"  # noqa: S608
-            for oid, held_by in reader.rows(*rows.search(table, sql)(min(ids), max(ids))):
-                if held_by in unused or held_by in arriving:
-                    name = getattr(model.load(reader, int(oid or 0)), name_in)
-                    if name != arriving.get(int(held_by or 0)):
-                        yield f"{model.KIND.word} {oid} of {owner.KIND.word} {held_by} ({name})"

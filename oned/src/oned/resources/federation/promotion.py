@@ -7,13 +7,14 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from oned.model import activation
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.federation import log, membership
 from oned.model.federation.log import Branch, Position, Record, Replica, Scan
 from oned.model.federation.membership import (
-    FEDERATION_LEVEL,
     MEMBERS,
     ZONES_MAX,
     Epoch,
@@ -95,6 +96,8 @@ def hand_over(call: Call, epoch: Epoch, zone_id: int, cursor: Position | None) -
 def observe(call: Call, heard: Epoch) -> None:
     """Follow the epoch that another zone knows, if it outranks this zone's.
 
+    An epoch whose master was expelled counts for nothing, whatever its rank.
+
     Raises:
         Failure: this zone cannot be in that epoch.
     """
@@ -102,11 +105,15 @@ def observe(call: Call, heard: Epoch) -> None:
     if known is None or heard.federation != known.federation:
         raise action_error(f"zone {own.zone_id} is not in federation {heard.federation}")
     names_this_zone = heard.master.zone_id == own.zone_id
-    if heard == known or heard.rank < known.rank or (heard.rank == known.rank and own.is_slave):
+    if heard == known or not own.trusts(heard.master):
         return
-    if heard.level > FEDERATION_LEVEL:
+    ours, theirs = (known.rank, known.level), (heard.rank, heard.level)
+    if own.trusts(known.master) and (theirs < ours or (theirs == ours and own.is_slave)):
+        return
+    if heard.level > membership.supported(call.reader):
         raise action_error(f"the federation has level {heard.level}: upgrade zone {own.zone_id}")
-    if (master := MEMBERS.get(call.reader, heard.master.zone_id)) and not master.certificate:
+    master = MEMBERS.get(call.reader, heard.master.zone_id)
+    if master and not master.certificate and heard.level < membership.RECOVERY:
         raise action_error(f"zone {master.zone_id} was expelled, and cannot be the master")
     if not names_this_zone:
         _store(call, replace(own, epoch=heard))
@@ -164,13 +171,8 @@ def _branch_off(
     member = MEMBERS.get(reader, own.zone_id)
     if not (member and former and head):
         raise action_error("The federation's rows in this zone are incomplete")
-    last_id = max(
-        max(counters.last_oid(reader, name), used_ids.get(name, 0)) for name in shared.COUNTERS
-    )
-    block = max(last_id // BLOCK + 2, own.block + 1, above.block + 1)
-    block += (member.slot - block) % ZONES_MAX
-    if (block + 1) * BLOCK > counters.OID_MAX:
-        raise action_error("No block of IDs is left for a new master")
+    used = max(above.block * BLOCK - BLOCK, *(used_ids.get(name, 0) for name in shared.COUNTERS))
+    raised, block = next_block(reader, member.slot, used)
     ends = [(it, min(last, head.sequence)) for it, last in former.ancestors]
     branch = Branch(fresh[:16], (*ends, (former.id, head.sequence))[-_ANCESTORS_MAX:])
     number = max(above.number, own.epoch.number if own.epoch else 0) + 1
@@ -183,5 +185,33 @@ def _branch_off(
         *attributes.put(*new.row()),
         *attributes.put(*Replica(branch).row()),
         *log.append(reader, [first]),
-        *[counters.raise_to(name, block * BLOCK) for name in shared.COUNTERS],
+        *raised,
     ]
+
+
+def next_block(reader: Reader, slot: int, used: int = 0) -> tuple[list[Statement], int]:
+    """Move the shared counters to an unused block of a slot, above the ID ``used``.
+
+    Returns:
+        The change, and the block, which the caller stores in ``Membership.block``.
+    """
+    last_id = max(used, *(counters.last_oid(reader, name) for name in shared.COUNTERS))
+    block = max(last_id // BLOCK + 2, membership.read(reader).block + 1)
+    block += (slot - block) % ZONES_MAX
+    if (block + 1) * BLOCK > counters.OID_MAX:
+        raise action_error("No block of IDs is left for a new master")
+    return [counters.raise_to(name, block * BLOCK) for name in shared.COUNTERS], block
+
+
+def skip_ids(call: Call, seen: tuple[int, int]) -> None:
+    """Never give out a user or group ID that a slave has seen on another branch."""
+    own, reader = call.membership, call.reader
+    lasts = {name: counters.last_oid(reader, name) for name in (User.KIND.table, Group.KIND.table)}
+    ahead = {name: oid for name, oid in zip(lasts, seen, strict=True) if oid > lasts[name]}
+    if not (ahead and own.epoch and own.writes_shared):
+        return
+    draft, raised = Draft(call), [counters.raise_to(*each) for each in ahead.items()]
+    if any(oid // BLOCK != lasts[name] // BLOCK for name, oid in ahead.items()):
+        raised, block = next_block(reader, own.epoch.master.slot, max(seen))
+        draft.put(attributes.ROWS, replace(own, block=block).row())
+    draft.commit(*raised)

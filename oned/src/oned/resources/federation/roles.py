@@ -22,7 +22,6 @@ from oned.model.common import sealing
 from oned.model.federation import log, membership
 from oned.model.federation.log import Branch, Record, Replica, Scan
 from oned.model.federation.membership import (
-    FEDERATION_LEVEL,
     INVITATIONS,
     MEMBERS,
     ZONES_MAX,
@@ -40,7 +39,7 @@ from oned.model.zones import Zone
 from oned.resources.accounts.acls import FIRST_RULES
 from oned.resources.accounts.vdcs.grants import GRANTS
 from oned.resources.accounts.vdcs.model import DEFAULT, Vdc
-from oned.resources.federation import imported
+from oned.resources.federation import expulsions, imported, upkeep
 from oned.resources.federation.promotion import require_slave
 from oned.resources.markets.federation import adopt_orders
 from oned.resources.markets.model import App, Marketplace
@@ -59,7 +58,8 @@ def _begin(draft: Draft, credentials: Credentials, addresses: Sequence[str]) -> 
     """Commit ``draft`` with the first epoch."""
     call = draft.call
     _require_ready(call)
-    own = MemberZone(call.zone_id, 0, credentials.certificate, joined_addresses(addresses))
+    level = membership.supported(call.reader)
+    own = MemberZone(call.zone_id, 0, credentials.certificate, joined_addresses(addresses), level)
     digits = _hash(f"federation {call.fresh}")  # The call may use its digits for a secret too.
     uuid = "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:32]))
     branch = Branch(digits[32:48])
@@ -186,9 +186,9 @@ def admit(call: Call, applicant: Applicant) -> Admission:
         else:
             zone = call.load(Zone, oid)
         addresses = joined_addresses(applicant.addresses)
-        draft.put(
-            MEMBERS, MemberZone(zone.oid, slot, applicant.certificate, addresses, applicant.level)
-        )
+        new = MemberZone(zone.oid, slot, applicant.certificate, addresses, applicant.level)
+        draft.put(MEMBERS, new)
+        epoch = upkeep.leveled(draft, [*members, new])
         draft.delete(INVITATIONS, invitation.name)
     return _admission(zone, epoch)
 
@@ -266,7 +266,7 @@ def join(call: Call, admission: Admission, credentials: Credentials) -> None:
     if known and (known.federation, call.zone_id) == (epoch.federation, admission.zone_id):
         return
     check_joinable(call)
-    if epoch.level > FEDERATION_LEVEL:
+    if epoch.level > membership.supported(call.reader):
         raise action_error(f"The federation has level {epoch.level}. Upgrade this zone first")
     if admission.zone_id < 0 or admission.zone_id == epoch.master.zone_id:
         raise action_error(f"The master gave this zone the unusable ID {admission.zone_id}")
@@ -326,16 +326,22 @@ def expel(call: Call, zone_id: int) -> None:
     _require_master(call)
     if zone_id == call.zone_id:
         raise action_error("The master cannot expel itself")
-    if all(each.zone_id != zone_id for each in membership.members(call.reader)):
+    zone = next((it for it in membership.members(call.reader) if it.zone_id == zone_id), None)
+    if zone is None:
         raise action_error(f"Zone {zone_id} is not in the federation")
     with Draft(call) as draft:
-        draft.put(MEMBERS, MemberZone(zone_id, -1, "", ""))
+        expulsions.expel(draft, zone)
 
 
 def note_addresses(call: Call, zone_id: int, addresses: Sequence[str]) -> None:
     """Store where a member zone is reached now."""
     _require_master(call)
     member, joined = MEMBERS.get(call.reader, zone_id), joined_addresses(addresses)
-    if member and member.certificate and member.addresses != joined:
+    if (
+        member
+        and member.certificate
+        and member.addresses != joined
+        and call.membership.writes_shared
+    ):
         with Draft(call) as draft:
             draft.put(MEMBERS, member._replace(addresses=joined))

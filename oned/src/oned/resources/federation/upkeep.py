@@ -1,0 +1,44 @@
+"""What the master keeps up to date: the members' rows, and the federation's level."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.federation import membership
+from oned.model.federation.membership import MEMBERS, Epoch, MemberZone
+from oned.model.tables import attributes
+from oned.resources.federation import expulsions
+
+
+def leveled(draft: Draft, members: Iterable[MemberZone]) -> Epoch:
+    """Raise the level to what all ``members`` know, and return the epoch.
+
+    A master without slaves keeps its level, so that a zone of an older release can still join.
+    """
+    own = draft.call.membership
+    assert own.epoch is not None
+    others = [it.level for it in members if it.zone_id != own.zone_id]
+    level = min(membership.supported(draft.call.reader), *others) if others else 0
+    if level <= own.epoch.level:
+        return own.epoch
+    epoch = replace(own.epoch, level=level)
+    draft.put(attributes.ROWS, replace(own, epoch=epoch).row())
+    return epoch
+
+
+def keep_up(call: Call, zone_id: int, level: int) -> None:
+    """Store the level that a member knows, and whatever else is due."""
+    if call.membership.epoch is None or not call.membership.writes_shared:
+        return
+    with Draft(call) as draft:
+        for zone in expulsions.unrecorded(call):
+            expulsions.expel(draft, zone)
+        members = {it.zone_id: it for it in membership.members(call.reader)}
+        if zone_id in members and (stored := MEMBERS.get(call.reader, zone_id)):
+            members[zone_id] = stored._replace(level=level)
+            draft.put(MEMBERS, members[zone_id])
+        leveled(draft, members.values())
