@@ -15,7 +15,6 @@ from oned.controller.drivers.interface import TokenRejected
 from oned.model import activation, standby
 from oned.model.activation import Phase
 from oned.model.calls.failures import Failure
-from oned.model.federation import membership
 from oned.model.standby import Standby
 from oned.model.tables import attributes, counters, levels, recognition
 from oned.model.tables.entry import Change
@@ -109,12 +108,6 @@ async def test_its_level_rises_with_the_primarys_once_all_servers_support_it(app
     database.lagging = lambda _level: ()
     await apply(raised)
     assert levels.of(database) == database.members.level == levels.LATEST + 1
-
-
-async def test_it_stops_where_its_primary_enters_a_federation(apply, database):
-    with pytest.raises(Failure, match="has entered a federation"):
-        await apply(insert("A"), insert(membership.NAME))
-    assert standby.read(database).index == 2
 
 
 async def test_it_refuses_users_and_its_own_server(apply, server, database, one):

@@ -12,6 +12,7 @@ import structlog
 
 from oned.controller.tasks import Tasks
 from oned.errors import OnedError, StorageError
+from oned.federation import successor
 from oned.federation.forwarding import Forwarding
 from oned.federation.master import Master
 from oned.federation.peers import Peers
@@ -112,6 +113,8 @@ class Federation:
         stored = status.read(services.database.reader, services.now())
         found: dict[str, object] = msgspec.to_builtins(stored)
         found["members"] = [each.zone_id for each in stored.members]
+        if services.phase is not Phase.ACTIVE:  # A standby, for one, calls no other zone.
+            return found
         if self._is_leading and services.membership.is_slave:
             head = slave.master_head
             found |= {
@@ -148,6 +151,8 @@ class Federation:
         self._tasks.start("federation cleanups", self._clean_up)
         self._tasks.start("federation app orders", self._follow_jobs)
         self._tasks.start("federation app results", self._report_jobs)
+        announce = partial(successor.announce, self._peers, self._can_write)
+        self._tasks.start("federation endpoint", announce)
         if own.is_slave:
             self._tasks.start("federation pulls", self._slave.run)
         if own.epoch:

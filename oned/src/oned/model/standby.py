@@ -17,6 +17,9 @@ NAME = "ONED_STANDBY"
 HANDOVER = "ONED_HANDOVER"
 """The row with the history that has handed over. It reaches the standby like any other row."""
 
+ENDPOINT = "ONED_STANDBY_ENDPOINT"
+"""The row with the ENDPOINT that a promoted standby has yet to give its federation."""
+
 ARCHIVE_QUERY = "archive"
 """The query with which a decision has this server read or write the archive at once."""
 
@@ -40,6 +43,9 @@ class Standby(msgspec.Struct, frozen=True, kw_only=True):
         crc: of the entry's data; 0 if that is unknown.
         time_us: the standby has every change that the primary acknowledged until then.
         is_promoted: it no longer follows the primary.
+        admin: the body of oneadmin in the primary, whose password the standby does not take.
+        endpoint: likewise the primary's ENDPOINT. Earlier releases do not know these two, and
+            drop them when they move on, so they are current or None.
     """
 
     history: str
@@ -48,6 +54,16 @@ class Standby(msgspec.Struct, frozen=True, kw_only=True):
     crc: int = 0
     time_us: int = 0
     is_promoted: bool = False
+    admin: str | None = None
+    endpoint: str | None = None
+
+    @property
+    def place(self) -> tuple[str, int, int, int]:
+        return self.history, self.index, self.term, self.crc
+
+    @property
+    def knows_primary(self) -> bool:
+        return self.admin is not None and self.endpoint is not None
 
     def row(self) -> attributes.Attribute:
         return attributes.Attribute(NAME, msgspec.json.encode(self).decode())

@@ -28,6 +28,7 @@ from oned.model.zones import LOCAL_ZONE
 from oned.resources.zone.restores import precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.precautions import Findings
+from oned.resources.zone.standby import following
 from oned.server import stored_settings
 from oned.storage import backup
 from oned.storage.archive import local_log, replay, targets
@@ -162,12 +163,10 @@ def _standby_change(source: Source, restored: Store, outcome: Outcome) -> Change
         )
     if activation.is_inactive_import(restored):
         raise StorageError("the primary was imported and is not active: activate it first")
-    if membership.read(restored).epoch is not None:
-        raise StorageError("the primary is in a federation, and such a zone has no standby")
     index, term = restored.last()
     time_us = max(outcome.time_us, source.route.base.time_us)
     position = standby.Standby(history=outcome.history, index=index, term=term, time_us=time_us)
-    return Change(attributes.put(*position.row()))
+    return Change(attributes.put(*following.begun(restored, position).row()))
 
 
 def _future(source: Source, restored: Store, former: Path, warnings: list[str]) -> Future:

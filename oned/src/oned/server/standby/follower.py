@@ -18,7 +18,7 @@ from oned.model.standby import Standby
 from oned.model.tables import attributes
 from oned.model.tables.orders import Target
 from oned.node import Node
-from oned.resources.zone.standby import following
+from oned.resources.zone.standby import following, succession
 from oned.resources.zone.standby.following import Archived
 from oned.resources.zone.standby.methods import ArchiveState
 from oned.server.archiver import Archiver
@@ -83,13 +83,15 @@ class Follower:
             "lag_seconds": round(max(now - until_us, 0) / timestamps.SECOND, 3),
             "handed_over": standby.has_handover(self._node.reader),
             "error": self._error,
+            "warning": succession.password_warning(self._node.reader, position),
         }
 
     def _describe(self) -> str:
         if (found := self.report()) is None:
             return ""
         lag = f"{found['lag_seconds']:.0f} s behind its primary, at entry {found['index']}"
-        return f"{lag}: {self._error}" if self._error else lag
+        state = f"{lag}: {self._error}" if self._error else lag
+        return f"{state}. {found['warning']}" if found["warning"] else state
 
     def _position(self) -> Standby | None:
         """Return None unless this server leads a standby."""

@@ -2,6 +2,7 @@
 
 following   turns the primary's entries into changes of the standby
 methods     ``one.zone.handover`` on the primary, and ``one.zone.promote`` on the standby
+succession  what a promotion does in a federation
 """
 
 from oned.resources.zone.standby.methods import register

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace as with_fields
 from typing import NamedTuple
 
+import msgspec
 from msgspec.structs import replace
 
 from oned.constants import LEVEL
@@ -21,10 +22,11 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.federation import membership
+from oned.model.federation.membership import Membership
 from oned.model.pools import markup
 from oned.model.standby import Standby
 from oned.model.tables import attributes, counters, kept_leader, levels, recognition, rows
-from oned.model.tables.entry import Statement, Value
+from oned.model.tables.entry import Reader, Statement, Value
 from oned.model.tables.row_changes import subject
 from oned.model.zones import Zone
 from oned.resources.zone.restores import copies
@@ -48,6 +50,14 @@ class Archived(NamedTuple):
     statements: tuple[Statement, ...]
 
 
+def begun(primary: Reader, position: Standby) -> Standby:
+    """Complete the first position of a standby, whose tables are still the primary's."""
+    admin, zone = User.load(primary, ONEADMIN), Zone.load(primary, membership.zone_id(primary))
+    assert admin is not None
+    assert zone is not None
+    return replace(position, admin=str(admin.row()[2]), endpoint=zone.template.get("ENDPOINT"))
+
+
 def advanced(after: Standby, entries: Sequence[Archived]) -> Standby:
     """Return the position after these entries."""
     last, time_us = entries[-1], after.time_us
@@ -63,56 +73,76 @@ def apply_archived(call: Call, after: Standby, entries: Sequence[Archived]) -> N
     Raises:
         Failure: the zone is no longer at that position, or cannot apply one of the entries.
     """
-    if standby.read(call.reader) != after:
+    position = standby.read(call.reader)
+    if position is None or position.place != after.place:
         raise action_error(f"the standby is no longer at entry {after.index} of its primary")
     call.replicates = True
-    draft = Draft(call)
-    draft.put(attributes.ROWS, advanced(after, entries).row())
-    adapted = (_adapt(draft, statement) for each in entries for statement in each.statements)
-    draft.commit(*filter(None, adapted))
+    replay = _Replay(Draft(call), advanced(position, entries))
+    statements = [it for each in entries for it in replay.adapted(each.statements)]
+    replay.draft.put(attributes.ROWS, replay.position.row())
+    replay.draft.commit(*statements)
 
 
-def _adapt(draft: Draft, statement: Statement) -> Statement | None:
-    """Keep the standby's own servers, role and administrator. None drops the statement."""
+class _Replay:
+    """Keeps the standby's own servers, role and administrator, and notes the primary's."""
+
+    def __init__(self, draft: Draft, position: Standby) -> None:
+        self.draft, self.position, self._call = draft, position, draft.call
+        self._zone_id = draft.call.zone_id
+
+    def adapted(self, statements: Sequence[Statement]) -> list[Statement]:
+        """Return what the standby runs for one entry of the primary."""
+        for statement in statements:  # A join gives the zone's row another ID in the same entry.
+            if _row_of(statement) == (attributes.TABLE, membership.NAME):
+                for body in set(statement.parameters) - {membership.NAME}:
+                    self._zone_id = msgspec.json.decode(str(body), type=Membership).zone_id
+        return list(filter(None, map(self._adapt, statements)))
+
+    def _adapt(self, statement: Statement) -> Statement | None:
+        table, key = row = _row_of(statement)
+        if table == "db_versioning" or row == ("pool_control", counters.ZONE_SERVER):
+            return None
+        if table == attributes.TABLE and (
+            key in _OWN_ATTRIBUTES or copies.is_unasked_row(str(key))
+        ):
+            return None
+        values = statement.parameters
+        if row == (attributes.TABLE, LEVEL) and len(values) > 1:
+            _follow_level(self._call, int(values[1] or 0))
+        elif row == (Zone.KIND.table, self._zone_id):
+            values = tuple(self._own_zone(it) if _is_body(it, "ZONE") else it for it in values)
+        elif row == (User.KIND.table, ONEADMIN):
+            values = tuple(self._own_admin(it) if _is_body(it, "USER") else it for it in values)
+        return rows.foreign(table, statement.sql)(*values)
+
+    def _own_zone(self, body: Value) -> Value:
+        call, zone = self._call, Zone.parse(str(body))
+        copy = activation.inactive_copy(call.reader)
+        assert copy is not None
+        self.draft.put(attributes.ROWS, replace(copy, endpoints=copies.endpoints_of(zone)).row())
+        self.position = replace(self.position, endpoint=zone.template.get("ENDPOINT"))
+        own = call.view(Zone, call.zone_id)
+        zone.servers, zone.state = own.servers, own.state
+        zone.template.set("ENDPOINT", own.template.get("ENDPOINT"))
+        return zone.row()[2]
+
+    def _own_admin(self, body: Value) -> Value:
+        """The standby's servers and its operator log in with the password of their own one_auth."""
+        self.position = replace(self.position, admin=str(body))
+        user, own = User.parse(str(body)), self._call.view(User, ONEADMIN)
+        user.password, user.driver, user.enabled = own.password, own.driver, own.enabled
+        return user.row()[2]
+
+
+def _row_of(statement: Statement) -> tuple[str, Value]:
+    """Return the table that a statement writes, and the beginning of the row's key."""
     row = subject(statement.sql)
     assert row is not None, "the reader of the archive has checked it"
-    call, table, key = draft.call, row.table, statement.parameters[row.parameter]
-    if table == "db_versioning" or (table, key) == ("pool_control", counters.ZONE_SERVER):
-        return None
-    if table == attributes.TABLE and (key in _OWN_ATTRIBUTES or copies.is_unasked_row(str(key))):
-        return None
-    if (table, key) == (attributes.TABLE, membership.NAME):
-        raise action_error("the primary has entered a federation, and such a zone has no standby")
-    values = statement.parameters
-    if (table, key) == (attributes.TABLE, LEVEL) and len(values) > 1:
-        _follow_level(call, int(values[1] or 0))
-    elif (table, key) == (Zone.KIND.table, call.zone_id):
-        values = tuple(_own_zone(draft, it) if _is_body(it, "ZONE") else it for it in values)
-    elif (table, key) == (User.KIND.table, ONEADMIN):
-        values = tuple(_own_admin(call, it) if _is_body(it, "USER") else it for it in values)
-    return rows.foreign(table, statement.sql)(*values)
+    return row.table, statement.parameters[row.parameter]
 
 
 def _is_body(value: Value, root: str) -> bool:
     return isinstance(value, str) and markup.has_root(value, root)
-
-
-def _own_zone(draft: Draft, body: Value) -> Value:
-    call, zone = draft.call, Zone.parse(str(body))
-    copy = activation.inactive_copy(call.reader)
-    assert copy is not None
-    draft.put(attributes.ROWS, replace(copy, endpoints=copies.endpoints_of(zone)).row())
-    own = call.view(Zone, zone.oid)
-    zone.servers, zone.state = own.servers, own.state
-    zone.template.set("ENDPOINT", own.template.get("ENDPOINT"))
-    return zone.row()[2]
-
-
-def _own_admin(call: Call, body: Value) -> Value:
-    """The standby's servers and its operator log in with the password of their own one_auth."""
-    user, own = User.parse(str(body)), call.view(User, ONEADMIN)
-    user.password, user.driver, user.enabled = own.password, own.driver, own.enabled
-    return user.row()[2]
 
 
 def _follow_level(call: Call, level: int) -> None:

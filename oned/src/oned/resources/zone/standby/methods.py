@@ -25,6 +25,7 @@ from oned.model.tables.orders import SSH, Target
 from oned.model.zones import Zone
 from oned.resources.zone.restores import copies, original, precautions
 from oned.resources.zone.restores.future import Future
+from oned.resources.zone.standby import succession
 
 LISTED_MAX = 20
 """The most hosts or VMs that a line of an answer names."""
@@ -101,8 +102,6 @@ def _hand_over(call: Call, oid: int) -> int:
         return int(not archive["is_behind"])
     activation.require_active(call.reader)
     call.require(Level.SAFEGUARDS, "A handover")
-    if call.membership.epoch is not None:
-        raise action_error("Nothing was changed: a zone in a federation has no standby")
     if call.config.archive is None:
         raise action_error("Nothing was changed: a standby needs ARCHIVE in this zone's oned.conf")
     if error := _ask_archive(call)["error"]:
@@ -144,17 +143,21 @@ def _promote(call: Call, oid: int, given: str) -> str:
             " the primary, or stop it. To take its hosts while it runs, use --force"
         )
     draft, notes = Draft(call), [_position(call, position), *_key_problems(call)]
-    draft.put(attributes.ROWS, replace(position, is_promoted=True).row())
+    draft.put(attributes.ROWS, replace(position, is_promoted=True, admin=None).row())
     copies.put_active(draft, copy, found.unasked)
     if found.unasked:
         notes.append(f"These hosts are asked again before use: {_listed(found.unasked)}")
     if archive["error"]:
         notes.append(f"The archive was not read to its end: {archive['error']}")
     # Unless it has read the archive's end, the standby cannot know that the handover still holds.
-    if is_complete and not archive["error"] and mode is Mode.PLANNED:
-        draft.commit()
-        return _answer([*notes, "The primary has handed over: nothing is lost"])
-    return _answer([*notes, *_precautions(precautions.take(draft, Future()))])
+    is_planned = is_complete and not archive["error"] and mode is Mode.PLANNED
+    nested = call.again()
+    if is_planned:
+        notes.append("The primary has handed over: nothing is lost")
+    else:
+        notes += _precautions(precautions.take(Draft(nested), Future()))
+    draft.commit(*nested.changes, *succession.take_place(draft, position))
+    return _answer([*notes, *succession.notes(call, position, is_planned=is_planned)])
 
 
 def _require_entries(oid: int, mode: Mode, archive: ArchiveState, *, is_complete: bool) -> None:
@@ -181,6 +184,7 @@ def _drill(call: Call, position: Standby, copy: Copy, archive: ArchiveState) -> 
     alive = f"The primary is alive: {copies.summary(found.signs)}" if found.signs else ""
     notes = [_position(call, position), alive or "There is no sign of the primary"]
     notes += _precautions(precautions.take(Draft(call.again()), Future()))
+    notes += succession.notes(call, position, is_planned=False)
     return _answer(notes, problems)
 
 

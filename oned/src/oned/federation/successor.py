@@ -1,0 +1,26 @@
+"""Gives the federation the ENDPOINT of a promoted standby."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from oned.federation.peers import Peers
+from oned.model.access.callers import SERVER
+from oned.resources.catalogue import all_methods
+from oned.resources.zone.standby import succession
+from oned.template import Template
+
+_MERGE = 1
+
+
+async def announce(peers: Peers, can_write: Callable[[], bool]) -> None:
+    """Update the zone as a client would. That may be repeated, and every master knows it."""
+    changes = peers.changes
+    if (endpoint := changes.read(succession.unannounced)) is None:
+        return
+    await peers.wait_until(can_write, None)
+    template = Template()
+    template.set("ENDPOINT", endpoint)
+    arguments = [peers.services.zone_id, template.to_xml(), _MERGE]
+    await changes.carry_out(all_methods().get("one.zone.update"), arguments, SERVER, lambda: SERVER)
+    await changes.decide(succession.note_announced)

@@ -1,0 +1,90 @@
+"""A promoted standby takes its primary's place in a federation.
+
+Two shared values differ in a standby: oneadmin's password, and the zone's ENDPOINT. The promotion
+puts the primary's back, so its shared rows are exactly those of its place in the federation's log.
+The new ENDPOINT then is an ordinary shared write, which waits until one is possible.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.model import standby
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.federation import membership
+from oned.model.standby import Standby
+from oned.model.tables import attributes
+from oned.model.tables.entry import Reader, Statement
+from oned.model.zones import Zone
+
+
+def take_place(draft: Draft, position: Standby) -> list[Statement]:
+    """Return the statements that end a promotion's entry. Only a federated zone has any."""
+    call, statements = draft.call, []
+    if call.membership.epoch is None:
+        draft.delete(attributes.ROWS, standby.ENDPOINT)
+        return []
+    call.replicates = True
+    zone = call.load(Zone, call.zone_id)
+    if (own := zone.template.get("ENDPOINT")) != position.endpoint:
+        draft.put(attributes.ROWS, attributes.Attribute(standby.ENDPOINT, own))
+    else:
+        draft.delete(attributes.ROWS, standby.ENDPOINT)
+    if position.endpoint is not None:
+        zone.template.set("ENDPOINT", position.endpoint)
+        statements.append(zone.update())
+    if position.admin is not None:
+        statements.append(User.parse(position.admin).update())
+    return statements
+
+
+def notes(call: Call, position: Standby, *, is_planned: bool) -> Iterator[str]:
+    """Say what a promotion does in the federation."""
+    if (epoch := call.membership.epoch) is None:
+        return
+    place = f"A promotion makes this zone the federation's {call.membership.role} {call.zone_id}"
+    if is_planned:
+        yield f"{place}, which continues where the primary stopped"
+    elif call.membership.is_slave:
+        yield f"{place}, which copies the shared objects from zone {epoch.master.zone_id} again"
+    else:
+        yield (
+            f"{place}, which first takes newer shared objects from its slaves. Shared writes fail"
+            " until then: see 'onezone federation status'"
+        )
+    endpoint = call.view(Zone, call.zone_id).template.get("ENDPOINT")
+    if endpoint != position.endpoint:
+        yield f"The zone's ENDPOINT becomes {endpoint} in all zones, once shared writes work"
+    yield from filter(None, [password_warning(call.reader, position)])
+
+
+def password_warning(reader: Reader, position: Standby) -> str:
+    """Warn if a promotion would invalidate the standby's one_auth."""
+    own = User.load(reader, ONEADMIN)
+    if own is None or membership.read(reader).epoch is None:
+        return ""
+    if position.admin is None:
+        return (
+            "The standby has yet to read the federation's password of oneadmin. If it is promoted"
+            " now, all zones may end up with either that password or the standby's"
+        )
+    shared = User.parse(position.admin)
+    if (own.driver, own.password) == (shared.driver, shared.password):
+        return ""
+    return (
+        "From the promotion on, oneadmin has the federation's password, which is not the"
+        " standby's. Then put it into this zone's one_auth, or into the operator's Secret"
+    )
+
+
+def unannounced(call: Call) -> str | None:
+    """Return the ENDPOINT that the federation has yet to get."""
+    return attributes.read(call.reader, standby.ENDPOINT)
+
+
+def note_announced(call: Call) -> None:
+    with Draft(call) as draft:
+        draft.delete(attributes.ROWS, standby.ENDPOINT)

@@ -1,0 +1,163 @@
+"""A standby follows a zone through every change of its role, and takes its place."""
+
+import asyncio
+import sqlite3
+from contextlib import closing
+
+import pytest
+from lxml import etree
+
+from oned.config.archive import ArchiveSettings
+from oned.controller import activator
+from oned.model import standby
+from oned.model.standby import Standby
+from oned.model.tables import attributes
+from oned.model.tables.entry import Change
+from oned.resources.federation import promotion, roles
+from oned.resources.zone.restores import copies
+from oned.resources.zone.standby import following
+from oned.storage.bootstrap import forced_bootstrap_change
+from tests.oned.api.conftest import member
+from tests.oned.federation.scenarios import add_user, scenario
+from tests.oned.federation.world import ONEADMIN, Refused
+
+ARCHIVE = ArchiveSettings("/archive")
+ENDPOINT = "http://standby:2633/RPC2"
+
+
+async def _ask(_target, query, _uid):
+    if query["query"] == standby.ARCHIVE_QUERY:
+        return {"outcome": "done", "details": {"error": "", "is_behind": False}}
+    return await activator.survey(activator.no_shell, query)
+
+
+class Site:
+    """A standby with a password of its own. It is none of the world's zones until its promotion."""
+
+    def __init__(self, world, primary):
+        self.world, self.primary, self.archive = world, primary, []
+        self.zone = zone = world.add()
+        world.zones.remove(zone)
+        zone.key_file.write_text(primary.key_file.read_text())
+        zone.addresses, zone.session = ("standby:2638",), "oneadmin:own"
+        world.applied = lambda it, change: it is primary and self.archive.append(change)
+        zone.fail_over(self._load)
+        zone.changes.ask = primary.changes.ask = _ask
+
+    def _load(self):
+        database = self.zone.database
+        with closing(sqlite3.connect(":memory:")) as source:
+            source.deserialize(self.primary.backup())
+            source.backup(database.connection)
+        position = following.begun(database, Standby(history="h", index=0, term=1))
+        own = {"oneadmin": ("oneadmin", "own"), "endpoint": ENDPOINT}
+        database.apply(
+            Change((*attributes.put(*position.row()), *copies.marked(database, inactive=True)))
+            + forced_bootstrap_change(database, member(7), now=1, **own)
+        )
+
+    async def follow(self, batch=1000):
+        while (after := standby.read(self.zone.database)).index < len(self.archive):
+            entries = [
+                following.Archived(at, 1, 0, 0, change.statements)
+                for at, change in enumerate(self.archive[after.index :][:batch], after.index + 1)
+            ]
+            await self.zone.changes.decide(following.apply_archived, after, entries)
+
+    async def notes(self, mode):
+        answer = await self.zone("zone.promote", self.zone.services.zone_id, mode)
+        return "\n".join(etree.fromstring(answer).itertext())
+
+    async def promote(self, mode):
+        self.primary.federation.following(self.primary.database.term)
+        self.world.zones[self.world.zones.index(self.primary)] = self.zone
+        notes = await self.notes(mode)
+        if self.zone.services.membership.epoch:
+            self.zone.credentials = self.zone.services.membership.credentials
+            self.zone.session = ONEADMIN
+        self.zone.federation.changed()
+        await asyncio.sleep(20)
+        return notes
+
+    async def hand_over(self):
+        await self.primary("zone.handover", self.primary.services.zone_id)
+        await self.follow()
+
+    async def own(self):
+        """Its ID, ENDPOINT and server, which only its own password shows."""
+        oid = self.zone.services.zone_id
+        paths = "TEMPLATE/ENDPOINT", "SERVER_POOL/SERVER/ID"
+        return oid, *[await self.zone.read(it, "zone.info", oid) for it in paths]
+
+
+async def federation(world):
+    master, *slaves = zones = [world.add(archive=ARCHIVE) for _ in range(3)]
+    for slave in slaves:
+        await slave.join(master)
+    await world.settle()
+    return zones
+
+
+async def endpoints(world, oid):
+    return {await it.read("TEMPLATE/ENDPOINT", "zone.info", oid) for it in world.zones}
+
+
+@pytest.mark.parametrize("number", [0, 1], ids=["master", "slave"])
+@pytest.mark.parametrize("mode", ["planned", "disaster"])
+@scenario
+async def test_the_promoted_standby_takes_its_primarys_place(world, number, mode):
+    primary = (await federation(world))[number]
+    site, oid, epoch = Site(world, primary), primary.services.zone_id, primary.status.epoch
+    await primary("user.update", 0, "PHONE=1", 1)
+    await add_user(primary, "before")
+    await world.settle()
+    await (site.hand_over() if mode == "planned" else site.follow())
+    for notes in await site.notes("drill"), await site.promote(mode):
+        assert f"the federation's {primary.status.role} {oid}" in notes
+        assert "the federation's password, which is not the standby's" in notes
+    await world.settle()
+    assert await endpoints(world, oid) == {ENDPOINT}
+    await add_user(site.zone, "after")
+    await world.settle()
+    assert world.zones[2].names()[2:] == ["before", "after"]
+    assert attributes.read(site.zone.database, standby.ENDPOINT) is None
+    assert mode == "disaster" or site.zone.status.epoch == epoch
+
+
+@pytest.mark.parametrize("batch", [1, 1000])
+@scenario
+async def test_it_follows_a_join_a_new_role_and_a_departure(world, batch):
+    master, primary = world.add(), world.add(archive=ARCHIVE)
+    site = Site(world, primary)
+    await add_user(master, "shared")
+    await primary.join(master)
+    await world.settle()
+    await site.follow(batch)
+    assert await site.own() == (100, ENDPOINT, "7")
+    assert await site.zone.read("count(SERVER_POOL/*)", "zone.info", 0) == "0"
+    for successor in primary, master:
+        await successor.decide(promotion.promote)
+        await world.settle()
+        await site.follow(batch)
+        assert site.zone.status.role == primary.status.role
+    await primary.decide(roles.leave)
+    await asyncio.sleep(5)
+    await site.hand_over()
+    assert "federation" not in await site.promote("planned")
+    assert (await site.own(), site.zone.names()[2:]) == ((100, ENDPOINT, "7"), ["shared"])
+
+
+@pytest.mark.parametrize("number", [0, 1], ids=["master", "slave"])
+@scenario
+async def test_a_standby_calls_no_zone_and_misses_none(world, number):
+    zones = await federation(world)
+    site, requests = Site(world, zones[number]), []
+    for zone in zones:
+        zone.federation.following(zone.database.term)
+    await asyncio.sleep(10)
+    world.loses = requests.append
+    with pytest.raises(Refused, match="read-only standby"):
+        await add_user(site.zone, "refused")
+    await asyncio.sleep(30)
+    assert requests == []
+    assert not {"contact_seconds_ago", "slaves"} & site.zone.federation.report().keys()
