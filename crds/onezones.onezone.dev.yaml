@@ -47,8 +47,6 @@ spec:
               rule: '!has(self.standby) || has(oldSelf.standby)'
             - message: spec takes only one of standby and bootstrap
               rule: '!has(self.standby) || !has(self.bootstrap)'
-            - message: spec takes only one of standby and federation
-              rule: '!has(self.standby) || !has(self.federation)'
             - message: the buckets of standby and archive need the same endpoint, region and Secrets or
                 identity
               rule: '!has(self.standby) || !has(self.standby.storage.s3) || !has(self.archive) || !has(self.archive.storage.s3)
@@ -547,9 +545,10 @@ spec:
                     type: integer
                     description: A fixed node port, unless spec.endpoint.type is ClusterIP.
                   tokenSecretRef:
-                    description: Join as a slave, with the Secret's key token from 'onezone federation
-                      invite'. The chart's allowed.secrets must list it. oneadmin must have the same password
-                      as in the master.
+                    description: 'Join as a slave, with the Secret''s key token from ''onezone federation
+                      invite''. The chart''s allowed.secrets must list it. oneadmin must have the same
+                      password as in the master. A zone that has left or was expelled joins again when
+                      the Secret gets a new token. A standby joins nothing: it has its primary''s place.'
                     required:
                     - name
                     type: object
@@ -559,6 +558,11 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
+                  keepAccounts:
+                    default: false
+                    description: When the zone joins, move the users and groups that only it has into
+                      the federation. Without this, such a join is refused, and status.plan lists them.
+                    type: boolean
                   ports:
                     default:
                     - 2638
@@ -3295,6 +3299,12 @@ spec:
                           for inspection should. The condition Activated has the command that activates
                           the zone.
                         type: boolean
+                      rollBackAccounts:
+                        default: false
+                        description: 'For a federation''s master: do not take the newer accounts of the
+                          slaves. Wait for "onezone federation resume --roll-back", which gives all zones
+                          those of the backup.'
+                        type: boolean
                   import:
                     description: The OpenNebula to start from. The operator stops after a dry run, with
                       the result in status.import, until the annotation onezone.dev/approve-import has
@@ -3779,6 +3789,22 @@ spec:
                   silenceSeconds:
                     description: Time since a slave last heard from its master, rounded likewise.
                     type: integer
+                  recovering:
+                    type: boolean
+                    description: True while a restored master changes no shared object, because it asks
+                      its slaves first.
+                  waiting:
+                    type: string
+                    description: Why such a master does not go on by itself. The condition FederationReady
+                      has the command.
+                  out:
+                    type: boolean
+                    description: True if the other zones no longer accept this one.
+              usedToken:
+                maxLength: 64
+                type: string
+                description: A hash of the token in spec.federation.tokenSecretRef while the zone was
+                  a member. The zone joins again only with another one.
               backup:
                 description: The zone's backups; absent while there are none and none are configured.
                 type: object
@@ -3926,7 +3952,7 @@ spec:
                 description: Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing,
                   Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated,
                   Reconciled, Reconciling and Stalled; once servers report fitness also AllServersFit,
-                  and in an imported zone Activated.
+                  in an imported zone Activated, and in a federated one FederationReady.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type

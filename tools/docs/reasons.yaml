@@ -57,6 +57,9 @@ conditions:
   Activated:
     healthy: 'True'
     means: An imported or restored zone manages its hosts. Other zones do not have this condition.
+  FederationReady:
+    healthy: 'True'
+    means: The zone is a member of its [federation](../how-to/federate-zones.md), and needs nothing from you. A zone that stands alone does not have this condition.
 
 # Reason of a condition, of waiting, or of a task -> what it means, and what to do.
 reasons:
@@ -234,6 +237,24 @@ reasons:
   StandbyFailing:
     means: The standby cannot read or apply its primary's archive.
     do: 'Follow the message: see [When a standby stops](../explanation/standby.md#when-a-standby-stops).'
+  MasterRecovering:
+    means: The restored master is taking the newer accounts of its slaves. No zone can change them meanwhile.
+    do: Wait.
+  MasterWaiting:
+    means: The restored master does not go on by itself, and no zone can change users or other shared objects.
+    do: 'Run the command in the message: see [OneZoneFederationWaiting](../runbooks/OneZoneFederationWaiting.md).'
+  Member:
+    means: The zone is in its federation.
+    do: Nothing.
+  OutOfFederation:
+    means: The zone has left, was expelled, or was restored from a backup from before it joined.
+    do: 'Put a new token into its Secret: see [On Kubernetes](../how-to/federate-zones.md#on-kubernetes). To stand alone, run `onezone federation leave` and remove `spec.federation`.'
+  PortClosed:
+    means: The zone is in a federation, but its Service and policies lack the federation's port.
+    do: Set `spec.federation`, also in a standby.
+  ZoneInactive:
+    means: A standby or an inactive copy contacts no other zone of its federation.
+    do: Nothing, or see the condition `Activated`.
   NotActivated:
     means: The imported or restored zone contacts no host, and runs no hook or scheduled action.
     do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/move-from-opennebula.md#on-kubernetes) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
@@ -414,6 +435,9 @@ events:
   ConfigNotInSync: Pods have to be updated.
   ExpansionRefused: Kubernetes refuses to expand a volume.
   FederationJoined: The zone has joined the federation of `spec.federation.tokenSecretRef`.
+  FederationReady: The zone takes part in its federation.
+  MasterWaiting: The restored master of a federation waits for a slave or for you.
+  OutOfFederation: The zone is out of its federation, and needs a new token.
   FenceChanged: A server was fenced or unfenced.
   Hibernated: All servers have stopped.
   LeaderElected: Another server leads, or the same one in a new term.

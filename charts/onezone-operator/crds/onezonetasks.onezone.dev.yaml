@@ -56,6 +56,9 @@ spec:
             - message: 'archive cannot be changed: delete the task and make another'
               rule: has(self.archive) == has(oldSelf.archive) && (!has(self.archive) || self.archive ==
                 oldSelf.archive)
+            - message: 'rollBackAccounts cannot be changed: delete the task and make another'
+              rule: has(self.rollBackAccounts) == has(oldSelf.rollBackAccounts) && (!has(self.rollBackAccounts)
+                || self.rollBackAccounts == oldSelf.rollBackAccounts)
             - message: 'ttlSecondsAfterFinished cannot be changed: delete the task and make another'
               rule: has(self.ttlSecondsAfterFinished) == has(oldSelf.ttlSecondsAfterFinished) && (!has(self.ttlSecondsAfterFinished)
                 || self.ttlSecondsAfterFinished == oldSelf.ttlSecondsAfterFinished)
@@ -70,6 +73,8 @@ spec:
               rule: '!has(self.despite) || (self.type == ''HandOver'' && has(self.server))'
             - message: archive belongs to type Restore
               rule: self.type == 'Restore' || !has(self.archive)
+            - message: rollBackAccounts belongs to type Restore
+              rule: self.type == 'Restore' || !has(self.rollBackAccounts)
             - message: backupRef and location belong to type Restore
               rule: self.type == 'Restore' || (!has(self.location) && !has(self.backupRef))
             properties:
@@ -174,6 +179,11 @@ spec:
                     type: string
                     description: The history that has the point. Each restore or rebuild of a zone begins
                       a new one.
+              rollBackAccounts:
+                type: boolean
+                description: 'Restore, of a federation''s master: do not take the newer accounts of the
+                  slaves. Wait for "onezone federation resume --roll-back", which gives all zones those
+                  of the backup.'
               confirm:
                 default: false
                 description: Carry out what status.preview shows. Without it RecoverQuorum and Restore

@@ -278,6 +278,14 @@ async def test_a_new_zone_can_stay_inactive(run):
     assert yaml.safe_load(answer.stdout)["spec"]["bootstrap"]["restore"]["inactive"] is True
 
 
+async def test_a_new_master_rolls_accounts_back_and_has_its_own_address(run, server):
+    server.world.declare(federation={"address": "west:1", "nodePort": 32638, "ports": [443]})
+    words = ("restore", "zone", "--backup", "nightly", "--roll-back-accounts")
+    spec = yaml.safe_load((await run(*words, "--as", "copy", works=False)).stdout)["spec"]
+    assert spec["bootstrap"]["restore"]["rollBackAccounts"] is True
+    assert spec["federation"] == {"ports": [443]}
+
+
 async def test_a_restored_copy_takes_nothing_from_its_zone(run, server):
     server.world.declare(
         endpoint={"type": "NodePort", "nodePort": 32633},

@@ -35,7 +35,7 @@ LONG_AGO = datetime(2025, 12, 31, tzinfo=UTC)
 
 SERVICE_PASSWORD = "of-the-services"
 TOKEN = "invited"
-"""The one token that the master accepts."""
+"""The token that the master accepts at first."""
 
 BACKUP_COMMIT = 5
 """The last entry in the backup that a zone is restored from."""
@@ -83,6 +83,12 @@ class Servers(Cluster):
     is_level_held: bool = False
     zone_id: int = 0
     """100 once the zone has joined a federation."""
+    place: ReportedFederation | None = None
+    """What the zone reports about its federation."""
+    tokens: set[str] = field(default_factory=lambda: {TOKEN})
+    """Those that the master accepts, however often."""
+    joins: list[tuple[str, bool]] = field(default_factory=list)
+    """The token of each join, and whether it kept the accounts."""
     is_standby: bool = False
     """Its primary has handed over, and it is not promoted yet."""
     endpoint: str = ""
@@ -168,6 +174,9 @@ class Servers(Cluster):
             # They start in the order of their names, so that only later ones may be left.
             assert all(each > name for each in others if self.disks[each].founded != disk.founded)
         self.rebuilds.append(name)
+        if self.place is not None and self.place.role == "master":
+            waiting = "it was told to roll back" if request.get("roll_back_accounts") else ""
+            self.place = ReportedFederation("master", is_recovering=True, waiting=waiting)
         if not self.zones_made:
             # A new zone that begins with a backup.
             self.session = self._session_of_secret()
@@ -380,12 +389,17 @@ class Servers(Cluster):
         self.is_level_held = held
         self._end()
 
-    async def join_federation(self, address: ApiAddress, session: str, *, token: str) -> None:
+    async def join_federation(
+        self, address: ApiAddress, session: str, *, token: str, keep_accounts: bool = False
+    ) -> None:
         self._begin("join the federation", writes=True)
         self._check_call(address, session)
-        if token != TOKEN:
+        if self.is_standby:
+            raise ViolationError("a standby was told to join")
+        if token not in self.tokens:
             raise ZoneRefused("The token is unknown")
-        self.zone_id = 100
+        self.zone_id, self.place = 100, ReportedFederation("slave", is_in_step=True)
+        self.joins.append((token, keep_accounts))
         self._end()
 
     async def read_companion_access(self, address: ApiAddress, session: str) -> ZoneAnswer:
@@ -528,7 +542,7 @@ class Servers(Cluster):
             level=self._level_of(name),
             fitness=reported(self.overview(name)),
             zone_id=self.zone_id,
-            federation=ReportedFederation("slave") if self.zone_id else None,
+            federation=self.place,
             activation="inactive" if self.is_standby else "active",
             standby=ReportedStandby("history", 1, True) if self.is_standby and is_leader else None,
             members=tuple(self._member(each, is_leader) for each in self.members) if knows else (),

@@ -45,6 +45,7 @@ from onezone_operator.kube.authority import (
 from onezone_operator.kube.backups import create_object, write_backup_status
 from onezone_operator.kube.companions import write_keys
 from onezone_operator.kube.configuration import write_config_secret
+from onezone_operator.kube.federation import read_token
 from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import Credentials
@@ -402,14 +403,15 @@ class Executor:
 
     @_do.register
     async def _join_federation(self, step: JoinFederation) -> None:
-        secret = await read_secret(self.kube, self.zone, step.secret)
-        token = secret_data(secret).get(naming.TOKEN_KEY, b"").decode(errors="replace").strip()
+        token = await read_token(self.kube, self.zone, step.secret)
         if not token:
             raise Invalid(f"there is no Secret {step.secret} with the key {naming.TOKEN_KEY}")
         if not (token.isascii() and token.isprintable()):
             raise Invalid(f"the key {naming.TOKEN_KEY} of Secret {step.secret} holds no token")
         address, session, _ = await self._confirm_leader(step.leader)
-        await self.zone_api.join_federation(address, session, token=token)
+        await self.zone_api.join_federation(
+            address, session, token=token, keep_accounts=step.keeps_accounts
+        )
 
     @_do.register
     async def _promote_standby(self, step: PromoteStandby) -> None:

@@ -26,6 +26,7 @@ from onezone_operator.kube.certificates import (
 )
 from onezone_operator.kube.companions import read_companion_objects
 from onezone_operator.kube.configuration import observe_config
+from onezone_operator.kube.federation import observe_token
 from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.references import find_missing_reference
@@ -144,6 +145,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         missing_reference=await find_missing_reference(kube, zone),
         lacks_cert_manager=lacks,
         config=await observe_config(kube, zone),
+        token=await observe_token(kube, zone),
     )
     return Observation(observed, credentials)
 

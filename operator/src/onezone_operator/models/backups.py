@@ -198,3 +198,7 @@ class RestoreSource(Model):
     inactive: bool = False
     """Leave the hosts alone even if the original zone is gone, as a copy for inspection should.
     The condition Activated has the command that activates the zone."""
+
+    roll_back_accounts: bool = False
+    """For a federation's master: do not take the newer accounts of the slaves. Wait for "onezone
+    federation resume --roll-back", which gives all zones those of the backup."""

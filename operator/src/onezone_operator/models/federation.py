@@ -26,7 +26,13 @@ class Federation(Model):
 
     token_secret_ref: NameReference | None = None
     """Join as a slave, with the Secret's key token from 'onezone federation invite'. The chart's
-    allowed.secrets must list it. oneadmin must have the same password as in the master."""
+    allowed.secrets must list it. oneadmin must have the same password as in the master. A zone
+    that has left or was expelled joins again when the Secret gets a new token. A standby joins
+    nothing: it has its primary's place."""
+
+    keep_accounts: bool = False
+    """When the zone joins, move the users and groups that only it has into the federation.
+    Without this, such a join is refused, and status.plan lists them."""
 
     ports: Annotated[list[_Port], Field(min_length=1, max_length=8, json_schema_extra=ATOMIC)] = (
         Field(default=[naming.FEDERATION_PORT])
@@ -47,3 +53,9 @@ class FederationStatus(Model):
     64."""
     silence_seconds: int = 0
     """Time since a slave last heard from its master, rounded likewise."""
+    recovering: bool | None = None
+    """True while a restored master changes no shared object, because it asks its slaves first."""
+    waiting: str | None = None
+    """Why such a master does not go on by itself. The condition FederationReady has the command."""
+    out: bool | None = None
+    """True if the other zones no longer accept this one."""

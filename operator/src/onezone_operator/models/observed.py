@@ -82,11 +82,22 @@ class ReportedArchive:
 
 @dataclass(frozen=True, slots=True)
 class ReportedFederation:
-    """A zone's role in its federation. Only a slave's leader reports a lag."""
+    """A zone's role in its federation. Only a leader reports more than that.
+
+    Attributes:
+        is_in_step: a slave hears its master, and has caught up.
+        is_recovering: a restored master has yet to take the newer rows of its slaves.
+        waiting: why it cannot.
+        is_out: the other zones refuse this one.
+    """
 
     role: str
     lag: int = 0
     silence_seconds: float = 0.0
+    is_in_step: bool = False
+    is_recovering: bool = False
+    waiting: str = ""
+    is_out: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -353,6 +364,7 @@ class ObservedZone:
         jobs: the Jobs of the zone's backups and of its import.
         import_problem: why a pending import cannot use its Secrets.
         missing_reference: which Secret or ConfigMap of the spec does not exist.
+        token: a hash of the token in spec.federation.tokenSecretRef, even if that is missing.
         lacks_cert_manager: a Certificate is needed, but its CRD is not installed.
         refusal: why Kubernetes has refused to expand a volume in this reconciliation.
         asks_again: whether a refused expansion may be retried now.
@@ -384,6 +396,7 @@ class ObservedZone:
     default_image: str = ""
     config: ObservedConfig = field(default_factory=ObservedConfig)
     companions: ObservedCompanions = field(default_factory=ObservedCompanions)
+    token: str = ""
 
     @property
     def ready_servers(self) -> frozenset[str]:

@@ -41,6 +41,7 @@ class OneZoneTaskSpec(RequestSpec):
                 "backupRef",
                 "location",
                 "archive",
+                "rollBackAccounts",
                 "ttlSecondsAfterFinished",
             ),
             ("self.confirm || !oldSelf.confirm", "confirm cannot be taken back: delete the task"),
@@ -61,6 +62,10 @@ class OneZoneTaskSpec(RequestSpec):
                 "despite belongs to type HandOver, and needs server: the one that is to lead",
             ),
             ("self.type == 'Restore' || !has(self.archive)", "archive belongs to type Restore"),
+            (
+                "self.type == 'Restore' || !has(self.rollBackAccounts)",
+                "rollBackAccounts belongs to type Restore",
+            ),
             (
                 "self.type == 'Restore' || (!has(self.location) && !has(self.backupRef))",
                 "backupRef and location belong to type Restore",
@@ -100,6 +105,10 @@ class OneZoneTaskSpec(RequestSpec):
 
     archive: RecoveryTarget | None = None
     """Restore: a point in time, in the zone's spec.archive."""
+
+    roll_back_accounts: bool | None = None
+    """Restore, of a federation's master: do not take the newer accounts of the slaves. Wait for
+    "onezone federation resume --roll-back", which gives all zones those of the backup."""
 
     confirm: bool = False
     """Carry out what status.preview shows. Without it RecoverQuorum and Restore change nothing."""

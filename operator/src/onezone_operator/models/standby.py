@@ -35,10 +35,6 @@ SPEC_RULES = (
     ),
     ("!has(self.standby) || !has(self.bootstrap)", "spec takes only one of standby and bootstrap"),
     (
-        "!has(self.standby) || !has(self.federation)",
-        "spec takes only one of standby and federation",
-    ),
-    (
         "!has(self.standby) || !has(self.standby.storage.s3) || !has(self.archive)"
         " || !has(self.archive.storage.s3) || " + " && ".join(map(_is_same, _STORE)),
         "the buckets of standby and archive need the same endpoint, region and Secrets or identity",

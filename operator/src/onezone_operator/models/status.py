@@ -167,6 +167,9 @@ class OneZoneStatus(Model):
     """The zone's level; absent while the leader does not support levels."""
     federation: FederationStatus | None = None
     """The zone's role and lag; absent while it stands alone."""
+    used_token: Annotated[str | None, Field(max_length=64)] = None
+    """A hash of the token in spec.federation.tokenSecretRef while the zone was a member. The zone
+    joins again only with another one."""
     backup: BackupStatus | None = None
     """The zone's backups; absent while there are none and none are configured."""
     standby: StandbyStatus | None = None
@@ -183,8 +186,8 @@ class OneZoneStatus(Model):
     )
     """Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing, Degraded,
     ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused, Hibernated, Reconciled,
-    Reconciling and Stalled; once servers report fitness also AllServersFit, and in an imported
-    zone Activated."""
+    Reconciling and Stalled; once servers report fitness also AllServersFit, in an imported zone
+    Activated, and in a federated one FederationReady."""
 
     def condition(self, kind: str) -> Condition | None:
         """The condition of one type, None before it was first written."""

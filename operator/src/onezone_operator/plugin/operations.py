@@ -232,6 +232,11 @@ def backup(
 @click.option(
     "--inactive", is_flag=True, help="With --as: the new zone leaves the hosts alone in any case."
 )
+@click.option(
+    "--roll-back-accounts",
+    is_flag=True,
+    help="For a federation's master: wait for 'onezone federation resume --roll-back'.",
+)
 @_task_options
 def restore(
     zone: str, *, backup: str | None, location: str | None, server: str | None, confirm: bool,
@@ -249,6 +254,7 @@ def restore(
         )
     if inactive and new_name is None:
         raise click.UsageError("--inactive needs --as")
+    rolling_back = {"rollBackAccounts": True} if options.pop("roll_back_accounts") else {}
     login = login_from(options)
     source: dict[str, Any] = {"location": location} if location else {"backupRef": {"name": backup}}
     if point:
@@ -262,10 +268,11 @@ def restore(
                 manifest = _restored_zone(raw, new_name, source)
                 if inactive:
                     manifest["spec"]["bootstrap"]["restore"]["inactive"] = True
+                manifest["spec"]["bootstrap"]["restore"] |= rolling_back
                 click.echo(rendered(manifest, form))
                 return 0
             return await preview_first(
-                kube, raw, "Restore", {**source, "server": _server(zone, server)},
+                kube, raw, "Restore", {**source, **rolling_back, "server": _server(zone, server)},
                 confirm=confirm, wait=wait, seconds=seconds, output=output,
             )  # fmt: skip
 
@@ -361,6 +368,9 @@ def _spec_of_copy(spec: Manifest) -> Manifest:
     changes: Manifest = {"endpoint": endpoint} if endpoint else {}
     if spec.get("backup"):
         changes["backup"] = {**spec["backup"], "suspend": True}
+    if "federation" in spec:
+        place = spec["federation"].items()
+        changes["federation"] = {key: it for key, it in place if key not in ("address", "nodePort")}
     running = {key: value for key, value in spec.items() if key not in ("hibernated", "paused")}
     return {**running, **changes}
 

@@ -7,14 +7,14 @@ from dataclasses import asdict, dataclass
 from datetime import datetime
 from typing import Any
 
-from onezone_operator.models.federation import FederationStatus
 from onezone_operator.models.observed import Fitness, ObservedZone, ReportedStandby
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.models.status import LevelStatus
+from onezone_operator.models.status import LevelStatus, OneZoneStatus
 from onezone_operator.reconcile import Health, Step, build_status, diagnose, plan
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
 from onezone_operator.reconcile.reporting.fitness import explain_fitness
+from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
 from onezone_operator.reconcile.servers.fitness import read_fitness
 from onezone_operator.reconcile.steps import Nothing, Wait
 
@@ -139,7 +139,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         planned_by="operator" if by_operator else "plugin",
         level=_level(status.level),
         servers=tuple(servers),
-        federation=_federation(status.federation),
+        federation=_federation(status),
         standby=_standby(leader.standby if leader else None),
         fitness=verdict.reason if verdict else None,
         findings=tuple(verdict.message.splitlines()) if verdict else (),
@@ -160,15 +160,17 @@ def _level(level: LevelStatus | None) -> str | None:
     return "; ".join(parts)
 
 
-def _federation(status: FederationStatus | None) -> str | None:
-    """Describe the zone's role, and a slave's lag."""
-    if status is None:
+def _federation(zone: OneZoneStatus) -> str | None:
+    """Describe the zone's role, a slave's lag, and what keeps the zone from taking part."""
+    if (status := zone.federation) is None:
         return None
     parts = [f"{status.role} with the ID {status.zone_id}"]
     if status.lag:
         parts.append(f"up to {status.lag} changes behind")
     if status.silence_seconds:
         parts.append(f"cut off from its master for up to {status.silence_seconds} s")
+    if (condition := zone.condition(FEDERATION)) is not None and condition.status == "False":
+        return f"{'; '.join(parts)}. {condition.message}"
     return "; ".join(parts)
 
 

@@ -54,7 +54,7 @@ from onezone_operator.reconcile.objects.console import (
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
 from onezone_operator.reconcile.results import plan_results
-from onezone_operator.reconcile.servers.federation import plan_join
+from onezone_operator.reconcile.servers.federation import explain_federation, plan_join
 from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers, plan_fence
 from onezone_operator.reconcile.servers.hibernation import plan_hibernation
 from onezone_operator.reconcile.servers.level import plan_level
@@ -125,7 +125,13 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     if isinstance(step, Nothing):
         # Join last: a master that refuses, or does not answer, must block nothing else.
         diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
-        step = refusal or plan_spare_config_secret(observed) or plan_join(zone, diagnosis) or step
+        step = (
+            refusal
+            or plan_spare_config_secret(observed)
+            or plan_join(zone, diagnosis, observed.token)
+            or explain_federation(zone, observed, diagnosis)
+            or step
+        )
     if isinstance(step, Rest) and (zone.spec.has_companions or zone.status.companions is not None):
         return _with_companions(zone, observed, step, now)
     return step

@@ -415,6 +415,7 @@ class JoinFederation(Step):
 
     leader: str
     secret: str
+    keeps_accounts: bool = False
 
     @property
     def sentence(self) -> str:

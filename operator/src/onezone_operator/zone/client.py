@@ -130,9 +130,13 @@ class ZoneClient:
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         await self._call(address, "one.zone.holdlevel", session, address.zone_id, held)
 
-    async def join_federation(self, address: ApiAddress, session: str, *, token: str) -> None:
+    async def join_federation(
+        self, address: ApiAddress, session: str, *, token: str, keep_accounts: bool = False
+    ) -> None:
         password = session.partition(":")[2]
-        await self._call(address, "one.federation.join", session, token, password)
+        # Servers of earlier releases refuse a third parameter.
+        keeping = (True,) if keep_accounts else ()
+        await self._call(address, "one.federation.join", session, token, password, *keeping)
 
     async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
         await self._call(address, "one.zone.promote", session, address.zone_id, mode)

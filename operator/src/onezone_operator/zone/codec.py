@@ -147,6 +147,10 @@ def _parse_federation(data: Any) -> ReportedFederation:
         _typed(data["role"], str),
         _typed(data.get("lag") or 0, int),
         float(data.get("silence_seconds") or 0),
+        is_in_step=_typed(data.get("is_in_step", False), bool),
+        is_recovering=_typed(data.get("is_recovering", False), bool),
+        waiting=_typed(data.get("waiting") or "", str)[:_TEXT_MAX],
+        is_out=_typed(data.get("is_out", False), bool),
     )
 
 

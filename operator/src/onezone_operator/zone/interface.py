@@ -73,7 +73,9 @@ class ZoneApi(Protocol):
         """Hold or release the zone's level, through the leader at ``address``."""
         ...
 
-    async def join_federation(self, address: ApiAddress, session: str, *, token: str) -> None:
+    async def join_federation(
+        self, address: ApiAddress, session: str, *, token: str, keep_accounts: bool = False
+    ) -> None:
         """Make the zone a slave of the master that issued ``token``. It can be repeated."""
         ...
 

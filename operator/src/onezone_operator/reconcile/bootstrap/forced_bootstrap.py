@@ -17,9 +17,10 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.recovery import RecoveryTarget
 from onezone_operator.reconcile.allowlist import find_refused_location
-from onezone_operator.reconcile.bootstrap import point_in_time
+from onezone_operator.reconcile.bootstrap import federated, point_in_time
 from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.servers.federation import explain_federation
 from onezone_operator.reconcile.servers.membership import known_size
 from onezone_operator.reconcile.steps import ApplyObjects, ReportTask, SetReplicas, Step, Wait
 from onezone_operator.reconcile.tasks import active_task, fail, report, start, succeed
@@ -36,6 +37,11 @@ _UNCLEAR = frozenset({Health.SPLIT, Health.UNCERTAIN})
 
 CONFIRM = "Set spec.confirm to true to do this"
 
+_ACCOUNTS = (
+    "Users and passwords become those of the backup; oneadmin's password stays the one in the"
+    " zone's Secret."
+)
+
 
 @dataclass(frozen=True, slots=True)
 class ForcedBootstrap:
@@ -48,6 +54,7 @@ class ForcedBootstrap:
         target: the point to restore, if the source is an archive. Written only with a server.
         inactive: keep the zone inactive in any case. Written only with a server.
         standby: the zone goes on to follow the archive. Written only with a server.
+        roll_back_accounts: a master waits to be told to. Written only with a server.
     """
 
     id: str
@@ -56,16 +63,16 @@ class ForcedBootstrap:
     target: RecoveryTarget | None = None
     inactive: bool = False
     standby: bool = False
+    roll_back_accounts: bool = False
 
     def text(self) -> str:
         """The value in the ConfigMap."""
         fields: dict[str, object] = {"id": self.id, "server": self.server, "source": self.source}
         if self.target is not None and self.server:
             fields |= self.target.model_dump(exclude_defaults=True, exclude={"zone_name"})
-        if self.inactive and self.server:
-            fields["inactive"] = True
-        if self.standby and self.server:
-            fields["standby"] = True
+        for flag in ("inactive", "standby", "roll_back_accounts"):
+            if getattr(self, flag) and self.server:
+                fields[flag] = True
         return json.dumps(fields, separators=(",", ":"))
 
 
@@ -100,7 +107,11 @@ def plan_forced_bootstrap(
     if not task.is_started:
         return _begin(zone, observed, diagnosis, task, now)
     request = ForcedBootstrap(
-        task.uid, str(task.status.server), task.status.location, point_in_time.target_of(task)
+        task.uid,
+        str(task.status.server),
+        task.status.location,
+        point_in_time.target_of(task),
+        roll_back_accounts=bool(task.spec.roll_back_accounts),
     )
     live = live_request(zone, observed)
     if live == replace(request, server="").text():
@@ -136,7 +147,8 @@ def _preview(
     if zone.spec.hibernated:
         return "The zone is hibernated: wake it first (spec.hibernated)", []
     if task.spec.type == "RecoverQuorum":
-        return _recovery_preview(observed, diagnosis, task)
+        fault, sentences = _recovery_preview(observed, diagnosis, task)
+        return fault, sentences and [*sentences, *federated.describe(zone, task)]
     return _restore_preview(zone, observed, diagnosis, task, now)
 
 
@@ -207,6 +219,7 @@ def _restore_preview(
         return f"Waiting for backup {_backup_name(task)} to exist and to succeed", []
     source = found.location
     refused = find_refused_location(source, found.storage, observed.allowed)
+    refused = refused or federated.find_refusal(zone, task)
     if found.target is not None:
         refused = refused or point_in_time.find_unreachable(found.target, diagnosis.leader, now)
     if refused is not None:
@@ -223,10 +236,7 @@ def _restore_preview(
         point_in_time.describe_loss(found.target)
         if found.target is not None
         else "Everything that was changed since that backup was taken is lost.",
-        (
-            "Users and passwords become those of the backup; oneadmin's password stays the one in"
-            " the zone's Secret."
-        ),
+        *(federated.describe(zone, task) or [_ACCOUNTS]),
         (
             "The databases of all servers are renamed to one.db.replaced-…, not deleted. The other"
             " servers join again empty, one at a time."
@@ -334,9 +344,10 @@ def _plan_completion(
     )
     if not is_complete:
         return None
-    return succeed(
-        task, f"The zone was rebuilt from {task.status.server}; all servers are back", now
-    )
+    message = f"The zone was rebuilt from {task.status.server}; all servers are back"
+    if wait := explain_federation(zone, observed, diagnosis):
+        message += f". {wait.message}"
+    return succeed(task, message, now)
 
 
 def _plan_abandoned(

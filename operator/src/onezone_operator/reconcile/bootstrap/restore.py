@@ -65,10 +65,14 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
         return text
     first = naming.server_name(zone.name, 0)
     restore = zone.restore
-    inactive = restore is not None and restore.inactive
-    is_standby = zone.spec.standby is not None
     return ForcedBootstrap(
-        zone.metadata.uid, first, source.location, source.target, inactive, is_standby
+        zone.metadata.uid,
+        first,
+        source.location,
+        source.target,
+        inactive=restore is not None and restore.inactive,
+        standby=zone.spec.standby is not None,
+        roll_back_accounts=restore is not None and restore.roll_back_accounts,
     ).text()
 
 

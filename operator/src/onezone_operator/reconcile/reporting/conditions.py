@@ -17,6 +17,7 @@ from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.reporting.fitness import judge_fitness
 from onezone_operator.reconcile.reporting.standing import judge_standing
+from onezone_operator.reconcile.servers.federation import judge_federation
 from onezone_operator.reconcile.servers.fencing import fenced_servers
 from onezone_operator.reconcile.servers.hibernation import is_asleep
 from onezone_operator.reconcile.servers.rollout import outdated_pods
@@ -56,13 +57,13 @@ def judge(
 ) -> dict[str, Verdict]:
     """All conditions, in the order in which they are shown."""
     verdicts = _judge_health(zone, observed, diagnosis, step, now)
-    activated = _activated(zone, diagnosis)
+    optional = _activated(zone, diagnosis) | judge_federation(zone, observed, diagnosis)
     standing = judge_standing(
-        zone, observed, diagnosis, step, conditions=verdicts | activated, now=now
+        zone, observed, diagnosis, step, conditions=verdicts | optional, now=now
     )
     verdicts |= standing.verdicts
     fitness = judge_fitness(zone, observed, diagnosis)
-    return {kind: verdicts[kind] for kind in CONDITIONS} | activated | fitness
+    return {kind: verdicts[kind] for kind in CONDITIONS} | optional | fitness
 
 
 def _judge_health(

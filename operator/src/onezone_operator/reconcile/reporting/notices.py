@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.reconcile.reporting.fitness import CONDITION as FITNESS
+from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
+from onezone_operator.reconcile.servers.federation import NEEDS_A_PERSON
 from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
 from onezone_operator.reconcile.servers.volumes import REFUSALS
 from onezone_operator.reconcile.steps import Notice
@@ -20,6 +22,7 @@ CHANGES: dict[str, tuple[str, str, str]] = {
     "CertificatesReady": ("CertificatesReady", "CertificatesNotReady", ""),
     "Degraded": ("ZoneDegraded", "ZoneRecovered", ""),
     FITNESS: ("", "ServersImpaired", ""),
+    FEDERATION: ("FederationReady", "", ""),
 }
 """For each condition, the Event's reason when it becomes True, False and Unknown; empty for no
 Event.
@@ -55,8 +58,9 @@ def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Noti
         notices.append(
             Notice("Normal" if is_good else "Warning", reason, new.message or new.reason)
         )
-    known, volumes = before.condition(VOLUMES), after.condition(VOLUMES)
-    if volumes is not None and volumes.reason in REFUSALS:
-        if known is None or (known.reason, known.message) != (volumes.reason, volumes.message):
-            notices.append(Notice("Warning", volumes.reason, volumes.message))
+    for kind, reasons in ((VOLUMES, REFUSALS), (FEDERATION, NEEDS_A_PERSON)):
+        old, new = before.condition(kind), after.condition(kind)
+        if new is not None and new.reason in reasons:
+            if old is None or (old.reason, old.message) != (new.reason, new.message):
+                notices.append(Notice("Warning", new.reason, new.message))
     return tuple(notices)

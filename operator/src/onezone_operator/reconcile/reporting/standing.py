@@ -51,6 +51,7 @@ STALLING = frozenset(
         "ImportSecretUnusable",
         "InvalidConfig",
         "LevelNotHeld",
+        "MasterWaiting",
         "NameTaken",
         "NotAllowed",
         "ObjectsContested",
@@ -152,6 +153,8 @@ def _is_stalling(
             # Either the fence is all that the spec asks for, or it blocks a change.
             is_too_large = len(observed.pods) > zone.spec.replicas
             return is_too_large or conditions["ConfigInSync"].status == "False"
+        case "OutOfFederation":  # Only the wait: a new token may be on its way to the master.
+            return True
         case "VolumeGrowing":
             return wait.is_trouble
         case reason:
@@ -216,7 +219,7 @@ def _pending(
     for name in sorted(fenced):
         if (report := observed.reports.get(name)) is not None and report.state != "fenced":
             yield "ServerFenced", f"Waiting until {name} has cut itself off"
-    if (join := plan_join(zone, diagnosis)) is not None:
+    if (join := plan_join(zone, diagnosis, observed.token)) is not None:
         yield "ServerFenced", f"{join.sentence}, once no server is fenced"
     yield from _pending_elsewhere(zone, observed, diagnosis, conditions)
 
@@ -224,9 +227,8 @@ def _pending(
 def _pending_elsewhere(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, conditions: _Conditions
 ) -> Iterator[_Cause]:
-    for kind in ("CertificatesReady", "Activated"):
-        each = conditions.get(kind)
-        if each is not None and each.reason in {"ApiCertificateMissing", "Activating"}:
+    for each in conditions.values():
+        if each.reason in {"ApiCertificateMissing", "Activating", "MasterRecovering"}:
             yield each.reason, each.message
     if unused := find_unused_certificate(observed):
         yield "CertificatesSpreading", unused

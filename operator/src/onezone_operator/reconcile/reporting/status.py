@@ -29,7 +29,7 @@ from onezone_operator.reconcile.objects.companions import build_companions_statu
 from onezone_operator.reconcile.objects.console import build_console_status
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, diagnose
 from onezone_operator.reconcile.reporting.conditions import judge
-from onezone_operator.reconcile.servers.federation import build_federation_status
+from onezone_operator.reconcile.servers.federation import build_federation_status, used_token
 from onezone_operator.reconcile.servers.level import build_level_status
 from onezone_operator.reconcile.standby import build_standby_status
 from onezone_operator.reconcile.steps import Rest, Step, rounded_lag
@@ -74,6 +74,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         else zone.status.history,
         level=build_level_status(observed, diagnosis),
         federation=build_federation_status(zone, diagnosis),
+        used_token=used_token(zone, observed, diagnosis),
         backup=build_backup_status(zone, observed, now),
         standby=build_standby_status(diagnosis),
         import_=build_import_status(zone, observed),

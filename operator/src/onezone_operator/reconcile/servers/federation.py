@@ -1,35 +1,107 @@
-"""Plans a zone's join to a federation, and reports its role there.
+"""Plans a zone's join to a federation, and reports its place there.
 
-The operator never makes a zone leave, and never promotes one: those need a person's decision.
+The operator never makes a zone leave, never promotes one, and never resumes a master that waits:
+those need a person's decision. So does a second join, and a new token in the Secret is that.
 """
 
 from __future__ import annotations
 
 from onezone_operator.models.federation import FederationStatus
+from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.allowlist import plan_not_allowed
 from onezone_operator.reconcile.quorum import Diagnosis
-from onezone_operator.reconcile.steps import JoinFederation, rounded_lag
+from onezone_operator.reconcile.steps import JoinFederation, Wait, rounded_lag
+from onezone_operator.reconcile.verdict import Verdict
+
+CONDITION = "FederationReady"
+
+NEEDS_A_PERSON = frozenset({"MasterWaiting", "OutOfFederation"})
+"""Reasons of the condition that may not end by themselves."""
 
 
-def plan_join(zone: OneZone, diagnosis: Diagnosis) -> JoinFederation | None:
-    """Join with the token of spec.federation, unless the zone is in a federation."""
+def plan_join(zone: OneZone, diagnosis: Diagnosis, token: str = "") -> JoinFederation | None:
+    """Join with the token of spec.federation, whose hash is ``token``, unless it was used."""
     wanted, leader = zone.spec.federation, diagnosis.leader
-    if wanted is None or wanted.token_secret_ref is None:
+    if wanted is None or wanted.token_secret_ref is None or token == zone.status.used_token:
         return None
-    if leader is None or leader.federation is not None or not leader.configuration_committed:
+    if leader is None or not leader.configuration_committed or leader.activation != "active":
         return None
-    return JoinFederation(leader.name, wanted.token_secret_ref.name)
+    if leader.federation is not None and not leader.federation.is_out:
+        return None
+    return JoinFederation(leader.name, wanted.token_secret_ref.name, wanted.keep_accounts)
+
+
+def used_token(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> str | None:
+    """The hash of the token that the Secret had when the zone was last known to be a member."""
+    known, leader = zone.status.used_token, diagnosis.leader
+    if leader is None or (place := leader.federation) is None or place.is_out:
+        return known
+    # A zone that hears no master may be out already, and the token may be meant for its return.
+    has_no_master = place.role == "master" or leader.standby is not None
+    is_used = place.is_in_step or (known is None and has_no_master)
+    is_readable = observed.token and not plan_not_allowed(zone, observed)
+    return observed.token if is_used and is_readable else known
+
+
+def judge_federation(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
+) -> dict[str, Verdict]:
+    """Return the condition, unless the zone stands alone and is meant to."""
+    if (leader := diagnosis.leader) is None:
+        known = zone.status.condition(CONDITION)
+        return {CONDITION: Verdict(known.status, known.reason, known.message)} if known else {}
+    if leader.federation is None and not (observed.token and zone.status.used_token):
+        return {}
+    return {CONDITION: _verdict(zone, leader)}
+
+
+def _verdict(zone: OneZone, leader: ServerReport) -> Verdict:
+    place = leader.federation
+    if zone.spec.federation is None:
+        text = "The zone is in a federation, but other zones cannot call it: set spec.federation"
+        return Verdict("False", "PortClosed", text)
+    if leader.activation != "active":
+        return Verdict("Unknown", "ZoneInactive", "The zone contacts no other until it is active")
+    if place is None or place.is_out:
+        text = (
+            "The zone is out of its federation. To join again, put a new token from 'onezone"
+            " federation invite' into the Secret of spec.federation.tokenSecretRef"
+        )
+        return Verdict("False", "OutOfFederation", text)
+    if place.waiting:
+        run = f"kubectl -n {zone.namespace} exec -it {leader.name} -- onezone federation resume"
+        text = (
+            f"The restored master changes no shared object yet: {place.waiting.rstrip('.')}. To see"
+            f" what will change, and go on: {run}"
+        )
+        return Verdict("False", "MasterWaiting", text)
+    if place.is_recovering:
+        return Verdict("False", "MasterRecovering", "The master asks its slaves for newer changes")
+    return Verdict("True", "Member", f"The zone is a {place.role} with the ID {leader.zone_id}")
+
+
+def explain_federation(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Wait | None:
+    """Say what the zone needs from a person. This blocks nothing, so it comes last."""
+    found = judge_federation(zone, observed, diagnosis).get(CONDITION)
+    if found is None or found.reason not in NEEDS_A_PERSON or diagnosis.leader is None:
+        return None
+    is_slow = found.reason == "OutOfFederation"
+    return Wait(found.reason, found.message, is_trouble=True, is_slow=is_slow)
 
 
 def build_federation_status(zone: OneZone, diagnosis: Diagnosis) -> FederationStatus | None:
     """What the leader reports. Without a leader, the last status is kept."""
     if (leader := diagnosis.leader) is None:
         return zone.status.federation
-    if leader.federation is None:
+    if (place := leader.federation) is None:
         return None
     return FederationStatus(
         zone_id=leader.zone_id,
-        role=leader.federation.role,
-        lag=rounded_lag(leader.federation.lag),
-        silence_seconds=rounded_lag(int(leader.federation.silence_seconds)),
+        role=place.role,
+        lag=rounded_lag(place.lag),
+        silence_seconds=rounded_lag(int(place.silence_seconds)),
+        recovering=place.is_recovering or None,
+        waiting=place.waiting or None,
+        out=place.is_out or None,
     )

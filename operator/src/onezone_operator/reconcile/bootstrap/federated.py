@@ -1,0 +1,52 @@
+"""What a Restore or a RecoverQuorum means for a zone of a federation."""
+
+from __future__ import annotations
+
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.onezonetask import OneZoneTask
+
+_RECOVERY_LEVEL = 6
+"""A server that supports this zone level keeps the accounts of its slaves."""
+
+
+def find_refusal(zone: OneZone, task: OneZoneTask) -> str | None:
+    """Say why the task cannot roll accounts back."""
+    if not task.spec.roll_back_accounts:
+        return None
+    place = zone.status.federation
+    if place is None or place.role != "master":
+        return "rollBackAccounts is only for the master of a federation, and this zone is none"
+    if _is_older(zone):
+        return "rollBackAccounts needs servers of a later release: upgrade the zone first"
+    return None
+
+
+def _is_older(zone: OneZone) -> bool:
+    return zone.status.level is not None and zone.status.level.latest < _RECOVERY_LEVEL
+
+
+def describe(zone: OneZone, task: OneZoneTask) -> list[str]:
+    """The preview's sentences about shared objects; none if the zone stands alone."""
+    if (place := zone.status.federation) is None:
+        return []
+    if place.role != "master":
+        said = "The zone is a slave: it copies users and other shared objects from its master."
+    elif _is_older(zone):
+        said = (
+            "The zone is a master of an earlier release: all zones of its federation lose their"
+            " newer users and other shared objects. Upgrade it, or promote a slave, first."
+        )
+    elif task.spec.roll_back_accounts:
+        said = (
+            "The zone is a master. No zone can change users or other shared objects until you run"
+            " 'onezone federation resume --roll-back', which gives all zones those of the backup."
+        )
+    else:
+        said = (
+            "The zone is a master: it takes newer users and other shared objects from its slaves."
+            " Until then no zone can change them. The condition FederationReady says if it waits"
+            " for you."
+        )
+    if task.spec.type != "Restore":
+        return [said]
+    return [said, "A backup from before the zone federated takes it out of the federation."]
