@@ -348,19 +348,13 @@ async def test_after_a_forced_promotion_the_old_master_reports_its_writes(world)
 
 
 @scenario
-async def test_a_restored_master_starts_an_epoch_and_a_restored_slave_catches_up(world):
-    master, slave = await world.federate(2)
-    backups = [zone.backup() for zone in world.zones]
+async def test_a_restored_slave_catches_up(world):
+    _, slave = await world.federate(2)
+    backup = slave.backup()
     await add_user(slave, "alice")
-    slave.restore(backups[1])
+    slave.restore(backup)
     await world.settle()
     assert (slave.names()[2:], slave.status.epoch) == (["alice"], 1)
-    await add_user(slave, "bob")
-    master.restore(backups[0])
-    await world.settle()
-    assert (slave.names(), slave.status.epoch) == (FIRST_USERS, 2)
-    assert "user_pool 3 (bob)" in status.lost_writes(slave.database)[-1].objects
-    assert await add_user(slave, "carol") == 16 * promotion.BLOCK + 1
 
 
 @scenario

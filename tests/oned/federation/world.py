@@ -140,6 +140,7 @@ class Zone:
         self.federation = Federation(
             self.changes, lambda zone: _Link(self, zone), lambda _call: self.addresses
         )
+        self.services.observed.federation = self.federation.report
         self.federation.leading(self.database.term)
 
     def fail_over(self, meanwhile=lambda: None):
@@ -153,15 +154,22 @@ class Zone:
     def backup(self):
         return self.database.connection.serialize()
 
-    def restore(self, backup):
+    def restore(self, backup, *, on_empty_disk=False, hold=False):
         def load():
-            (future := Future()).add(self.database)
+            future = Future()
+            if not on_empty_disk:
+                future.add(self.database)
             with closing(sqlite3.connect(":memory:")) as source:
                 source.deserialize(backup)
                 source.backup(self.database.connection)
             fresh = self.world.sources.token(32)
             statements = promotion.after_restore(
-                self.database, fresh, future.counters, future.block
+                self.database,
+                fresh,
+                future.counters,
+                future.block,
+                later=future.federation,
+                hold=hold,
             )
             self.database.apply(Change(tuple(statements)))
 

@@ -77,8 +77,8 @@ class DirectoryLogins:
             try:
                 await self._synchronize(session, account, may_forward=not for_follower)
             except Failure:  # Without the master, a slave lets users in with the rights they had.
-                is_slave, reader = services.membership.is_slave, services.database.reader
-                if not (is_slave and directory_users.has_only_gained(reader, account)):
+                may_write, reader = services.membership.writes_shared, services.database.reader
+                if may_write or not directory_users.has_only_gained(reader, account):
                     raise
         user = users.by_name(services.database.reader, name) if account else None
         authenticator.note_verdict(session, user)

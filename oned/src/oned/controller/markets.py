@@ -102,7 +102,7 @@ class Markets:
                     space = await self._measure_bucket(market)
             except (FetchError, listing.BadListing) as error:
                 problem, pause = f"Cannot read the marketplace: {error}", min(pause, RETRY_SECONDS)
-            if not self._changes.services.membership.is_slave:
+            if self._changes.services.membership.writes_shared:
                 await self._changes.decide(monitoring.record, market, space, problem, skipped)
             elif not await self._tell_master(oid, space, problem):
                 pause = min(pause, RETRY_SECONDS)

@@ -15,7 +15,7 @@ from oned.errors import OnedError, StorageError
 from oned.federation import successor
 from oned.federation.forwarding import Forwarding
 from oned.federation.master import Master
-from oned.federation.peers import Peers
+from oned.federation.peers import PROBE_SECONDS, Peers
 from oned.federation.slave import Slave
 from oned.model.access.callers import SERVER
 from oned.model.activation import Phase
@@ -39,9 +39,6 @@ from oned.raft.types import Term
 from oned.resources.apps import jobs
 from oned.resources.federation import cleanups, roles, status, upkeep
 from oned.transactions.changes import Changes
-
-PROBE_SECONDS = 5.0
-"""How often the master, and a slave that lacks it, ask the other zones for a newer epoch."""
 
 _FAREWELLS = 5
 """How often a zone that has left tries to tell the master, a second apart."""
@@ -126,6 +123,7 @@ class Federation:
             }
         elif self._is_leading:
             heard = self._master.slaves
+            found["waiting"] = self._master.surveyor.waiting
             found["slaves"] = [
                 {
                     "zone_id": zone.zone_id,
@@ -142,6 +140,7 @@ class Federation:
         self._running_for = ALONE
         self._slave.reset()
         self._master.slaves.clear()
+        self._master.surveyor.reset()
         self._master.held_until = 0.0
 
     def _start(self, own: Membership) -> None:
@@ -155,6 +154,8 @@ class Federation:
         self._tasks.start("federation endpoint", announce)
         if own.is_slave:
             self._tasks.start("federation pulls", self._slave.run)
+        if own.recovery:
+            self._tasks.start("federation recovery", self._master.surveyor.run)
         if own.epoch:
             self._tasks.start("federation probes", partial(self._probe_all, own.epoch))
         if own.left:
@@ -185,7 +186,7 @@ class Federation:
 
     def _can_write(self) -> bool:
         """Whether a shared write can be expected to succeed."""
-        return not self._services.membership.is_slave or self._slave.is_in_step
+        return self._services.membership.writes_shared or self._slave.is_in_step
 
     async def _follow_jobs(self) -> None:
         """Begin and withdraw the orders of apps. This needs no master."""

@@ -84,6 +84,11 @@ class Forwarding:
     async def _wait_for_handover(self) -> None:
         services, now = self._services, self._services.sources.now
         deadline = now() + _HOLD_SECONDS_MAX
+        if services.membership.recovery:  # It takes a moment, unless it needs an administrator.
+            await self._peers.wait_until(
+                lambda: not services.membership.recovery or self._master.surveyor.waiting,
+                _HOLD_SECONDS_MAX,
+            )
         while not services.membership.is_slave:
             if (seconds := min(self._master.held_until, deadline) - now()) <= 0:
                 return

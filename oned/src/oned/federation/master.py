@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from oned.errors import NotLeader, ProposalError, TemplateError
 from oned.federation.peers import Peers
+from oned.federation.recovery import Surveyor
 from oned.model import activation
 from oned.model.access.callers import SERVER, Caller
 from oned.model.calls.call import Call
@@ -37,12 +38,22 @@ from oned.model.federation.messages import (
     Pull,
     Reply,
     Request,
+    Survey,
 )
 from oned.model.federation.scopes import Deleted
 from oned.resources.accounts import directory_users
 from oned.resources.apps import jobs
 from oned.resources.catalogue import all_methods
-from oned.resources.federation import cleanups, promotion, roles, secrets, serving, status, upkeep
+from oned.resources.federation import (
+    cleanups,
+    promotion,
+    roles,
+    secrets,
+    serving,
+    shared,
+    status,
+    upkeep,
+)
 from oned.resources.markets import monitoring
 from oned.transactions.fair_scheduling import Work
 
@@ -75,6 +86,7 @@ class Master:
         self._peers, self._changes, self._services = peers, peers.changes, peers.services
         self.slaves: dict[int, Heard] = {}
         self.held_until = 0.0
+        self.surveyor = Surveyor(peers)
 
     @cached_property
     def _registry(self) -> Registry:
@@ -115,19 +127,15 @@ class Master:
         # A deposed leader would not know the cursor of a slave that its successor has served.
         await database.read_barrier()
         self._epoch_for(zone_id)
-        expelled = request.expelled if isinstance(request, Probe) else ()
+        expelled = request.expelled if isinstance(request, Probe | Survey) else ()
         await self._peers.observe(request.epoch, expelled)
-        if isinstance(request, Pull) and self._is_master(request):
-            await self._prepare(zone_id, request)
-        elif isinstance(request, Probe) and request.addresses:
-            self._peers.heard_from(zone_id, roles.joined_addresses(request.addresses).split())
-            if self._is_master(request):
-                await self._changes.decide(roles.note_addresses, zone_id, request.addresses)
-        elif isinstance(request, Leave) and self._epoch_for(zone_id).master.zone_id == zone_id:
-            # It left before it heard of the handover. This zone takes its role back.
-            await self._changes.decide(promotion.promote, force=True)
+        if self._services.membership.recovery and isinstance(request, Pull | Forward | Cleanup):
+            raise shared.recovering(self._services.zone_id)
+        await self._take_note(zone_id, request)
         epoch = self._epoch_for(zone_id)
-        if isinstance(request, Probe) or not self._is_master(request):
+        if isinstance(request, Survey) and epoch.master.zone_id == zone_id:
+            return self._changes.read(serving.surveyed, request)
+        if isinstance(request, Probe | Survey) or not self._is_master(request):
             return OtherEpoch(epoch=epoch, expelled=self._services.membership.expelled)
         match request:
             case Pull():
@@ -141,6 +149,18 @@ class Master:
             case _:
                 assert_never(request)
         return Done(epoch=epoch)
+
+    async def _take_note(self, zone_id: int, request: Request) -> None:
+        """Do what may change this zone's role before the request is answered."""
+        if isinstance(request, Pull) and self._is_master(request):
+            await self._prepare(zone_id, request)
+        elif isinstance(request, Probe) and request.addresses:
+            self._peers.heard_from(zone_id, roles.joined_addresses(request.addresses).split())
+            if self._is_master(request):
+                await self._changes.decide(roles.note_addresses, zone_id, request.addresses)
+        elif isinstance(request, Leave) and self._epoch_for(zone_id).master.zone_id == zone_id:
+            # It left before it heard of the handover. This zone takes its role back.
+            await self._changes.decide(promotion.promote, force=True)
 
     def _epoch_for(self, zone_id: int) -> Epoch:
         """Return this zone's epoch, if it may tell that zone."""

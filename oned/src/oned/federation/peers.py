@@ -14,6 +14,9 @@ from oned.model.federation.messages import CALL_SECONDS, Connect, LinkError, Rep
 from oned.resources.federation import expulsions, promotion
 from oned.transactions.changes import Changes
 
+PROBE_SECONDS = 5.0
+"""How often the master, and a slave that lacks it, ask the other zones for a newer epoch."""
+
 _log = structlog.get_logger()
 
 
@@ -68,9 +71,10 @@ class Peers:
     async def observe(self, heard: Epoch, expelled: Sequence[str] = ()) -> None:
         """Learn another zone's expulsions, and follow its epoch: see ``promotion.observe``."""
         own = self.services.membership
+        if own.recovery:  # Its survey hears all zones first, so that no expelled one gets ahead.
+            return
         is_ours = own.epoch is not None and own.epoch.federation == heard.federation
-        # A recovering master hears all zones first, so that an expelled one cannot get ahead.
-        if is_ours and own.recovery is None and not set(expelled) <= set(own.expelled):
+        if is_ours and not set(expelled) <= set(own.expelled):
             await self.changes.decide(expulsions.learn, expelled)
         if heard == (before := self.services.membership.epoch):
             return

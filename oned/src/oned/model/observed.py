@@ -29,5 +29,7 @@ class Observed:
     """Unlike the rest, these are on every server and outlast a term."""
     federation: Callable[[], Mapping[str, Any] | None] = lambda: None
     """Returns the section ``federation`` of ``/status``, which has the zones' lag."""
+    recovery: Callable[[], object] = lambda: None
+    """Returns the ``Findings`` of a recovering master, if it has some."""
     standby: Callable[[], str] = str
     """Describes the lag on a standby's leader; empty on any other server."""

@@ -368,7 +368,7 @@ def remove(draft: Draft, resource: Resource[T], found: T) -> None:
 def _remove(draft: Draft, resource: Resource[T], found: T) -> Steps[None]:
     call, kind = draft.call, resource.kind.type
     for rule in scopes.rules_naming(call.rules.rules, call.membership, kind, found.oid):
-        if call.membership.is_slave and not resource.is_shared:
+        if not call.membership.writes_shared and not resource.is_shared:
             draft.put(scopes.CLEANUPS, scopes.Deleted(int(kind), found.oid))
         else:
             draft.delete(access_rules.ROWS, rule.oid)

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec import Struct
 
-from oned.model.federation.membership import LEVEL, read
+from oned.model.federation.membership import LEVEL, Epoch, read
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader, Row, Statement
 from oned.model.tables.table import Table
@@ -132,6 +132,26 @@ REPLICA = "ONED_FEDERATION_REPLICA"
 
 def replica(reader: Reader) -> Replica:
     return msgspec.json.decode(attributes.read(reader, REPLICA) or "{}", type=Replica)
+
+
+class Version(Struct, frozen=True):
+    """How new a zone's shared rows are. ``head`` has no hash if the log has dropped that record."""
+
+    branch: Branch | None
+    head: Position
+    is_partial: bool
+
+    def rank(self, epoch: Epoch) -> tuple[bool, int, int]:
+        """Order versions. The newest epoch's branch wins, and each begins later than its parent."""
+        if self.branch is None:
+            return False, -1, -1
+        return self.branch.id == epoch.branch, self.branch.start, self.head.sequence
+
+
+def version(reader: Reader) -> Version:
+    copy, last = replica(reader), head(reader) or Position(0, "")
+    reached = Position(copy.reached, "") if copy.reached > last.sequence else last
+    return Version(copy.branch, reached, copy.is_partial)
 
 
 def is_recovering(reader: Reader) -> bool:

@@ -199,6 +199,18 @@ def members(reader: Reader) -> list[MemberZone]:
     return list(known.values())
 
 
+class Later(NamedTuple):
+    """What a copy of a zone knows that is later than the restored one."""
+
+    own: Membership
+    rows: list[MemberZone]
+
+    @classmethod
+    def read(cls, reader: Reader) -> Later | None:
+        own = read(reader)
+        return cls(own, MEMBERS.find(reader)) if own.epoch else None
+
+
 def supported(reader: Reader) -> int:
     """The newest federation level that all servers of this zone know."""
     return RECOVERY if levels.of(reader) >= Level.FITNESS else FIRST_LEVEL

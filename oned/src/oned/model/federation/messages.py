@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from oned.errors import OnedError
 from oned.model.access.callers import Caller
-from oned.model.federation.log import Branch, Position, Record, Scan
+from oned.model.federation.log import Branch, Position, Record, Scan, Version
 from oned.model.federation.membership import FEDERATION_LEVEL, FIRST_LEVEL, Epoch, MemberZone
 from oned.model.tables.entry import Row
 
@@ -117,7 +117,14 @@ class Leave(_Message, frozen=True, kw_only=True):
     """The sender has left the federation."""
 
 
-Request: TypeAlias = Probe | Pull | Forward | Cleanup | Leave
+class Survey(_Message, frozen=True, kw_only=True):
+    """A recovering master asks a slave what it knows, and for the pages at ``scan``."""
+
+    scan: Scan | None = None
+    expelled: tuple[str, ...] = ()
+
+
+Request: TypeAlias = Survey | Probe | Pull | Forward | Cleanup | Leave
 
 
 class Page(Struct, frozen=True):
@@ -174,7 +181,23 @@ class OtherEpoch(_Message, frozen=True, kw_only=True):
     expelled: tuple[str, ...] = ()
 
 
-Reply: TypeAlias = Batch | UnknownCursor | Done | Failed | OtherEpoch
+class Surveyed(_Message, frozen=True, kw_only=True):
+    """A slave's answer to a survey.
+
+    Attributes:
+        former_members: the zones that are out, according to its rows.
+        last_id: the highest shared ID that it has seen.
+    """
+
+    version: Version
+    expelled: tuple[str, ...]
+    former_members: tuple[int, ...]
+    last_id: int
+    pages: tuple[Page, ...] = ()
+    secrets: Secrets = {}
+
+
+Reply: TypeAlias = Surveyed | Batch | UnknownCursor | Done | Failed | OtherEpoch
 
 
 class LinkError(OnedError):

@@ -78,7 +78,7 @@ def _is_member(call: Call, zone_id: int) -> bool:
 
 def _is_copying(call: Call) -> bool:
     """During a snapshot, jobs and apps may be missing."""
-    return call.membership.is_slave and log.replica(call.reader).scan is not None
+    return not call.membership.writes_shared and log.replica(call.reader).scan is not None
 
 
 def next_to_follow(call: Call) -> int | None:

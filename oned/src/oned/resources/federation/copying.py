@@ -15,9 +15,10 @@ from oned.model.calls.failures import Failure, internal_error
 from oned.model.federation import log, membership
 from oned.model.federation.log import Record, Replica, Scan
 from oned.model.federation.membership import MEMBERS
-from oned.model.federation.messages import Batch, Page, Pull, UnknownCursor
+from oned.model.federation.messages import Batch, Pull, Surveyed, UnknownCursor
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Row, Statement
+from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.accounts import groups, users
 from oned.resources.federation import expulsions, imported, owners, secrets, shared, status
@@ -29,7 +30,10 @@ SURPLUS_MAX = 128
 REWOUND_MAX = 256
 _REWOUND_CHARACTERS = 512 * 1024
 
-_Wanted: TypeAlias = dict[tuple[Part, Row], Row | None]
+Place: TypeAlias = tuple[Part, Row]
+Rows: TypeAlias = dict[Place, Row | None]
+"""New values of shared rows, by part and key; None deletes one."""
+
 _SIDE_TABLES = {User: users.RESOURCE.side_table, Group: groups.RESOURCE.side_table}
 
 
@@ -62,7 +66,7 @@ def store(call: Call, asked: Pull, batch: Batch) -> None:
     reseal = secrets.resealing(call, batch.secrets)
     records = [_resealed(record, reseal) for record in batch.records]
     _check_order(asked, records)
-    wanted: _Wanted = {}
+    wanted: Rows = {}
     for each in (each for record in records for each in record.rows):
         part = shared.part_of(each.table, each.key[0]) if each.key else None
         if part is None or not part.fits(each.key, len(part.table.key)):
@@ -72,21 +76,19 @@ def store(call: Call, asked: Pull, batch: Batch) -> None:
         wanted[part, each.key] = each.row
     draft = Draft(call)
     if scan := asked.scan:
-        pages = [
-            replace(it, rows=tuple(_row(row, reseal) for row in it.rows)) for it in batch.pages
-        ]
-        rest = _scanned(call, scan, pages, wanted)
-        is_partial = rest is not None and (bool(pages) or log.replica(call.reader).is_partial)
+        paged, rest = unpack(call, scan, batch)
+        wanted |= paged
+        is_partial = rest is not None and (bool(batch.pages) or log.replica(call.reader).is_partial)
         draft.put(attributes.ROWS, Replica(batch.branch, rest, is_partial).row())
-    statements = _statements(call, wanted)
+    changes = statements(call, wanted)
     if scan:
         owners.check(call.reader, wanted)
         imported.review(draft, wanted, is_last=rest is None)
     expulsions.remember(draft, _expelled(call, wanted))
-    draft.commit(*statements, *log.append(call.reader, records))
+    draft.commit(*changes, *log.append(call.reader, records))
 
 
-def _expelled(call: Call, wanted: _Wanted) -> Iterator[str]:
+def _expelled(call: Call, wanted: Rows) -> Iterator[str]:
     for (part, key), row in wanted.items():
         if part.table is MEMBERS and row and not row[2]:
             if (before := MEMBERS.get(call.reader, *key)) and before.certificate:
@@ -116,13 +118,15 @@ def _key(part: Part, row: Row) -> Row:
     return row[: len(part.table.key)]
 
 
-def _scanned(call: Call, scan: Scan, pages: list[Page], wanted: _Wanted) -> Scan | None:
-    """Add the pages to ``wanted``, and return the position after them; None at the end."""
+def unpack(call: Call, scan: Scan, message: Batch | Surveyed) -> tuple[Rows, Scan | None]:
+    """Return the rows as a message's pages have them, and the next position; None at the end."""
+    reseal, pages = secrets.resealing(call, message.secrets), message.pages
+    wanted: Rows = {}
     if scan.part + len(pages) > len(PARTS):
         raise _invalid("too many pages")
     for page in pages:
         part = PARTS[scan.part]
-        sent = {_key(part, row): row for row in page.rows}
+        sent = {_key(part, row): _row(row, reseal) for row in page.rows}
         if not (sent or page.is_last):
             raise _invalid("an empty page")
         end = None if page.is_last else max(sent)
@@ -135,12 +139,12 @@ def _scanned(call: Call, scan: Scan, pages: list[Page], wanted: _Wanted) -> Scan
             if end is None or key <= end:
                 wanted[part, key] = row
         if end is not None:
-            return Scan(scan.part, end)
+            return wanted, Scan(scan.part, end)
         scan = Scan(scan.part + 1)
-    return scan if scan.part < len(PARTS) else None
+    return wanted, scan if scan.part < len(PARTS) else None
 
 
-def _statements(call: Call, wanted: _Wanted) -> list[Statement]:
+def statements(call: Call, wanted: Rows) -> list[Statement]:
     """Render the changes. Unique values are given up first, since rows may exchange them."""
     for displaced in list(_displaced(call, wanted)):
         wanted[displaced] = None
@@ -159,7 +163,8 @@ def _statements(call: Call, wanted: _Wanted) -> list[Statement]:
             first.append(table.delete(key))
         if row:
             then.append(table.insert(row))
-        elif before and part.model:
+        is_another = part.model in _SIDE_TABLES and row and before and row[1] != before[1]
+        if before and part.model and (row is None or (is_another and key[0] not in owners.FIRST)):
             _react(reactions, part, before)
     local = [each for each in reactions.statements() if shared.part_written(each) is None]
     return [*first, *then, *local]
@@ -169,7 +174,7 @@ def _unique(part: Part, row: Row) -> Row:
     return tuple(row[part.table.columns.index(name)] for name in part.unique)
 
 
-def _displaced(call: Call, wanted: _Wanted) -> Iterator[tuple[Part, Row]]:
+def _displaced(call: Call, wanted: Rows) -> Iterator[tuple[Part, Row]]:
     """Yield the rows that have the name of a wanted one.
 
     Only a snapshot leaves such rows, which it has yet to scan. It restores those that still exist.
@@ -223,4 +228,5 @@ def rewind(call: Call, asked: Pull, answer: UnknownCursor) -> None:
             )
         for record in dropped:
             draft.clear(log.LOG, record.sequence)
-        draft.put(attributes.ROWS, replace(copy, scan=Scan()).row())
+        reached = max(copy.reached, asked.cursor.sequence) if call.has(Level.FITNESS) else 0
+        draft.put(attributes.ROWS, replace(copy, scan=Scan(), reached=reached).row())

@@ -13,7 +13,15 @@ from oned.model.federation.joining import Token
 from oned.model.federation.membership import Role
 from oned.model.pools import xml
 from oned.model.zones import Zone
-from oned.resources.federation import admission, overview, promotion, roles, settings, status
+from oned.resources.federation import (
+    admission,
+    overview,
+    promotion,
+    recovery,
+    roles,
+    settings,
+    status,
+)
 
 TOKEN_SECONDS_MAX = roles.TOKEN_SECONDS_MAX
 
@@ -35,6 +43,10 @@ def register(registry: Registry) -> None:
             ("expel", _expel, (integer("zone_id"),), "In the master: remove a zone"),
             ("promote", _promote, (boolean("force"),), "Ask for the master's role, or take it"),
             ("dismiss", status.dismiss_lost_writes, (), "Forget the reported lost changes"),
+            (
+                *("resume", recovery.resume, (boolean("roll_back"), string("mark"))),
+                "Let a restored master go on, given the MARK of its differences",
+            ),
         ):
             registry.write(
                 f"one.federation.{name}",
@@ -47,6 +59,7 @@ def register(registry: Registry) -> None:
         for name, read, summary in (
             ("status", _status, "The zone's role, and the lag of each zone"),
             ("report", _report, "Changes that a forced promotion lost, and objects without owner"),
+            ("differences", recovery.report, "How a restored master differs from its slaves"),
         ):
             registry.read(
                 f"one.federation.{name}",
@@ -118,6 +131,9 @@ def _status(call: Call) -> str:
         "copying": int(own.is_copying),
         "promoting": int(own.is_promoting),
         "promotion_error": own.promotion_error,
+        "level": own.level,
+        "recovering": int(own.is_recovering),
+        "waiting": xml.printable(live.get("waiting") or ""),
         "lost_writes": own.lost_writes,
         "error": xml.printable(live.get("error") or ""),
     }

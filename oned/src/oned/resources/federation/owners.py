@@ -16,7 +16,7 @@ from oned.model.tables.entry import Reader, Row
 from oned.resources.federation.shared import Part
 
 _OWNERS = ((User, "uid", "uname"), (Group, "gid", "gname"))
-_FIRST = (0, 1)
+FIRST = (0, 1)
 """The accounts of a new zone, which mean the same in every zone."""
 
 _NAMED_MAX = 10
@@ -60,7 +60,7 @@ def _misowned(reader: Reader, wanted: _Wanted) -> Iterator[str]:
         arriving: dict[int, str] = {}
         unused = range(0)
         for (part, key), row in wanted.items():
-            if row and part.model is owner and key[0] not in _FIRST:
+            if row and part.model is owner and key[0] not in FIRST:
                 before = part.table.read(reader, key)
                 if before is None or before[1] != row[1]:
                     arriving[int(row[0] or 0)] = str(row[1])

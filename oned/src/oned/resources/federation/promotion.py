@@ -15,15 +15,18 @@ from oned.model.calls.failures import action_error
 from oned.model.federation import log, membership
 from oned.model.federation.log import Branch, Position, Record, Replica, Scan
 from oned.model.federation.membership import (
+    INVITATIONS,
     MEMBERS,
     ZONES_MAX,
     Epoch,
+    Later,
     Membership,
+    Recovery,
     Role,
 )
 from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Reader, Statement
-from oned.resources.federation import shared
+from oned.resources.federation import expulsions, shared
 
 HANDOVER_SECONDS = 60
 """How long a slave asks for the master's role."""
@@ -67,7 +70,7 @@ def promote(call: Call, *, force: bool = False) -> None:
         )
     call.replicates = True
     above = replace(epoch, promotions=epoch.promotions + 1)
-    Draft(call).commit(*_branch_off(call.reader, above, call.fresh, {}))
+    Draft(call).commit(*branch_off(call.reader, above, call.fresh))
 
 
 def give_up(call: Call, asked_until: int, reason: str) -> None:
@@ -116,43 +119,69 @@ def observe(call: Call, heard: Epoch) -> None:
     if master and not master.certificate and heard.level < membership.RECOVERY:
         raise action_error(f"zone {master.zone_id} was expelled, and cannot be the master")
     if not names_this_zone:
-        _store(call, replace(own, epoch=heard))
+        _store(call, replace(own, epoch=heard, recovery=None))
         return
-    head = log.head(call.reader)
-    is_complete = log.replica(call.reader).scan is None
-    if own.is_slave and is_complete and head and head.hash == heard.handed_over_at:
-        _store(call, replace(own, epoch=heard, promote_until=0, promotion_error=""))
-    elif _can_lead(call.reader):  # This zone was restored, and has forgotten that epoch.
+    copy, head = log.replica(call.reader), log.head(call.reader)
+    if not own.is_slave:  # It has gone on without the zone that knew this epoch.
         call.replicates = True
-        Draft(call).commit(*_branch_off(call.reader, heard, call.fresh, {}))
-    elif own.is_slave and heard.handed_over_at:
+        Draft(call).commit(*branch_off(call.reader, heard, call.fresh))
+    elif copy.scan is None and head and head.hash == heard.handed_over_at:
+        _store(call, replace(own, epoch=heard, promote_until=0, promotion_error=""))
+    elif heard.handed_over_at and not _can_lead(call.reader) and own.trusts(known.master):
         # The handover has arrived during a snapshot, which only a master can complete.
         back = replace(heard, number=heard.number + 1, master=known.master, handed_over_at="")
         _store(call, replace(own, epoch=back))
+    else:  # This zone was restored, and has forgotten that epoch.
+        call.replicates = True
+        Draft(call).commit(*_gone_back(call.reader, replace(own, epoch=heard), Recovery()))
 
 
 def after_restore(
-    reader: Reader, fresh: str, used_ids: Mapping[str, int], block: int = 0
+    reader: Reader,
+    fresh: str,  # noqa: ARG001  # part of the released signature
+    used_ids: Mapping[str, int],
+    block: int = 0,
+    *,
+    later: Later | None = None,
+    hold: bool = False,
 ) -> list[Statement]:
     """Return what a zone must store if its tables may have gone back in time.
 
-    A master begins a new branch, and a slave compares all its shared rows with the master's.
+    A slave then compares all its shared rows with the master's, and a master with its slaves'.
 
     Args:
         reader: the restored tables.
-        fresh: random hexadecimal digits.
+        fresh: unused.
         used_ids: the last IDs that later copies of the zone gave out, by counter.
         block: the last block of IDs that they began.
+        later: what the last of them knew of the federation.
+        hold: a master waits for an administrator, who may roll the accounts back.
     """
     own = membership.read(reader)
     if own.epoch is None:
         return []
-    if not own.is_slave:
-        above = replace(own.epoch, block=max(own.epoch.block, block))
-        return _branch_off(reader, above, fresh, used_ids)
+    raised = [counters.raise_to(it, used_ids[it]) for it in shared.COUNTERS if it in used_ids]
+    joined: list[Statement] = []
+    if later and later.own.epoch and later.own.epoch.federation == own.epoch.federation:
+        known = {it.zone_id: it for it in membership.members(reader)}
+        out = [known[it.zone_id] for it in later.rows if it.zone_id in known and not it.certificate]
+        digests = (*later.own.expelled, *(membership.digest(it.certificate) for it in out))
+        own = expulsions.merged(own, digests)
+        for zone in later.rows:
+            is_known = zone.zone_id in known and own.trusts(known[zone.zone_id])
+            if own.trusts(zone) and not is_known and not own.is_slave:
+                joined += [MEMBERS.delete((zone.zone_id,)), MEMBERS.insert(zone)]
+    own = replace(own, block=max(own.block, block))
+    return [*_gone_back(reader, own, Recovery(is_held=hold)), *joined, *raised]
+
+
+def _gone_back(reader: Reader, own: Membership, recovery: Recovery) -> list[Statement]:
+    """The invitations go too: they may have been used since, by a zone that is now expelled."""
+    new = replace(own, recovery=None if own.is_slave else recovery, promote_until=0)
     return [
-        *attributes.put(*replace(own, block=max(own.block, block)).row()),
+        *attributes.put(*new.row()),
         *attributes.put(*replace(log.replica(reader), scan=Scan()).row()),
+        *[INVITATIONS.delete((each.name,)) for each in INVITATIONS.find(reader)],
     ]
 
 
@@ -163,23 +192,23 @@ def _can_lead(reader: Reader) -> bool:
     return is_member and bool(copy.branch and log.head(reader)) and not copy.is_partial
 
 
-def _branch_off(
-    reader: Reader, above: Epoch, fresh: str, used_ids: Mapping[str, int]
-) -> list[Statement]:
-    """Become the master after ``above``. Other zones may have records that this one lacks."""
-    own, head, former = membership.read(reader), log.head(reader), log.replica(reader).branch
-    member = MEMBERS.get(reader, own.zone_id)
-    if not (member and former and head):
+def branch_off(reader: Reader, above: Epoch, fresh: str, used: int = 0) -> list[Statement]:
+    """Become the master after ``above``, with IDs above ``used``.
+
+    Other zones may have records that this one lacks.
+    """
+    own, version = membership.read(reader), log.version(reader)
+    member, former, head = MEMBERS.get(reader, own.zone_id), version.branch, version.head
+    if not (member and former):
         raise action_error("The federation's rows in this zone are incomplete")
-    used = max(above.block * BLOCK - BLOCK, *(used_ids.get(name, 0) for name in shared.COUNTERS))
-    raised, block = next_block(reader, member.slot, used)
+    raised, block = next_block(reader, member.slot, max(used, (above.block - 1) * BLOCK))
     ends = [(it, min(last, head.sequence)) for it, last in former.ancestors]
     branch = Branch(fresh[:16], (*ends, (former.id, head.sequence))[-_ANCESTORS_MAX:])
     number = max(above.number, own.epoch.number if own.epoch else 0) + 1
     epoch = replace(
         above, number=number, master=member, branch=branch.id, block=block, handed_over_at=""
     )
-    new = replace(own, epoch=epoch, block=block, promote_until=0, promotion_error="")
+    new = replace(own, epoch=epoch, block=block, promote_until=0, promotion_error="", recovery=None)
     first = log.following(head, Record(sequence=0, epoch=number, hash=""), branch.id)
     return [
         *attributes.put(*new.row()),
@@ -214,4 +243,5 @@ def skip_ids(call: Call, seen: tuple[int, int]) -> None:
     if any(oid // BLOCK != lasts[name] // BLOCK for name, oid in ahead.items()):
         raised, block = next_block(reader, own.epoch.master.slot, max(seen))
         draft.put(attributes.ROWS, replace(own, block=block).row())
+    call.ids |= dict(filter(None, map(counters.raised, raised)))
     draft.commit(*raised)

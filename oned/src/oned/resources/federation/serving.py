@@ -1,4 +1,4 @@
-"""What the master reads for a slave: records, the pages of a snapshot, and its users' identity."""
+"""What a zone reads for another: records, the pages of a snapshot, and its users' identity."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ from oned.model.calls.failures import (
 )
 from oned.model.federation import log
 from oned.model.federation.log import Record, Scan
-from oned.model.federation.messages import Batch, Page, Pull, UnknownCursor
+from oned.model.federation.membership import MEMBERS
+from oned.model.federation.messages import Batch, Page, Pull, Survey, Surveyed, UnknownCursor
+from oned.model.tables import counters
 from oned.model.tables.entry import Reader, Row
 from oned.resources.federation import secrets, shared
 from oned.resources.federation.shared import PARTS, Part
@@ -53,8 +55,7 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
     pages = []
     if asked.scan and (records[-1].position if records else asked.cursor) == head:
         pages = _pages(reader, asked.scan)
-        parts = PARTS[asked.scan.part :]
-        sent += [(part, row) for part, page in zip(parts, pages, strict=False) for row in page.rows]
+        sent += _rows(asked.scan, pages)
     return Batch(
         epoch=epoch,
         head=head.sequence,
@@ -63,6 +64,27 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
         branch=branch if asked.scan else None,
         secrets=secrets.in_rows(call, sent),
     )
+
+
+def surveyed(call: Call, asked: Survey) -> Surveyed:
+    """On a slave: answer a recovering master."""
+    reader, own = call.reader, call.membership
+    assert own.epoch is not None
+    pages = _pages(reader, asked.scan) if asked.scan else []
+    return Surveyed(
+        epoch=own.epoch,
+        version=log.version(reader),
+        expelled=own.expelled,
+        former_members=tuple(it.zone_id for it in MEMBERS.find(reader) if not it.certificate),
+        last_id=max(counters.last_oid(reader, name) for name in shared.COUNTERS),
+        pages=tuple(pages),
+        secrets=secrets.in_rows(call, _rows(asked.scan or Scan(), pages)),
+    )
+
+
+def _rows(scan: Scan, pages: list[Page]) -> list[tuple[Part, Row]]:
+    parts = PARTS[scan.part :]
+    return [(part, row) for part, page in zip(parts, pages, strict=False) for row in page.rows]
 
 
 def _pages(reader: Reader, scan: Scan) -> list[Page]:

@@ -17,7 +17,7 @@ from oned.model.accounts import services
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.failures import Failure, action_error, internal_error, transient
 from oned.model.common.authorship import AUTHORS
 from oned.model.federation import log
 from oned.model.federation.app_jobs import JOBS
@@ -170,6 +170,13 @@ def written(reader: Reader, statements: Iterable[Statement]) -> list[SharedRow]:
     ]
 
 
+def recovering(zone_id: int) -> Failure:
+    return transient(
+        f"Nothing was changed: the master, zone {zone_id}, was restored, and has yet to catch up"
+        " with its slaves. Run 'onezone federation status' there"
+    )
+
+
 def record(call: Call) -> list[Statement]:
     """Return what adds the shared rows of a call's change to the federation's log.
 
@@ -184,6 +191,8 @@ def record(call: Call) -> list[Statement]:
             f"Nothing was changed: {found[0].table} is shared by the federation, and only its"
             f" master, zone {epoch.master.zone_id}, can change it"
         )
+    if call.membership.recovery:
+        raise recovering(call.zone_id)
     if len(msgspec.json.encode(found)) > RECORD_MAX:
         raise internal_error(
             f"Nothing was changed: a change of shared objects has {RECORD_MAX >> 20} MiB at most"

@@ -28,6 +28,7 @@ class Status(Struct, frozen=True, kw_only=True):
     Attributes:
         sequence: of the last record, which clients know as FED_INDEX; -1 if there is none.
         is_copying: a snapshot is due or under way.
+        is_recovering: it is a master that has yet to compare its rows with its slaves'.
         is_promoting: the zone is asking for the master's role.
         cleanups: deleted objects that the master has yet to be told of.
     """
@@ -40,6 +41,7 @@ class Status(Struct, frozen=True, kw_only=True):
     level: int = 0
     sequence: int = -1
     is_copying: bool = False
+    is_recovering: bool = False
     is_promoting: bool = False
     promotion_error: str = ""
     members: tuple[MemberZone, ...] = ()
@@ -65,6 +67,7 @@ def read(reader: Reader, now: int) -> Status:
         level=epoch.level,
         sequence=sequence(reader),
         is_copying=log.replica(reader).scan is not None,
+        is_recovering=own.recovery is not None,
         is_promoting=now < own.promote_until,
         promotion_error=own.promotion_error,
         members=tuple(membership.members(reader)),

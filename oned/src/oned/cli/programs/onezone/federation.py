@@ -17,6 +17,7 @@ from oned.cli.client import ApiError
 from oned.cli.command import ResourceGroup, argument
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import local_time, text
+from oned.cli.programs.onezone import recovery
 from oned.cli.terminal import echo, has_terminal, read_stdin_line
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -72,6 +73,9 @@ _ORPHANS = Table(
 @click.group("federation", cls=ResourceGroup)
 def federation() -> None:
     """Share users, groups, ACL rules, VDCs and marketplaces with other zones."""
+
+
+federation.add_command(recovery.resume)
 
 
 @federation.command("invite")
@@ -237,7 +241,11 @@ def show_status(session: Session, xml: bool) -> None:
     echo(
         f"Zone {zone} is {'the' if role == 'master' else 'a'} {role}: epoch {epoch}, index {index}."
     )
-    if status.findtext("COPYING") == "1":
+    if waiting := status.findtext("WAITING"):
+        echo(f"It was restored, and changes no shared object, because {waiting}.")
+    elif status.findtext("RECOVERING") == "1":
+        echo("It was restored, and compares its shared objects with its slaves'.")
+    elif status.findtext("COPYING") == "1":
         echo("It is copying the shared objects.")
     if error := status.findtext("ERROR"):
         echo(f"Trouble: {error}")

@@ -138,7 +138,7 @@ def _check(path: Path) -> _Result:
         if not content.is_complete:
             echo("The check is incomplete. Correct these with 'onedb update-body':", err=True)
             found = [each._replace(fixes=()) for each in found]
-        if membership.read(reader).is_slave:
+        if not membership.read(reader).writes_shared:
             found = list(map(_on_a_slave, found))
         wanted = [(each, content.repair(each)) for each in found if each.fixes]
         return _Result(found, wanted, content.attribute(repairs.TOKEN))

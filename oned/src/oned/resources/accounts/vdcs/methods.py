@@ -172,7 +172,7 @@ def _remove_group(draft: Draft, group: Group) -> None:
 
 def _remove_member(draft: Draft, deleted: PoolObject) -> None:
     call, kind = draft.call, deleted.KIND
-    if not call.membership.is_slave:
+    if call.membership.writes_shared:
         remove_member(draft, kind, call.zone_id, deleted.oid)
     elif _listing(call, kind, Member(call.zone_id, deleted.oid)):
         draft.put(scopes.CLEANUPS, scopes.Deleted(int(kind.type), deleted.oid))

@@ -66,16 +66,19 @@ class Future:
         counters: the highest ID that was given, by table.
         ended: the VMs that were terminated.
         block: the last block of shared IDs that the zone began.
+        federation: its later members and expulsions.
     """
 
     counters: dict[str, int] = field(default_factory=dict)
     vms: dict[int, Footprint] = field(default_factory=dict)
     ended: set[int] = field(default_factory=set)
     block: int = 0
+    federation: membership.Later | None = None
 
     def add(self, reader: Reader) -> None:
         """Read a copy of the zone that is later than those before."""
         self.block = max(self.block, membership.read(reader).block)
+        self.federation = membership.Later.read(reader) or self.federation
         for table, oid in reader.rows("SELECT tablename, last_oid FROM pool_control"):
             if table != counters.ZONE_SERVER:
                 self.counters[str(table)] = max(int(oid or 0), self.counters.get(str(table), -1))

@@ -64,8 +64,8 @@ class Findings:
     skipped: list[int] = field(default_factory=list)
 
 
-def take(draft: Draft, future: Future) -> Findings:
-    """Decide the precautions, and commit ``draft``."""
+def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
+    """Decide the precautions, and commit ``draft``. For ``hold``, see ``after_restore``."""
     reader, found = draft.call.reader, Findings()
     last_ids = dict(future.counters)
     # An imported zone has done nothing on its hosts yet.
@@ -85,7 +85,9 @@ def take(draft: Draft, future: Future) -> Findings:
         draft.put(attributes.ROWS, marker)
     raised: list[Statement] = [counters.raise_to(*each) for each in sorted(last_ids.items())]
     draft.call.replicates = True
-    federation = promotion.after_restore(reader, draft.call.fresh, last_ids, future.block)
+    federation = promotion.after_restore(
+        reader, draft.call.fresh, last_ids, future.block, later=future.federation, hold=hold
+    )
     draft.commit(*raised, *federation)
     return found
 

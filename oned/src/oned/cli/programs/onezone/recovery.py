@@ -1,0 +1,93 @@
+"""``onezone federation resume``: decide for a restored master that waits."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.declare.program import Column
+from oned.cli.declare.values import text
+from oned.cli.terminal import echo
+from oned.cli.toolkit import outages
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.tables import Table
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+POLL_SECONDS = 0.1
+
+
+@click.command("resume")
+@click.option("--roll-back", is_flag=True, help="Give all zones the accounts of the backup")
+@click.option("--yes", is_flag=True, help="Confirm without being asked")
+@connected
+def resume(session: Session, roll_back: bool, yes: bool) -> None:
+    """Let a restored master go on, with the newest accounts that it can reach.
+
+    The command first shows what will change, and asks. Expelled zones stay out in any case.
+    """
+    found = outages.through_outages(lambda: session.document("one.federation.differences"))
+    echo("\n".join(_preview(found, roll_back=roll_back)))
+    if not (yes or (sys.stdin.isatty() and click.confirm("Go on?", err=True))):
+        raise CommandError("Nothing was changed. Confirm on a terminal, or add --yes.")
+    session.call("one.federation.resume", roll_back, found.findtext("MARK"))
+    deadline = time.monotonic() + outages.OUTAGE_SECONDS
+    while True:
+        status = outages.through_outages(lambda: session.document("one.federation.status"))
+        is_busy = status.findtext("RECOVERING") == "1" and not status.findtext("WAITING")
+        if not is_busy or time.monotonic() > deadline:
+            break
+        time.sleep(POLL_SECONDS)
+    if status.findtext("RECOVERING") == "1":
+        raise CommandError(f"The master is not done: {status.findtext('WAITING') or 'it is busy'}")
+    echo(f"Zone {status.findtext('MASTER_ID')} is the master, and takes shared changes again.")
+
+
+def _preview(found: _Element, *, roll_back: bool) -> Iterator[str]:
+    rows, source = found.findall("DIFFERENCE"), found.findtext("SOURCE_ID")
+    if (master := found.findtext("MASTER_ID")) != found.findtext("ZONE_ID"):
+        yield f"Zone {master} was promoted after the backup. This zone will become its slave."
+    elif not rows:
+        yield "No zone that answers has newer shared objects."
+    else:
+        yield (
+            f"All zones will lose the changes that zone {source} has:"
+            if roll_back
+            else f"This zone will take these changes from zone {source}:"
+        )
+        columns = [
+            Column("OBJECT", "", 20, text("OBJECT"), left=True, adjusts=True),
+            Column(
+                "CHANGE",
+                "",
+                8,
+                text("ROLLED_BACK" if roll_back else "TAKEN"),
+                left=True,
+                adjusts=True,
+            ),
+        ]
+        if not roll_back:
+            columns.append(Column("GRANTS RIGHTS", "", 16, _grants, left=True))
+        yield Table(columns).render(rows)
+        if more := int(found.findtext("COUNT") or 0) - len(rows):
+            yield f"There are {more} more."
+    for zone in found.findall("MISSING"):
+        yield (
+            f"Zone {zone.findtext('ZONE_ID')} is left out: {zone.findtext('REASON')}. When it"
+            " returns, it loses the changes that only it has, such as a disabled user."
+        )
+    if found.findtext("PARTIAL") == "1":
+        yield "The shared objects are incomplete. Afterwards, run: onedb fsck"
+
+
+def _grants(row: _Element) -> str:
+    if row.findtext("GRANTS") != "1":
+        return "no"
+    return "yes, unconfirmed" if row.findtext("ALONE") == "1" else "yes"

@@ -1,0 +1,92 @@
+"""Says what the change of a shared row means, and whether it gives anybody a right."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from oned.model.access import rules
+from oned.model.access.acl import Rule
+from oned.model.accounts.disclosure import TOKEN_PASSWORD
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.federation.app_jobs import JOBS
+from oned.model.federation.membership import MEMBERS
+from oned.model.tables import attributes, counters
+from oned.model.tables.entry import Row
+from oned.resources.federation.shared import Part
+
+_OWNERSHIP = slice(3, 8)
+"""The columns of a pool's row with the owner, the group and the permissions."""
+
+
+class Meaning(NamedTuple):
+    """``text`` has no secret."""
+
+    text: str
+    grants: bool
+
+
+def name_of(part: Part, row: Row) -> str:
+    """Name the object that a row stores."""
+    if part.model:
+        return f"{part.model.KIND.word} {row[0]} ({row[1]})"
+    if part.table is rules.ROWS:
+        return f"ACL rule {row[0]} ({Rule(*(int(each or 0) for each in row[1:]))})"
+    if part.table is MEMBERS:
+        return f"membership of zone {row[0]}"
+    if part.table is attributes.ROWS:
+        return "serveradmin's password"
+    return f"{part.table.name} {'/'.join(map(str, row[: len(part.table.key)]))}"
+
+
+def meaning(part: Part, before: Row | None, after: Row | None) -> Meaning:
+    """Describe a change. A row grants rights unless it is known not to."""
+    if after is None:
+        return Meaning("deleted", grants=False)
+    if part.table in (counters.ROWS, JOBS):
+        return Meaning("changed", grants=False)
+    if before is None:
+        return Meaning("created", grants=part.model in (None, User))
+    if part.table is MEMBERS:
+        is_new = after[2] not in ("", before[2])
+        return Meaning("another key" if is_new else "changed", grants=is_new)
+    if part.model is None:
+        return Meaning("changed", grants=True)
+    found = list(_of_object(part, before, after))
+    text = ", ".join(each.text for each in found) or "changed"
+    return Meaning(text, grants=any(each.grants for each in found))
+
+
+def _of_object(part: Part, before: Row, after: Row) -> Iterator[Meaning]:
+    if before[1] != after[1]:
+        yield Meaning(f"renamed to {after[1]}", grants=part.model in (User, Group))
+    if part.model is User:
+        yield from _of_user(User.parse(str(before[2])), User.parse(str(after[2])))
+    elif before[_OWNERSHIP] != after[_OWNERSHIP]:
+        yield Meaning("another owner or other permissions", grants=True)
+    if part.model is Group:
+        old, new = (Group.parse(str(row[2])).admins for row in (before, after))
+        yield from _of_set("administrators", old, new)
+
+
+def _of_user(old: User, new: User) -> Iterator[Meaning]:
+    if old.enabled != new.enabled:
+        yield Meaning("enabled" if new.enabled else "disabled", grants=new.enabled)
+    if (old.driver, old.password) != (new.driver, new.password):
+        yield Meaning("another password", grants=True)
+    if old.template.get(TOKEN_PASSWORD) != new.template.get(TOKEN_PASSWORD):
+        yield Meaning(f"another {TOKEN_PASSWORD}", grants=True)
+    if old.gid != new.gid:
+        yield Meaning(f"primary group {new.gid}", grants=True)
+    yield from _of_set("groups", old.groups, new.groups)
+    if set(new.tokens) - set(old.tokens):
+        yield Meaning("gains login tokens", grants=True)
+    if set(old.tokens) - set(new.tokens):
+        yield Meaning("loses login tokens", grants=False)
+
+
+def _of_set(noun: str, old: set[int], new: set[int]) -> Iterator[Meaning]:
+    for verb, ids in (("gains", new - old), ("loses", old - new)):
+        if ids:
+            yield Meaning(f"{verb} {noun} {' '.join(map(str, sorted(ids)))}", verb == "gains")
