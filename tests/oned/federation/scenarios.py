@@ -2,7 +2,9 @@
 
 import inspect
 
-from tests.oned.federation.world import simulated
+from oned.api.logins.tickets import Holder
+from oned.model.accounts import users
+from tests.oned.federation.world import Refused, simulated
 
 ALICE = "alice:secret"
 MARKET = "NAME=shop MARKET_MAD=s3 BUCKET=b REGION=r ACCESS_KEY_ID=id SECRET_ACCESS_KEY=hidden"
@@ -21,3 +23,27 @@ def scenario(test):
 
 def add_user(zone, name):
     return zone("user.allocate", name, "secret", "core")
+
+
+async def works(zone, session):
+    """Whether the zone accepts a session."""
+    try:
+        await zone("system.version", session=session)
+    except Refused as refusal:
+        if "couldn't be authenticated" not in str(refusal):
+            raise
+        return False
+    return True
+
+
+async def add_token(zone, text="", egid=-1, session=ALICE):
+    """Return the session of a new login token of alice."""
+    return f"alice:{await zone('user.login', 'alice', text, -1, egid, session=session)}"
+
+
+def log_in(zone, session=ALICE):
+    """Return the ticket of a login to the console."""
+    name, _, secret = session.partition(":")
+    user = users.by_name(zone.database, name)
+    token = next((it for it in user.tokens if it.token == secret), None)
+    return str(zone.services.tickets.issue(Holder(user, token), 3600))

@@ -342,7 +342,8 @@ class World:
                 for it in (zone.status for zone in zones)
             }
             in_step = [zone.federation.report().get("is_in_step", True) for zone in zones]
-            return all(in_step) and len(states) == 1 and not any(states.pop()[3:])
+            is_delivered = not any(zone.status.denials for zone in zones)
+            return is_delivered and all(in_step) and len(states) == 1 and not any(states.pop()[3:])
 
         with suppress(TimeoutError):
             async with asyncio.timeout(120):

@@ -13,7 +13,7 @@ from oned.api.xmlrpc import write_success
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.model.access.callers import Caller
-from oned.model.accounts import users
+from oned.model.accounts.denials import LOGIN_TABLES
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
 
@@ -58,7 +58,7 @@ class Services(TransactionServices):
     def caller(self, session: str, address: str) -> Caller | None:
         """Check a session against this server's tables: see ``Authenticator.caller``."""
         database = self.database
-        version = database.table_version(users.KIND.table)
+        version = database.table_version(*LOGIN_TABLES)
         return self.authenticator.caller(
             session, reader=database.reader, version=version, address=address
         )

@@ -17,7 +17,7 @@ from oned.console import guards
 from oned.console.viewer import LoggedOut, Viewer, catch_up
 from oned.errors import StorageError
 from oned.model.access.callers import ONEADMIN
-from oned.model.accounts import users
+from oned.model.accounts import denials, users
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.transactions.fair_scheduling import Work
@@ -87,7 +87,7 @@ class Logins:
         if ":" in given.user or (named and named.driver == SERVER_CIPHER):
             raise Refusal(401, "User or password is wrong")
         caller = await authenticate(services, f"{given.user}:{given.password}", address)
-        user = User.load(services.database.reader, caller.uid)
+        user = denials.load(services.database.reader, caller.uid)
         assert user is not None
         # A token that has expired this instant must still limit the ticket.
         tokens = (it for it in user.tokens if it.token == given.password)

@@ -18,7 +18,7 @@ from oned.api.steps.request import Envelope
 from oned.model.access import rules
 from oned.model.access.callers import Caller
 from oned.model.access.permissions import Right
-from oned.model.accounts import users
+from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, wrong_parameter
 from oned.model.calls.replies import FailedReply
@@ -79,7 +79,7 @@ class Viewer:
             raise Refusal(503, REMOVED)
         if not services.tickets.is_current(self.ticket):
             raise LoggedOut
-        versions = self.versions(users.KIND.table, LOGOUTS.name)
+        versions = self.versions(*LOGIN_TABLES, LOGOUTS.name)
         if self._checked is None or self._checked[0] != versions:
             session = str(self.ticket)
             caller = services.authenticator.caller(session, reader=database.reader, version=0)

@@ -13,6 +13,7 @@ import structlog
 from oned.controller.tasks import Tasks
 from oned.errors import OnedError, StorageError
 from oned.federation import successor
+from oned.federation.denials import Denials
 from oned.federation.forwarding import Forwarding
 from oned.federation.master import Master
 from oned.federation.peers import PROBE_SECONDS, Peers
@@ -157,6 +158,7 @@ class Federation:
         if own.recovery:
             self._tasks.start("federation recovery", self._master.surveyor.run)
         if own.epoch:
+            self._tasks.start("federation denials", Denials(self._peers, self._slave).run)
             self._tasks.start("federation probes", partial(self._probe_all, own.epoch))
         if own.left:
             self._tasks.start("federation farewell", partial(self._tell_master, own.left))

@@ -1,6 +1,7 @@
 """Has the master run a slave's shared writes, and answers once the slave has their result.
 
-A call is sent again only if the reply says that it did not run.
+A call is sent again only if the reply says that it did not run. If the master cannot take a call
+that only revokes, this zone stores it as a denial.
 """
 
 from __future__ import annotations
@@ -9,24 +10,35 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
+from functools import partial
 from typing import Any
 from weakref import WeakValueDictionary
 
-from oned.errors import NotLeader
+from oned.errors import NotLeader, OutcomeUnknown
+from oned.federation.denials import Denials
 from oned.federation.master import Master
 from oned.federation.peers import Peers
 from oned.federation.slave import Slave
 from oned.model import activation
 from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Failure, lost, transient, zone_disabled
+from oned.model.calls.failures import (
+    ZONE_DISABLED,
+    Code,
+    Failure,
+    FailureKind,
+    lost,
+    transient,
+    zone_disabled,
+)
 from oned.model.calls.registry import Method
 from oned.model.calls.replies import received
 from oned.model.calls.values import with_warnings
 from oned.model.federation import log
 from oned.model.federation.membership import Epoch
 from oned.model.federation.messages import Done, Failed, Forward, LinkError, OtherEpoch, Reply
-from oned.resources.federation import secrets, status
+from oned.resources.accounts import revocations
+from oned.resources.federation import denials, secrets, status
 
 CONTACT_SECONDS = 1.0
 """How long a call waits for the slave to reach the master and catch up."""
@@ -40,13 +52,28 @@ CALLS_EACH = 16
 """Calls under way, in total and for one user who is not an administrator."""
 
 _ATTEMPTS = 3
+_MISSING = (Code.NO_EXISTS, Code.RPC_API)
 _HOLD_SECONDS_MAX = 5.0
+
+
+class _MasterDisabled(Failure):
+    """Its text differs from the one by which clients recognize that their own zone is disabled."""
+
+    def __init__(self, epoch: Epoch) -> None:
+        zone = epoch.master.zone_id
+        super().__init__(
+            Code.INTERNAL,
+            f"Nothing was changed: the master of the federation, zone {zone}, is disabled, and this"
+            f" call needs it. Run 'onezone enable {zone}' there",
+            reason=f"The master of the federation, zone {zone}, is disabled, and takes no changes",
+        )
 
 
 class Forwarding:
     def __init__(self, peers: Peers, master: Master, slave: Slave) -> None:
         self._peers, self._services = peers, peers.services
         self._master, self._slave = master, slave
+        self._denials = Denials(peers, slave)
         self._places = asyncio.Semaphore(CALLS_MAX)
         self._by_user: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
 
@@ -59,6 +86,40 @@ class Forwarding:
             Failure: the call failed. Its kind says whether it may have run.
             NotLeader: it was not sent.
         """
+        if not denials.is_denial(method.name, arguments):
+            return await self._forward(method, arguments, authenticate)
+        # With one stamp for both ways, the master recognizes a denial that it has carried out.
+        stamp = self._peers.changes.read(revocations.new_stamp)
+        try:
+            return await self._forward(method, arguments, authenticate, stamp)
+        except Failure as failure:
+            is_refused = failure.kind is FailureKind.REFUSED
+            if (is_refused and not isinstance(failure, _MasterDisabled)) or not self._may_deny():
+                raise
+            handler = partial(method.handler, prepared=stamp)
+            local = replace(method, handler=handler, at_master=False)
+            try:
+                changes = self._peers.changes
+                return await changes.carry_out(local, arguments, authenticate(), authenticate)
+            except (Failure, NotLeader) as error:
+                # The master may have made the change, or have a user or token that this zone lacks.
+                is_missing = isinstance(error, Failure) and error.code in _MISSING
+                if is_missing or failure.kind is FailureKind.UNKNOWN:
+                    raise failure from None
+                raise
+
+    def _may_deny(self) -> bool:
+        services = self._services
+        is_active = services.phase is activation.Phase.ACTIVE
+        return is_active and revocations.are_recorded(services.database.reader)
+
+    async def _forward(
+        self,
+        method: Method,
+        arguments: list[Any],
+        authenticate: Callable[[], Caller],
+        stamp: str = "",
+    ) -> bytes | None:
         for _ in range(_ATTEMPTS):
             await self._wait_for_handover()
             if not self._services.membership.is_slave:
@@ -66,11 +127,14 @@ class Forwarding:
             async with self._place(authenticate()):
                 if (epoch := await self._contact(method)) is None:
                     return None
-                prepared = await self._prepare(method, arguments, authenticate)
+                await self._deliver_denials(epoch, method, arguments)
+                prepared = stamp or await self._prepare(method, arguments, authenticate)
                 reply = await self._send(epoch, method, arguments, authenticate(), prepared)
             match reply:
                 case Done():
                     return await self._answer(reply)
+                case Failed() if reply.text == ZONE_DISABLED:
+                    raise _MasterDisabled(epoch)
                 case Failed():
                     failure = received(reply.code, reply.text, reply.kind, reply.attribute)
                     failure.object_id, failure.reason = reply.object_id, reply.reason or reply.text
@@ -136,6 +200,15 @@ class Forwarding:
         is_copying = log.replica(services.database.reader).scan is not None
         reason = "this zone is copying its snapshot" if is_copying else "it has not answered"
         raise _unavailable(epoch, slave.error or reason)
+
+    async def _deliver_denials(self, epoch: Epoch, method: Method, arguments: list[Any]) -> None:
+        """Keep the order of a denial and a later call that gives the user access again."""
+        uid = denials.overtaken_by(self._services.database.reader, method.name, arguments)
+        try:
+            if uid is not None:
+                await self._denials.deliver(uid)
+        except (LinkError, Failure, OutcomeUnknown) as error:
+            raise _unavailable(epoch, str(error)) from None
 
     async def _prepare(
         self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]

@@ -28,6 +28,7 @@ from oned.model.federation import log
 from oned.model.federation.membership import MEMBERS, Epoch, Role
 from oned.model.federation.messages import (
     Cleanup,
+    Deny,
     Done,
     Failed,
     Forward,
@@ -46,6 +47,7 @@ from oned.resources.apps import jobs
 from oned.resources.catalogue import all_methods
 from oned.resources.federation import (
     cleanups,
+    denials,
     promotion,
     roles,
     secrets,
@@ -144,6 +146,9 @@ class Master:
                 return await self._run(zone_id, request)
             case Cleanup(object_type=kind, oid=oid):
                 await self._changes.decide(cleanups.carry_out, zone_id, Deleted(kind, oid))
+            case Deny():
+                await self._changes.decide(denials.carry_out, request.denials)
+                return Done(epoch=epoch, head=status.sequence(database.reader))
             case Leave():
                 await self._changes.decide(roles.expel, zone_id)
             case _:

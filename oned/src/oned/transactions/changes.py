@@ -20,6 +20,7 @@ from oned.errors import Busy, NotLeader, ProposalError, TemplateError
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
+from oned.model.accounts.denials import DENIALS
 from oned.model.calls.call import Call
 from oned.model.calls.effects import Effect
 from oned.model.calls.failures import Failure, internal_error, zone_disabled
@@ -61,7 +62,7 @@ _POLL_SECONDS = 0.05
 
 _USERS = users.KIND.table
 _MEMBERSHIP = Key(attributes.TABLE, "name", membership.NAME)
-_OF_FEDERATION = (_MEMBERSHIP, *(Key(it.name) for it in (LOG, CLEANUPS, JOBS, PROGRESS)))
+_OF_FEDERATION = (_MEMBERSHIP, *(Key(it.name) for it in (LOG, CLEANUPS, DENIALS, JOBS, PROGRESS)))
 
 Forward = Callable[[Method, list[Any], Callable[[], Caller]], Awaitable[bytes | None]]
 

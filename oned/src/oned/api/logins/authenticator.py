@@ -34,7 +34,8 @@ from oned.clock_and_rng import Sources
 from oned.errors import StorageError
 from oned.fitness.clocks import JUMP_SECONDS
 from oned.model.access.callers import ONEADMIN, Caller
-from oned.model.accounts import preferences, users
+from oned.model.accounts import denials, preferences, users
+from oned.model.accounts.denials import DENIALS, Denial
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.tables.entry import Reader
@@ -124,7 +125,7 @@ class Authenticator:
         self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._refused = refused
         self._guesses = Guesses()
-        self._users: OrderedDict[str, tuple[str, User]] = OrderedDict()
+        self._users: OrderedDict[str, tuple[str, User, list[Denial]]] = OrderedDict()
 
     def caller(
         self, session: str, *, reader: Reader, version: int, address: str = ""
@@ -134,7 +135,7 @@ class Authenticator:
         Args:
             session: parameter 0 of a call.
             reader: the tables.
-            version: the user table's version, which validates the cache.
+            version: that of ``denials.LOGIN_TABLES``, which validates the cache.
             address: the client's address.
 
         Raises:
@@ -203,7 +204,7 @@ class Authenticator:
         if not is_candidate:
             return None
         now, verdict = self._clock(), self._verdicts.get(self._hash(session))
-        if verdict and user and verdict.uid == user.oid and now < verdict.expires and not again:
+        if verdict and user and verdict.is_for(user) and now < verdict.expires and not again:
             return None
         return None if self._guesses.pause(*self._throttle_keys(session, address), now) else name
 
@@ -213,7 +214,8 @@ class Authenticator:
         self._sessions.pop(key, None)
         self._verdicts.pop(key, None)
         if user:
-            self._verdicts.add(key, Verdict(user.name, user.oid, self._clock() + self._expiration))
+            expires = self._clock() + self._expiration
+            self._verdicts.add(key, Verdict(user.name, user.oid, expires, user.stamp))
 
     def _clock(self) -> float:
         """Return the time. If it has gone back, cached logins would outlast their lifetime."""
@@ -282,17 +284,21 @@ class Authenticator:
         return True
 
     def _user(self, name: str, reader: Reader) -> User | None:
-        """Load a user by name. The same object is returned until the row changes."""
+        """Load a user by name. The same object is returned until its row or denials change."""
         body = users.body_of(reader, name)
         if body is None:
             self._users.pop(name, None)
             return None
         known = self._users.get(name)
-        if known is not None and known[0] == body:
+        if (
+            known is not None
+            and known[0] == body
+            and known[2] == DENIALS.find(reader, uid=known[1].oid)
+        ):
             self._users.move_to_end(name)
             return known[1]
-        user = User.parse(body)
-        self._users[name] = (body, user)
+        user = denials.add_to(reader, User.parse(body))
+        self._users[name] = (body, user, DENIALS.find(reader, uid=user.oid))
         if len(self._users) > USERS_MAX:
             self._users.popitem(last=False)
         return user
@@ -302,7 +308,7 @@ class Authenticator:
     ) -> tuple[list[User], Accepted | None]:
         if self._verdicts and (verdict := self._verdicts.get(self._hash(session))):
             user, expires = self._user(verdict.name, reader), verdict.expires + GRACE_SECONDS
-            if user and user.oid == verdict.uid and _uses_directory(user) and now < expires:
+            if user and verdict.is_for(user) and _uses_directory(user) and now < expires:
                 return [user], Accepted(user, users.NO_EGID, expires, is_password=True)
         name, separator, secret = session.partition(":")
         user = self._user(name, reader) if separator else None

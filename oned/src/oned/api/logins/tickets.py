@@ -2,7 +2,8 @@
 
 A ticket is signed with the zone's ``one_key``, so a login needs neither a leader nor a log entry.
 The signature covers the user's stored password and driver, and the login token if one was used:
-changing any of them invalidates the ticket. Unlike ``user:secret``, a ticket has no colon.
+changing any of them invalidates the ticket. It also covers the user's stamp and the token's serial,
+so changing them back does not revive it. Unlike ``user:secret``, a ticket has no colon.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import NamedTuple
 
 from oned.clock_and_rng import Sources
 from oned.fitness.clocks import is_future
-from oned.model.accounts import users
+from oned.model.accounts import denials, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.failures import internal_error
 from oned.model.pools.encryption import AttributeCipher
@@ -87,14 +88,10 @@ class Tickets:
         ticket, cipher, now = Ticket.parse(text), self._vault.cipher(), self._sources.wall()
         if ticket is None or cipher is None or not self.is_current(ticket):
             return None
-        user = User.load(reader, ticket.uid)
+        user = denials.load(reader, ticket.uid)
         if user is None or not user.enabled or logouts.has_ended(reader, user.oid, ticket.login_id):
             return None
-        tokens = [
-            token
-            for token in user.tokens
-            if token.is_valid(now) and token.egid in {users.NO_EGID, *user.groups}
-        ]
+        tokens = [token for token in user.tokens if token.is_valid(now) and user.admits(token)]
         for holder in (Holder(user, token) for token in (None, *tokens)):
             if hmac.compare_digest(_sign(cipher, ticket, holder), ticket.signature):
                 return holder
@@ -117,4 +114,6 @@ class Tickets:
 def _sign(cipher: AttributeCipher, ticket: Ticket, holder: Holder) -> str:
     user, token = holder
     facts = ("console ticket", *ticket[:3], user.name, user.driver, user.password)
-    return cipher.sign(json.dumps([*facts, token and token.token]))
+    records = (user.stamp, token.serial if token else "")
+    # Without records, the signature is that of earlier releases.
+    return cipher.sign(json.dumps([*facts, token and token.token, *records * any(records)]))

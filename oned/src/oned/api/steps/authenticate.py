@@ -14,7 +14,7 @@ from oned.api.services import Services
 from oned.api.steps.request import Request
 from oned.errors import StorageError
 from oned.model.access.callers import Caller
-from oned.model.accounts import users
+from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure, transient
 from oned.model.calls.registry import Where
@@ -27,7 +27,6 @@ CALLS_EACH = 1024
 The limit on connections does not bound them, since a call continues when its client disconnects.
 """
 
-_USERS = users.KIND.table
 _log = structlog.get_logger()
 
 
@@ -48,10 +47,10 @@ class Authentication:
         tables, known = Tables.LEADING, None
         try:
             if not database.leads(is_confirmed=method.linearizable):
-                version = database.table_version(_USERS)
+                version = database.table_version(*LOGIN_TABLES)
                 known = self._charge_known_user(request, version)
                 tables = await self._catch_up(request)
-                if database.table_version(_USERS) != version:
+                if database.table_version(*LOGIN_TABLES) != version:
                     known = None
             if services.ask_directory:
                 known = None
@@ -67,7 +66,7 @@ class Authentication:
         """Check the session of a call whose body has not been read to its end."""
         tables = Tables.UNASKED
         try:
-            self._charge_known_user(request, self._database.table_version(_USERS))
+            self._charge_known_user(request, self._database.table_version(*LOGIN_TABLES))
             tables = await self._catch_up_for_new_session(request)
             await self._ask_directory(request)
             self.check_session(request)

@@ -16,6 +16,7 @@ from oned.console.views.objects import ObjectView
 from oned.console.views.pools import POOLS, QUOTA_TABLES
 from oned.model.access.permissions import Right
 from oned.model.accounts import quotas
+from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls import access
@@ -96,7 +97,7 @@ class UserView(ObjectView):
     KIND, RIGHT = User.KIND, Right.ADMIN
 
     def stamp(self) -> Hashable:
-        return self.viewer.versions(User.KIND.table, *QUOTA_TABLES)
+        return self.viewer.versions(*LOGIN_TABLES, *QUOTA_TABLES)
 
     async def details(self) -> Json:
         user = self.viewer.document("one.user.info", self.query.id)

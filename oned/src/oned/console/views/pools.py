@@ -13,6 +13,7 @@ from oned.console.selection import Classifier, Pool, Selection
 from oned.console.views import columns, summaries
 from oned.console.views.base import Json, View
 from oned.console.views.columns import by_number, by_text, grouped
+from oned.model.accounts.denials import DENIALS
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.pools.objects import PoolObject
@@ -154,7 +155,7 @@ POOLS = {
         "group_name driver vms memory_mb",
         groups=("enabled", "disabled"),
         group_of=grouped("ENABLED", {1: "enabled"}, "disabled"),
-        joined=QUOTA_TABLES,
+        joined=(*QUOTA_TABLES, DENIALS.name),
     ),
     "groups": _pool(
         Group,

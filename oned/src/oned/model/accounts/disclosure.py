@@ -18,10 +18,20 @@ TOKEN_PASSWORD = "TOKEN_PASSWORD"  # noqa: S105  # the name of an attribute
 _PASSWORD = BodyFields(KIND, "PASSWORD")
 _TOKENS = BodyPath(KIND, "LOGIN_TOKEN/TOKEN")
 _SIGNING = BodyPath(KIND, f"TEMPLATE/{TOKEN_PASSWORD}")
+_RECORDS = [BodyPath(KIND, it) for it in ("LOGIN_TOKEN/SERIAL", "STAMP", "DENIED")]
+
+
+def without_records(body: str) -> str:
+    """Remove the records of revocations, which OpenNebula's schema does not allow."""
+    for path in _RECORDS:
+        if path.may_be_in(body):
+            body = path.rewrite(body, "")
+    return body
 
 
 def shown(caller: Caller, oid: int, body: str) -> str:
     """The body of user ``oid`` as ``caller``, who may see the user, may read it."""
+    body = without_records(body)
     if caller.is_admin:
         return body
     body = _PASSWORD.replace(body, f"<PASSWORD>{xml.cdata('')}</PASSWORD>")

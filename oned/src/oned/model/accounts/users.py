@@ -34,26 +34,34 @@ class LoginToken:
     Attributes:
         expires: seconds since the epoch, or ``NEVER``.
         egid: the one group the session is limited to, or ``NO_EGID``.
+        serial: tells it from an earlier token with the same text. Clients do not see it.
     """
 
     token: str
     expires: int
     egid: int
+    serial: str = ""
 
     def is_valid(self, now: float) -> bool:
         return self.expires == NEVER or now < self.expires
 
     def to_xml(self) -> str:
+        serial = f"<SERIAL>{xml.escape(self.serial)}</SERIAL>" if self.serial else ""
         return (
             f"<LOGIN_TOKEN><TOKEN>{xml.escape(self.token)}</TOKEN>"
             f"<EXPIRATION_TIME>{self.expires}</EXPIRATION_TIME><EGID>{self.egid}</EGID>"
-            "</LOGIN_TOKEN>"
+            f"{serial}</LOGIN_TOKEN>"
         )
 
 
 def _read_tokens(body: xml.Body) -> list[LoginToken]:
     return [
-        LoginToken(item["TOKEN"], int(item["EXPIRATION_TIME"]), int(item.get("EGID") or NO_EGID))
+        LoginToken(
+            item["TOKEN"],
+            int(item["EXPIRATION_TIME"]),
+            int(item.get("EGID") or NO_EGID),
+            item.get("SERIAL", ""),
+        )
         for item in body.repeated("LOGIN_TOKEN")
     ]
 
@@ -78,6 +86,19 @@ KIND = Kind(
             is_repeated=True,
         ),
         TEMPLATE,
+        Element(
+            "stamp",
+            "STAMP",
+            lambda stamp: f"<STAMP>{xml.escape(stamp)}</STAMP>" if stamp else "",
+            lambda body: body.text("STAMP"),
+        ),
+        Element(
+            "denied",
+            "DENIED",
+            lambda noted: f"<DENIED>{xml.escape(' '.join(noted))}</DENIED>" if noted else "",
+            lambda body: tuple(body.text("DENIED").split()),
+            is_immutable=True,
+        ),
     ),
     same=(("uid", "oid"), ("uname", "name")),
     is_read_mostly=True,
@@ -90,7 +111,12 @@ KIND = Kind(
 
 @dataclass(slots=True, kw_only=True)
 class User(PoolObject):
-    """A user; its own owner. ``gid`` is the primary group and one of ``groups``."""
+    """A user; its own owner. ``gid`` is the primary group and one of ``groups``.
+
+    Attributes:
+        stamp: changes with ``credentials``, and never returns. Logins are valid for one stamp.
+        denied: the IDs of the last ``denials`` that were applied. Clients see neither of these.
+    """
 
     KIND: ClassVar[Kind] = KIND
 
@@ -99,6 +125,17 @@ class User(PoolObject):
     driver: str = CORE_DRIVER
     enabled: bool = True
     tokens: list[LoginToken] = field(default_factory=list)
+    stamp: str = ""
+    denied: tuple[str, ...] = ()
+
+    @property
+    def credentials(self) -> tuple[str, str, bool]:
+        """The state whose change ends the user's logins."""
+        return self.driver, self.password, self.enabled
+
+    def admits(self, token: LoginToken) -> bool:
+        """Whether the user is enabled, and in the token's group."""
+        return self.enabled and (token.egid == NO_EGID or token.egid in self.groups)
 
     def set_password(self, password: str) -> None:
         """Store ``password`` in the driver's form, and revoke all tokens."""

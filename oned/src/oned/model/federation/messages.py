@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from oned.errors import OnedError
 from oned.model.access.callers import Caller
+from oned.model.accounts.denials import Denial
 from oned.model.federation.log import Branch, Position, Record, Scan, Version
 from oned.model.federation.membership import FEDERATION_LEVEL, FIRST_LEVEL, Epoch, MemberZone
 from oned.model.tables.entry import Row
@@ -113,6 +114,12 @@ class Cleanup(_Message, frozen=True, kw_only=True):
     oid: int
 
 
+class Deny(_Message, frozen=True, kw_only=True):
+    """Apply denials of one user, which the sender has stored without the master."""
+
+    denials: tuple[Denial, ...]
+
+
 class Leave(_Message, frozen=True, kw_only=True):
     """The sender has left the federation."""
 
@@ -124,7 +131,7 @@ class Survey(_Message, frozen=True, kw_only=True):
     expelled: tuple[str, ...] = ()
 
 
-Request: TypeAlias = Survey | Probe | Pull | Forward | Cleanup | Leave
+Request: TypeAlias = Survey | Probe | Pull | Forward | Cleanup | Deny | Leave
 
 
 class Page(Struct, frozen=True):

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from oned.model.access.permissions import Right
-from oned.model.accounts import users
+from oned.model.accounts import denials, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.calls.failures import not_found, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
+from oned.resources.accounts import revocations
 
 TIME_MAX = {"ldap": 86400, "saml": 86400}
 """Seconds that a login token may be valid, by driver; others have no bound."""
@@ -24,12 +25,13 @@ def register(registry: Registry) -> None:
         *(string("username"), string("token", secret=True), integer("valid_period")),
         Parameter("egid", Type.INT, default=users.NO_EGID),
         at_master=True,
+        prepare=revocations.new_stamp,
         rights=verbs.needed(Right.MANAGE, User.KIND),
         summary="Make, keep or (period 0) delete a login token",
     )
 
 
-def _login(call: Call, name: str, token: str, period: int, egid: int) -> str:
+def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepared: str = "") -> str:
     known = users.by_name(call.reader, name)
     if known is None:
         raise not_found(User.KIND.word, -1)
@@ -38,21 +40,21 @@ def _login(call: Call, name: str, token: str, period: int, egid: int) -> str:
     if longest is not None and (period > longest or period == users.NEVER):
         period = longest
     if period == 0:
-        _forget(user, token)
+        revocations.revoke(call, user, _subject(user, token), prepared)
     elif period > 0 or period == users.NEVER:
-        token = _keep(call, user, token, period, egid)
+        # A denial that was applied later would delete the new token.
+        token = _keep(call, denials.add_to(call.reader, user), token, period, egid)
+        save(call, user)
     else:
         raise wrong_parameter("Wrong valid period for token", attribute="VALID_PERIOD")
-    save(call, user)
     # OpenNebula answers nothing when all tokens are deleted, which its Python binding cannot read.
     return token or " "
 
 
-def _forget(user: User, token: str) -> None:
-    if not token:
-        user.tokens = []
-    elif not user.remove_token(token):
+def _subject(user: User, token: str) -> str:
+    if token and all(it.token != token for it in user.tokens):
         raise wrong_parameter("Could not find token", attribute="TOKEN")
+    return denials.of_token(token) if token else denials.ALL_TOKENS
 
 
 def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
@@ -70,6 +72,10 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     token = token or call.fresh
     expires = users.NEVER if period == users.NEVER else call.now + period
     expired_by = call.now if call.is_time_sure() else 0
-    if not user.add_token(LoginToken(token, expires, egid), expired_by):
+    serial = revocations.new_stamp(call) if revocations.are_recorded(call.reader) else ""
+    for known in user.tokens:
+        if (known.token, known.egid) == (token, egid) and known.is_valid(expired_by):
+            serial = known.serial  # Its logins go on.
+    if not user.add_token(LoginToken(token, expires, egid, serial), expired_by):
         raise wrong_parameter("Max number of tokens limit reached.")
     return token

@@ -51,6 +51,14 @@ def has_ended(reader: Reader, uid: int, login_id: str) -> bool:
     return row is not None and (login_id <= row.horizon or login_id in row.body)
 
 
+def end_all(draft: Draft, uid: int) -> None:
+    """End a user's logins to this zone, apart from those of this very second."""
+    call = draft.call
+    if call.has(LOGOUTS.level) and call.is_time_sure():
+        row = draft.get(LOGOUTS, uid) or Logouts(uid)
+        draft.put(LOGOUTS, row._replace(horizon=max(row.horizon, f"{call.now:010}")))
+
+
 def _logout(call: Call, login_id: str) -> int:
     if not re.fullmatch(LOGIN_ID, login_id):
         raise wrong_parameter("This is not the ID of a console login")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
-from oned.model.accounts import delegation, disclosure, preferences
+from oned.model.accounts import delegation, denials, disclosure, preferences
 from oned.model.accounts import quotas as quota_state
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import (
@@ -23,6 +23,7 @@ from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
+from oned.resources.accounts import revocations
 from oned.template import Template, types
 
 PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", LDAP_DRIVER, "saml"})
@@ -48,7 +49,7 @@ def _leave_groups(draft: Draft, user: User) -> None:
 
 
 def _readable(call: Call, oid: int, body: str) -> str:
-    return disclosure.shown(call.caller, oid, body)
+    return disclosure.shown(call.caller, oid, denials.body_with(call.reader, oid, body))
 
 
 def _keep_hidden(call: Call, user: User, new: Template) -> None:
@@ -102,6 +103,7 @@ def register(registry: Registry) -> None:
         _enable,
         *(integer("id"), boolean("enable")),
         at_master=True,
+        prepare=revocations.new_stamp,
         rights=verbs.needed(Right.ADMIN, User.KIND),
         summary="Let a user log in, or no longer",
     )
@@ -192,11 +194,13 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
     return oid
 
 
-def _enable(call: Call, oid: int, enable: bool) -> int:
+def _enable(call: Call, oid: int, enable: bool, *, prepared: str = "") -> int:
     user = call.load_authorized(User, oid, Right.ADMIN)
     if oid == ONEADMIN:
         raise action_error("Cannot enable/disable oneadmin user")
-    if user.enabled != enable:
-        user.enabled = enable
-        save(call, user)
+    if enable:
+        with Draft(call) as draft:
+            revocations.enable(draft, user)
+    else:
+        revocations.revoke(call, user, denials.ACCOUNT, prepared)
     return oid

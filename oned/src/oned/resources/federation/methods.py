@@ -135,6 +135,7 @@ def _status(call: Call) -> str:
         "recovering": int(own.is_recovering),
         "waiting": xml.printable(live.get("waiting") or ""),
         "lost_writes": own.lost_writes,
+        "denials": own.denials,
         "error": xml.printable(live.get("error") or ""),
     }
     addresses = {each.zone_id: each.addresses for each in own.members}

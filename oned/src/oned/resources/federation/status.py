@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from oned.model.accounts.denials import DENIALS
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.federation import log, membership
@@ -31,6 +32,7 @@ class Status(Struct, frozen=True, kw_only=True):
         is_recovering: it is a master that has yet to compare its rows with its slaves'.
         is_promoting: the zone is asking for the master's role.
         cleanups: deleted objects that the master has yet to be told of.
+        denials: revocations that only this zone may know of.
     """
 
     role: Role
@@ -47,6 +49,7 @@ class Status(Struct, frozen=True, kw_only=True):
     members: tuple[MemberZone, ...] = ()
     cleanups: int = 0
     lost_writes: int = 0
+    denials: int = 0
 
 
 def sequence(reader: Reader) -> int:
@@ -72,6 +75,7 @@ def read(reader: Reader, now: int) -> Status:
         promotion_error=own.promotion_error,
         members=tuple(membership.members(reader)),
         cleanups=CLEANUPS.count(reader),
+        denials=DENIALS.count(reader),
         lost_writes=LOST_WRITES.count(reader),
     )
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from oned.model.access.callers import SERVER
+from oned.model.accounts import disclosure
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.common import joins, sealing
@@ -34,7 +35,7 @@ def _vm(call: Call, oid: int, body: str) -> str:
 def _user(_call: Call, _oid: int, body: str) -> str:
     for name, path in _CREDENTIALS.items():
         body = path.rewrite(body, f"<{name}/>")
-    return body
+    return disclosure.without_records(body)
 
 
 _VIEWS: dict[type[PoolObject], Callable[[Call, int, str], str]] = {

@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from oned.model.access.callers import Caller
+from oned.model.accounts import denials
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import NO_EGID, User
+from oned.model.accounts.users import NO_EGID
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized
@@ -18,7 +19,7 @@ from oned.resources.vms.model import Vm
 
 def caller(call: Call, uid: int, egid: int = NO_EGID) -> Caller:
     """Return a user with its present groups, or only with ``egid``; raise ``Failure`` if gone."""
-    user = User.load(call.reader, uid)
+    user = denials.load(call.reader, uid)
     if user is None or not user.enabled:
         raise unauthorized(uid, "The user is deleted or disabled")
     found = Caller(uid, user.gid, user.name, user.gname, frozenset(user.groups), call.caller.umask)

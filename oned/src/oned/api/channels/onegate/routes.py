@@ -17,7 +17,7 @@ from oned.api.freshness import REMOVED, Tables
 from oned.api.services import Services
 from oned.errors import ProposalError, StorageError, TemplateError
 from oned.model.access.callers import SERVER, Caller
-from oned.model.accounts.users import User
+from oned.model.accounts import denials
 from oned.model.calls import failures
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure
@@ -82,8 +82,8 @@ class Routes:
         vm = Vm.load(call.reader, int(request.vm)) if _ID.fullmatch(request.vm) else None
         token = gate_tokens.token(call, vm) if vm and vm.lifecycle_state.exists else ""
         if vm and token and request.token.isascii() and hmac.compare_digest(token, request.token):
-            signer, owner = gate_tokens.signer(call, vm), User.load(call.reader, vm.uid)
-            if signer and owner and signer.enabled and owner.enabled:
+            signer, owner = gate_tokens.signer(call, vm), denials.load(call.reader, vm.uid)
+            if signer and owner and denials.add_to(call.reader, signer).enabled and owner.enabled:
                 return vm, gate_tokens.owner_of(owner, vm)
         raise Refusal(401, "Not authorized")
 

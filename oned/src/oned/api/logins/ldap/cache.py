@@ -6,6 +6,7 @@ from collections import OrderedDict
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
+from oned.model.accounts.users import User
 from oned.model.pools import names
 
 VERDICTS_MAX = 4096
@@ -18,6 +19,11 @@ class Verdict(NamedTuple):
     name: str
     uid: int
     expires: float
+    stamp: str = ""
+
+    def is_for(self, user: User) -> bool:
+        """Whether it is about this account, whose logins have not been ended since."""
+        return (self.uid, self.stamp) == (user.oid, user.stamp)
 
 
 class Verdicts(OrderedDict[bytes, Verdict]):

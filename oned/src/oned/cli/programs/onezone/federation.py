@@ -249,6 +249,8 @@ def show_status(session: Session, xml: bool) -> None:
         echo("It is copying the shared objects.")
     if error := status.findtext("ERROR"):
         echo(f"Trouble: {error}")
+    if (denials := status.findtext("DENIALS", "0")) != "0":
+        echo(f"Lockouts and revoked tokens that the other zones do not know of yet: {denials}.")
     if (lost := status.findtext("LOST_WRITES")) != "0":
         echo(f"Changes that only this zone had: {lost}. See 'onezone federation report'.")
     echo("\n" + _ZONES.render(status.findall("ZONE")))

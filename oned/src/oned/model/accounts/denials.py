@@ -1,0 +1,101 @@
+"""Denials: what a zone has revoked while it could not change shared rows.
+
+The zone's copy of a user stays the master's. Whatever checks or shows a user adds the denials that
+this copy lacks. The master notes a denial's ID in the user's row, together with its effect, so it
+counts once, however often it arrives, and every copy of the row tells whether it has that effect.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from typing import NamedTuple
+
+from oned.model.accounts import users
+from oned.model.accounts.users import User
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+ACCOUNT = "account"
+ALL_TOKENS = "tokens"
+"""The subjects of a denial, apart from one token."""
+
+ID = r"[at][0-9a-f]{16}"
+"""A letter for the account or for tokens, and random digits."""
+
+NOTED_MAX = 32
+"""The IDs of each letter that a user's row keeps. Revoking tokens displaces no lockout's ID."""
+
+
+class Denial(NamedTuple):
+    """Disables a user, or deletes login tokens.
+
+    Attributes:
+        subject: ``ACCOUNT``, ``ALL_TOKENS``, or the result of ``of_token``.
+        name: the user's, since a restored master may have given its ID to another account.
+        author: the user who asked for it.
+    """
+
+    uid: int
+    subject: str
+    name: str
+    id: str
+    author: int
+
+    def is_due(self, user: User) -> bool:
+        """Whether it is about this account, which does not have its effect yet."""
+        return (user.oid, user.name) == (self.uid, self.name) and self.id not in user.denied
+
+    def revoke(self, user: User) -> None:
+        """Make its change, without a note."""
+        for token in [it.token for it in user.tokens]:
+            if self.subject in (ACCOUNT, ALL_TOKENS, of_token(token)):
+                user.remove_token(token)
+        if self.subject == ACCOUNT:
+            user.enabled = False
+
+    def apply(self, user: User) -> None:
+        """Make its change and note that, if it is due."""
+        if not self.is_due(user):
+            return
+        self.revoke(user)
+        if self.subject == ACCOUNT:
+            user.stamp = self.id
+        alike = [it for it in user.denied if it[0] == self.id[0]]
+        user.denied = (*(it for it in user.denied if it not in alike[: 1 - NOTED_MAX]), self.id)
+
+
+DENIALS = Table(
+    "federation_denials",
+    Denial,
+    key=2,
+    indexes=(("author",), ("subject",)),
+    level=Level.FITNESS,
+    shared=False,
+)
+
+LOGIN_TABLES = (users.KIND.table, DENIALS.name)
+"""The tables that decide whether a session is valid."""
+
+
+def of_token(token: str) -> str:
+    """Return the subject that names a token, without revealing it."""
+    return hashlib.sha256(token.encode()).hexdigest()
+
+
+def add_to(reader: Reader, user: User) -> User:
+    """Apply this zone's denials to a user, and return it."""
+    for each in DENIALS.find(reader, uid=user.oid):
+        each.apply(user)
+    return user
+
+
+def load(reader: Reader, uid: int) -> User | None:
+    """Load a user as it counts in this zone."""
+    user = User.load(reader, uid)
+    return user and add_to(reader, user)
+
+
+def body_with(reader: Reader, uid: int, body: str) -> str:
+    """Return a user's stored body as it counts in this zone."""
+    return add_to(reader, User.parse(body)).body() if DENIALS.count(reader, uid) else body

@@ -1,0 +1,120 @@
+"""Records revocations, so that no token or login works again when a user's former state returns.
+
+Tokens are deleted. Logins are not stored, but depend on the user's ``stamp`` and their token's
+``serial``. A zone that cannot change shared rows stores a denial: ``oned.model.accounts.denials``.
+"""
+
+from __future__ import annotations
+
+import hashlib
+
+from oned.model.accounts import denials
+from oned.model.accounts.denials import ACCOUNT, ALL_TOKENS, DENIALS, Denial
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import WRITTEN, Draft
+from oned.model.calls.failures import transient
+from oned.model.federation import membership
+from oned.model.tables.entry import Reader
+from oned.resources.accounts import logouts
+
+DENIALS_MAX = 8192
+TENANTS_MAX = 4096
+EACH_TENANT_MAX = 256
+"""Denials that a zone stores: in total, until it refuses all but group oneadmin, and by author."""
+
+ONLY_HERE = (
+    "This applies in this zone now. The other zones do not know of it yet, and will follow as soon"
+    " as the master zone takes changes: see 'onezone federation status'."
+)
+
+
+def are_recorded(reader: Reader) -> bool:
+    """Whether all servers and zones know stamps, serials and denials."""
+    return membership.has_level(reader, membership.RECOVERY)
+
+
+def new_stamp(call: Call, *_arguments: object) -> str:
+    """Return random digits that do not reveal the call's secret."""
+    return hashlib.sha256(f"stamp {call.fresh}".encode()).hexdigest()[:16]
+
+
+@WRITTEN.of(User)
+def _record(draft: Draft, user: User) -> None:
+    call = draft.call
+    if draft.is_new(User, user.oid) or (before := User.load(call.reader, user.oid)) is None:
+        return
+    # A token that begins to work is one that an earlier release has kept when it ended, unless it
+    # has a serial: then an administrator has made it in advance.
+    user.tokens = [
+        it
+        for it in user.tokens
+        if user.admits(it) == before.admits(it) or (user.admits(it) and it.serial)
+    ]
+    if user.credentials != before.credentials:
+        if are_recorded(call.reader):
+            user.stamp = new_stamp(call)
+        else:
+            logouts.end_all(draft, user.oid)
+
+
+def follow(draft: Draft, before: str, after: str) -> None:
+    """End the logins to a slave when it copies a user's body from a master that records nothing."""
+    if not are_recorded(draft.call.reader):
+        user = User.parse(before)
+        if user.credentials != User.parse(after).credentials:
+            logouts.end_all(draft, user.oid)
+
+
+def revoke(call: Call, user: User, subject: str, prepared: str) -> None:
+    """Disable a user or delete tokens: everywhere, or else in this zone for now.
+
+    Args:
+        call: which has the right to.
+        user: as it is stored.
+        subject: see ``Denial``.
+        prepared: the stamp under which a slave stores the denial if it misses the answer.
+    """
+    key = ("a" if subject == ACCOUNT else "t") + (prepared or new_stamp(call))
+    denial = Denial(user.oid, subject, user.name, key, call.caller.uid)
+    is_recorded, is_forwarded = are_recorded(call.reader), call.caller.zone_id >= 0
+    with Draft(call) as draft:
+        if is_recorded and not (call.membership.writes_shared or is_forwarded):
+            _store(draft, denial)
+        elif is_recorded and prepared:
+            denial.apply(draft.update(user))
+        else:
+            denial.revoke(draft.update(user))
+
+
+def _store(draft: Draft, denial: Denial) -> None:
+    call = draft.call
+    if draft.get(DENIALS, denial.uid, denial.subject) is None:
+        _check_room(call)
+    draft.put(DENIALS, denial)
+    if denial.subject == ACCOUNT:  # This lasts even if a new master lacks the denial's effect.
+        logouts.end_all(draft, denial.uid)
+    call.warn(ONLY_HERE)
+
+
+def _check_room(call: Call) -> None:
+    caller, count = call.caller, DENIALS.count(call.reader)
+    if caller.is_admin:
+        is_full = count >= DENIALS_MAX
+    else:
+        own = DENIALS.find(call.reader, author=caller.uid, limit=EACH_TENANT_MAX)
+        is_full = count >= TENANTS_MAX or len(own) >= EACH_TENANT_MAX
+    if is_full:
+        advice = "try again later" if caller.is_admin else "ask an administrator"
+        raise transient(
+            f"Nothing was changed: too many revocations wait for the master zone, {advice}"
+        )
+
+
+def enable(draft: Draft, user: User) -> None:
+    """Enable a user, after this zone's denials, which would otherwise undo that."""
+    denials.add_to(draft.call.reader, draft.update(user)).enabled = True
+    if lockout := draft.get(DENIALS, user.oid, ACCOUNT):
+        # A zone that has left keeps its denials for its return. The tokens are to stay revoked.
+        draft.delete(DENIALS, user.oid, ACCOUNT)
+        draft.put(DENIALS, lockout._replace(subject=ALL_TOKENS))

@@ -1,0 +1,83 @@
+"""Applies a zone's denials in the master, and drops them once the zone's copy has their effect."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import denials, users
+from oned.model.accounts.denials import ACCOUNT, DENIALS, Denial
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import transient, wrong_parameter
+from oned.model.federation import log
+from oned.model.tables.entry import Reader
+from oned.resources.accounts import revocations
+
+SENT_MAX = 16
+"""Denials in one message, which are about one user."""
+
+
+def is_denial(method: str, arguments: Sequence[object]) -> bool:
+    """Whether a call only locks a user out, or deletes tokens."""
+    match method, arguments:
+        case ("one.user.enable", [_, False]) | ("one.user.login", [_, _, 0, _]):
+            return True
+        case _:
+            return False
+
+
+def overtaken_by(reader: Reader, method: str, arguments: Sequence[object]) -> int | None:
+    """Return the user whose denials must reach the master before this call, or would undo it."""
+    match method, arguments:
+        case "one.user.enable", [int(uid), True]:
+            return uid if DENIALS.count(reader, uid) else None
+        case "one.user.login", [str(name), _, period, _] if period != 0:
+            user = users.by_name(reader, name)
+            return user.oid if user and DENIALS.count(reader, user.oid) else None
+        case _:
+            return None
+
+
+def next_user(reader: Reader) -> int | None:
+    """Return a user with denials. Lockouts go first."""
+    found = DENIALS.find(reader, subject=ACCOUNT, limit=1) or DENIALS.find(reader, limit=1)
+    return found[0].uid if found else None
+
+
+def carry_out(call: Call, sent: Sequence[Denial]) -> None:
+    """Apply denials of one user. A repetition changes nothing, nor does one for another account."""
+    if not 0 < len(sent) <= SENT_MAX or not all(re.fullmatch(denials.ID, it.id) for it in sent):
+        raise wrong_parameter("These are no denials")
+    if any(it[:2] == (ONEADMIN, ACCOUNT) for it in sent):
+        raise wrong_parameter("oneadmin cannot be disabled")
+    if log.is_recovering(call.reader) or not revocations.are_recorded(call.reader):
+        raise transient("the master zone cannot take denials yet")
+    user = User.load(call.reader, sent[0].uid)
+    if user and any(it.is_due(user) for it in sent):
+        with Draft(call) as draft:
+            for each in sent:
+                each.apply(draft.update(user))
+
+
+def close(call: Call, uid: int) -> None:
+    """Drop a user's denials if this zone's copy has their effect, or lacks the account.
+
+    Rows that a snapshot may still replace prove neither. A zone that stands alone keeps all, since
+    it may return.
+    """
+    if not is_settled(call.reader) or call.membership.epoch is None:
+        return
+    user = User.load(call.reader, uid)
+    with Draft(call) as draft:
+        for each in draft.find(DENIALS, uid=uid):
+            if user is None or not each.is_due(user):
+                draft.delete(DENIALS, *each[:2])
+
+
+def is_settled(reader: Reader) -> bool:
+    """Whether the shared rows are complete, and all zones know denials."""
+    is_copying = log.replica(reader).scan is not None
+    return not (is_copying or log.is_recovering(reader)) and revocations.are_recorded(reader)
