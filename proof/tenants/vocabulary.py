@@ -114,6 +114,8 @@ VALUES: dict[str, Sequence[object]] = {
     "zone.purge data": ("done",),
     "repairs": ("[]",),
     "despite": ("",),
+    "old_key": ("",),
+    "is_lost": (False,),
     "zone.activate options": ("",),
     "zone.promote mode": ("drill",),
     "login_id": ("170000000{n}-000000000000000{n}",),

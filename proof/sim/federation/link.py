@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -21,7 +22,8 @@ from oned.model.calls.failures import Failure, action_error
 from oned.model.federation import membership
 from oned.model.federation.joining import Application
 from oned.model.federation.membership import MemberZone
-from oned.model.federation.messages import Admission, LinkError, Reply, Request
+from oned.model.federation.messages import Admission, LinkError, Reply, Request, Untrusted
+from oned.model.federation.successions import Successions
 from oned.resources.federation import admission, roles
 from proof.sim.machine import Machine
 from proof.sim.network import Socket
@@ -60,16 +62,36 @@ class Port:
         assert own is not None
         sent = _decode(msgspec.msgpack.encode(request), Request)
         body = await self._exchange(
-            zone.addresses.split(), lambda far: far._handle(own.certificate, sent)
+            zone.addresses.split(), lambda far: far._handle(own.certificate, zone.certificate, sent)
         )
         reply: Reply = _decode(body, Reply)
         return reply
 
-    async def _handle(self, certificate: str, request: Request) -> Reply:
+    async def introduce(self, zone: MemberZone, known: Successions) -> list[Successions]:
+        answers = []
+        for address in zone.addresses.split():
+            if address.partition(":")[0] in self._route.ports:
+                with suppress(LinkError):
+                    body = await self._exchange([address], lambda far: far._introduce(known))
+                    answers.append(_decode(body, Successions))
+        return answers
+
+    async def _introduce(self, heard: Successions) -> Successions:
+        try:
+            return await self.federation.introduce(heard)
+        except (Failure, ProposalError) as error:
+            raise LinkError(str(error), may_have_run=False) from None
+
+    async def _handle(self, certificate: str, expected: str, request: Request) -> Reply:
+        own = self._changes.services.membership
+        if own.is_replaced:
+            raise LinkError("no leader listens there", may_have_run=False)
+        if own.credentials is None or own.credentials.certificate != expected:
+            raise Untrusted("it has a foreign certificate")
         for zone in membership.members(self._changes.services.database.reader):
             if zone.certificate == certificate:
                 return await self.federation.handle(zone.zone_id, request)
-        raise LinkError("this zone is not a member", may_have_run=False)
+        raise Untrusted("this zone is not a member")
 
     async def _join(self, effect: JoinFederation) -> int:
         try:
@@ -122,8 +144,10 @@ class Port:
         if message.type is not aiohttp.WSMsgType.BINARY:
             raise LinkError("the connection was lost", may_have_run=True)
         if message.data[:1] == LAST:
-            reason, may_have_run = _decode(message.data[1:], tuple[str, bool])
-            raise LinkError(reason, may_have_run=may_have_run)
+            reason, may_have_run, is_untrusted = _decode(message.data[1:], tuple[str, bool, bool])
+            raise (
+                Untrusted(reason) if is_untrusted else LinkError(reason, may_have_run=may_have_run)
+            )
         return bytes(message.data[1:])
 
     async def _arrives(self) -> bool:
@@ -140,14 +164,19 @@ class _Link:
     async def call(self, request: Request) -> Reply:
         return await self.port.call(self.zone, request)
 
+    async def introduce(self, known: Successions) -> list[Successions]:
+        return await self.port.introduce(self.zone, known)
+
 
 async def _answer(port: Port | None, ask: Callable[[Port], Awaitable[object]]) -> bytes:
     if port is None:
-        return LAST + msgspec.msgpack.encode(("no leader listens there", False))
+        return LAST + msgspec.msgpack.encode(("no leader listens there", False, False))
     try:
         return MORE + msgspec.msgpack.encode(await ask(port))
     except LinkError as error:
-        return LAST + msgspec.msgpack.encode((str(error), error.may_have_run))
+        return LAST + msgspec.msgpack.encode(
+            (str(error), error.may_have_run, isinstance(error, Untrusted))
+        )
 
 
 def _decode(body: bytes, kind: Any) -> Any:

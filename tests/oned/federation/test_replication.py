@@ -336,6 +336,7 @@ async def test_after_a_forced_promotion_the_old_master_reports_its_writes(world)
     assert await add_user(master, "lost") == 3
     await slave.decide(promotion.promote, force=True)
     assert await add_user(slave, "bob") == 17 * promotion.BLOCK + 1
+    await asyncio.sleep(1)  # The third zone hears of it before the old master returns.
     await world.settle()
     assert [zone.status.master_id for zone in world.zones] == [100] * 3
     assert master.names() == [*FIRST_USERS, "alice", "bob"]

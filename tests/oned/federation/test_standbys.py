@@ -73,7 +73,6 @@ class Site:
         self.world.zones[self.world.zones.index(self.primary)] = self.zone
         notes = await self.notes(mode)
         if self.zone.services.membership.epoch:
-            self.zone.credentials = self.zone.services.membership.credentials
             self.zone.session = ONEADMIN
         self.zone.federation.changed()
         await asyncio.sleep(20)
@@ -121,7 +120,7 @@ async def test_the_promoted_standby_takes_its_primarys_place(world, number, mode
     await world.settle()
     assert world.zones[2].names()[2:] == ["before", "after"]
     assert attributes.read(site.zone.database, standby.ENDPOINT) is None
-    assert mode == "disaster" or site.zone.status.epoch == epoch
+    assert mode == "disaster" or site.zone.status.epoch == epoch + (number == 0)  # for its new key
 
 
 @pytest.mark.parametrize("batch", [1, 1000])

@@ -24,15 +24,16 @@ from oned.api.services import Services
 from oned.api.steps.request import Envelope
 from oned.clock_and_rng import Sources
 from oned.config import Config
-from oned.errors import NotLeader, OutcomeUnknown, Rejected
+from oned.errors import NotLeader, OutcomeUnknown, ProposalError, Rejected
 from oned.federation import Federation
+from oned.model.calls.failures import Failure
 from oned.model.federation import membership
-from oned.model.federation.membership import Credentials
-from oned.model.federation.messages import Applicant, LinkError, Reply, Request
+from oned.model.federation.messages import Applicant, LinkError, Reply, Request, Untrusted
+from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.entry import Change, decode, encode
 from oned.raft.types import ServerId
 from oned.resources.catalogue import all_methods
-from oned.resources.federation import promotion, roles, secrets, shared, status
+from oned.resources.federation import certificates, promotion, roles, secrets, shared, status
 from oned.resources.zone.restores.future import Future
 from oned.storage.bootstrap import bootstrap_change
 from oned.transactions.fair_scheduling import Work
@@ -113,10 +114,11 @@ class Server(Database):
 class Zone:
     def __init__(self, world, number, config):
         self.world, self.number, self.config = world, number, config
-        self.credentials = Credentials(f"certificate {number}", "key")
         self.addresses = (f"zone-{number}:2638",)
         self.key_file = world.directory / f"one_key-{number}"
         self.key_file.write_text(f"{number:x}" * 32)
+        cipher = AttributeCipher(self.key_file.read_text())
+        self.credentials = certificates.create(f"seed {number}", cipher)
         self.session = f"oneadmin:pw-{number}"
         self.database = Server(self)
         self.database.apply(
@@ -225,6 +227,11 @@ class Zone:
         return [name for (name,) in self.rows(f"SELECT name FROM {table} ORDER BY oid")]
 
     @property
+    def certificate(self):
+        """The one that it shows. ``credentials`` are those with which it joins."""
+        return (self.services.membership.credentials or self.credentials).certificate
+
+    @property
     def status(self):
         return status.read(self.database, self.services.now())
 
@@ -247,23 +254,41 @@ def _over_the_wire(message, kind):
 
 class _Link:
     def __init__(self, source, target):
-        self._source, self._world, self._addresses = source, source.world, target.addresses
-        self._target = next(
-            it for it in self._world.zones if it.credentials.certificate == target.certificate
-        )
+        self._source, self._world, self._wanted = source, source.world, target
+        self._target = None
 
     def _require_connection(self, *, may_have_run):
         if frozenset((self._source, self._target)) in self._world.cut:
             raise LinkError("no route", may_have_run=may_have_run)
 
+    def _listeners(self):
+        addresses = set(self._wanted.addresses.split())
+        there = [it for it in self._world.zones if addresses & set(it.addresses)]
+        if not (there := [it for it in there if not it.services.membership.is_replaced]):
+            raise LinkError("nobody listens there", may_have_run=False)
+        if not (there := [it for it in there if {self._source, it} not in self._world.cut]):
+            raise LinkError("no route", may_have_run=False)
+        return there
+
+    async def introduce(self, known):
+        await self._world.step()
+        answers = []
+        with suppress(LinkError):
+            for zone in self._listeners():
+                with suppress(Failure, ProposalError):
+                    asked = self._world.spawn(zone.federation.introduce(known))
+                    answers.append(await asyncio.shield(asked))
+        return answers
+
     async def call(self, request):
         await self._world.step()
-        self._require_connection(may_have_run=False)
-        if not set(self._addresses.split()) & set(self._target.addresses):
-            raise LinkError("nobody listens there", may_have_run=False)
+        wanted = self._wanted.certificate
+        self._target = next((it for it in self._listeners() if it.certificate == wanted), None)
+        if self._target is None:
+            raise Untrusted("it has a foreign certificate")
         trusted = {it.certificate: it.zone_id for it in membership.members(self._target.database)}
-        if (zone_id := trusted.get(self._source.credentials.certificate)) is None:
-            raise LinkError("unknown certificate", may_have_run=False)
+        if (zone_id := trusted.get(self._source.certificate)) is None:
+            raise Untrusted("unknown certificate")
         server = self._target.database
         handling = self._world.spawn(self._handle(zone_id, _over_the_wire(request, Request)))
         await asyncio.wait([handling])

@@ -36,9 +36,10 @@ from oned.model.federation.messages import (
     Reply,
     Request,
 )
+from oned.model.federation.successions import Successions
 from oned.raft.types import Term
 from oned.resources.apps import jobs
-from oned.resources.federation import cleanups, roles, status, upkeep
+from oned.resources.federation import cleanups, keys, roles, status, upkeep
 from oned.transactions.changes import Changes
 
 _FAREWELLS = 5
@@ -95,6 +96,11 @@ class Federation:
         """Answer another zone: see ``Master.handle``."""
         return await self._master.handle(zone_id, request)
 
+    async def introduce(self, heard: Successions) -> Successions:
+        """Exchange successions with anybody: see ``Link.introduce``."""
+        await self._peers.learn(heard, is_from_member=False)
+        return self._services.membership.successions
+
     async def close(self) -> None:
         self.following(self._services.database.term)
         await self._tasks.ended()
@@ -113,6 +119,10 @@ class Federation:
         found["members"] = [each.zone_id for each in stored.members]
         if services.phase is not Phase.ACTIVE:  # A standby, for one, calls no other zone.
             return found
+        if services.membership.is_replaced:
+            return found | {"error": membership.REPLACED}
+        if self._is_leading and (unaware := self._peers.awareness.unaware()):
+            found["unaware_of_key"] = unaware
         if self._is_leading and services.membership.is_slave:
             head = slave.master_head
             found |= {
@@ -146,7 +156,9 @@ class Federation:
 
     def _start(self, own: Membership) -> None:
         self._running_for = own
-        if own == ALONE:
+        if own.is_replaced:
+            self._slave.error = membership.REPLACED
+        if own == ALONE or own.is_replaced:
             return
         self._tasks.start("federation cleanups", self._clean_up)
         self._tasks.start("federation app orders", self._follow_jobs)
@@ -167,13 +179,20 @@ class Federation:
         while True:
             services, addresses = self._services, self._changes.read(self._addresses)
             stored = MEMBERS.get(services.database.reader, services.zone_id)
+            if services.membership.successions:
+                await self._changes.decide(keys.record)
             if not services.membership.is_slave:
                 level = membership.supported(services.database.reader)
                 await self._changes.decide(upkeep.keep_up, services.zone_id, level)
             has_moved = bool(addresses and stored and stored.addresses != " ".join(addresses))
-            if has_moved or not self._slave.is_in_step:
-                expelled = services.membership.expelled
-                probe = Probe(epoch=epoch, addresses=addresses, expelled=expelled)
+            if has_moved or not self._slave.is_in_step or self._peers.awareness.unaware():
+                own = services.membership
+                probe = Probe(
+                    epoch=epoch,
+                    addresses=addresses,
+                    expelled=own.expelled,
+                    successions=own.successions,
+                )
                 await asyncio.gather(*[self._probe(zone, probe) for zone in self._peers.others()])
             if has_moved and not services.membership.is_slave:
                 await self._changes.decide(roles.note_addresses, services.zone_id, addresses)
@@ -183,6 +202,8 @@ class Federation:
         # Zones need not reach each other, apart from a slave its master.
         with suppress(OnedError, Failure):
             reply = await self._peers.call(zone, probe, PROBE_SECONDS)
+            if isinstance(reply, OtherEpoch):
+                await self._peers.hear_keys(zone.zone_id, reply.successions, reply.informed)
             expelled = reply.expelled if isinstance(reply, OtherEpoch) else ()
             await self._peers.observe(reply.epoch, expelled)
 

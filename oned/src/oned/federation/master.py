@@ -129,6 +129,8 @@ class Master:
         # A deposed leader would not know the cursor of a slave that its successor has served.
         await database.read_barrier()
         self._epoch_for(zone_id)
+        if isinstance(request, Probe):
+            await self._peers.hear_keys(zone_id, request.successions)
         expelled = request.expelled if isinstance(request, Probe | Survey) else ()
         await self._peers.observe(request.epoch, expelled)
         if self._services.membership.recovery and isinstance(request, Pull | Forward | Cleanup):
@@ -138,7 +140,10 @@ class Master:
         if isinstance(request, Survey) and epoch.master.zone_id == zone_id:
             return self._changes.read(serving.surveyed, request)
         if isinstance(request, Probe | Survey) or not self._is_master(request):
-            return OtherEpoch(epoch=epoch, expelled=self._services.membership.expelled)
+            own, informed = self._services.membership, self._peers.awareness.informed_of(zone_id)
+            return OtherEpoch(
+                epoch=epoch, expelled=own.expelled, successions=own.successions, informed=informed
+            )
         match request:
             case Pull():
                 return await self._pull(request)

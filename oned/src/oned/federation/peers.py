@@ -8,10 +8,21 @@ from contextlib import suppress
 
 import structlog
 
+from oned.errors import ProposalError
+from oned.federation.awareness import Awareness
+from oned.model.calls.failures import Failure
 from oned.model.federation import membership
 from oned.model.federation.membership import MEMBERS, Epoch, MemberZone
-from oned.model.federation.messages import CALL_SECONDS, Connect, LinkError, Reply, Request
-from oned.resources.federation import expulsions, promotion
+from oned.model.federation.messages import (
+    CALL_SECONDS,
+    Connect,
+    LinkError,
+    Reply,
+    Request,
+    Untrusted,
+)
+from oned.model.federation.successions import Successions
+from oned.resources.federation import expulsions, keys, promotion
 from oned.transactions.changes import Changes
 
 PROBE_SECONDS = 5.0
@@ -25,6 +36,7 @@ class Peers:
         self.changes, self.services, self._connect = changes, changes.services, connect
         self._changed = asyncio.Event()
         self._heard: dict[int, Sequence[str]] = {}
+        self.awareness = Awareness(self.services)
 
     def wake(self) -> None:
         """Have ``wait_until`` check its conditions again."""
@@ -49,17 +61,47 @@ class Peers:
         """
         try:
             async with asyncio.timeout(seconds):
+                try:
+                    return await self._connect(self._located(zone)).call(request)
+                except Untrusted:
+                    if not await self._introduce(zone):
+                        raise
                 return await self._connect(self._located(zone)).call(request)
         except TimeoutError:
             raise LinkError(f"no answer in {seconds:g} s", may_have_run=True) from None
+
+    async def _introduce(self, zone: MemberZone) -> bool:
+        """Exchange successions with a zone. Return whether that may have helped."""
+        known = self.services.membership.successions
+        answers = await self._connect(self._located(zone)).introduce(known)
+        for heard in answers:
+            with suppress(Failure, ProposalError):
+                await self.learn(heard, is_from_member=False)
+        return any(answers)
+
+    async def learn(self, heard: Successions, *, is_from_member: bool) -> None:
+        """Follow other zones' new keys: see ``keys.learn``."""
+        if not set(heard) <= set((before := self.services.membership).successions):
+            await self.changes.decide(keys.learn, heard, is_from_member=is_from_member)
+            if self.services.membership.is_replaced and not before.is_replaced:
+                _log.error(membership.REPLACED)
+
+    async def hear_keys(
+        self, zone_id: int, heard: Successions, informed: Sequence[int] = ()
+    ) -> None:
+        """Take in what a member's probe, or its reply to one, says of keys."""
+        self.awareness.note(zone_id, heard, informed)
+        await self.learn(heard, is_from_member=True)
 
     def heard_from(self, zone_id: int, addresses: Sequence[str]) -> None:
         """Note a zone's addresses. A slave cannot pull them from a master that has moved."""
         self._heard[zone_id] = addresses
 
     def _located(self, zone: MemberZone) -> MemberZone:
-        """Return a zone with its present addresses. An epoch has those of its beginning."""
+        """Return a zone with its present certificate and addresses. An epoch may lack them."""
+        own = self.services.membership
         stored = MEMBERS.get(self.services.database.reader, zone.zone_id)
+        zone, stored = own.followed(zone), stored and own.followed(stored)
         known = stored if stored and stored.certificate == zone.certificate else zone
         addresses = dict.fromkeys((*known.addresses.split(), *self._heard.get(zone.zone_id, ())))
         return known._replace(addresses=" ".join(addresses))

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from oned.agent.protocol import Report
+from oned.model.pools.encryption import AttributeCipher
 from oned.model.samples import Samples
 
 
@@ -33,3 +34,5 @@ class Observed:
     """Returns the ``Findings`` of a recovering master, if it has some."""
     standby: Callable[[], str] = str
     """Describes the lag on a standby's leader; empty on any other server."""
+    key_file: Callable[[], AttributeCipher | None] = lambda: None
+    """Reads this server's ``one_key``, which may be newer than the key that it has loaded."""

@@ -112,6 +112,7 @@ class TransactionServices:
         self.streams: Streams = NoStreams()
         self.turns = Turns(sources.now)
         self.vault = Vault(keys)
+        self.observed.key_file = self.vault.read
         self.sources = sources
         self.zone = Followed(database, attributes.TABLE, ZoneState.read, zones.KIND.table)
         self._rules = Followed(database, rules.TABLE, self._read_rules)

@@ -6,6 +6,7 @@ import asyncio
 import io
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from http import HTTPStatus
 from typing import Any, TypeVar
 
@@ -17,12 +18,23 @@ from oned.model.calls.failures import Code, Failure, action_error
 from oned.model.calls.replies import received_over_http
 from oned.model.federation.joining import Application, Token
 from oned.model.federation.membership import MemberZone
-from oned.model.federation.messages import MESSAGE_MAX, Admission, LinkError, Reply, Request
+from oned.model.federation.messages import (
+    MESSAGE_MAX,
+    Admission,
+    LinkError,
+    Reply,
+    Request,
+    Untrusted,
+)
+from oned.model.federation.successions import Successions
 from oned.printable import printable
 
 T = TypeVar("T")
 
 CONNECT_SECONDS = 3.0
+INTRODUCTION_SECONDS = 1.5
+"""With ``CONNECT_SECONDS``, less than a probe may take: some addresses may be silent."""
+
 IDLE_SECONDS = 30.0
 CONNECTIONS_BY_ZONE = 80
 """For the long poll, and for all calls that a slave forwards at a time."""
@@ -67,6 +79,7 @@ class ZoneLink:
         self._session, self._hello = session, wire.HELLO + fingerprint
         self._anonymous = wire.client_context(None, zone.certificate)
         self._mutual = wire.client_context(chain, zone.certificate)
+        self._unchecked = wire.client_context(None, None)
         self._leader: str | None = None
         self._searching = asyncio.Lock()
         self._failure: LinkError | None = None
@@ -80,6 +93,22 @@ class ZoneLink:
                 if error.may_have_run:
                     raise
         return await self._call(await self._find_leader(), body)
+
+    async def introduce(self, known: Successions) -> list[Successions]:
+        """Ask every address: a zone that was replaced may still listen at one of them."""
+        body, context = msgspec.msgpack.encode(known), self._unchecked
+        answers: list[Successions] = []
+
+        async def ask(address: str) -> None:
+            with suppress(LinkError, TimeoutError):
+                async with asyncio.timeout(INTRODUCTION_SECONDS):
+                    answer = await _exchange(
+                        self._session, address, wire.SUCCESSIONS, context, body
+                    )
+                    answers.append(_decode(answer, Successions))
+
+        await asyncio.gather(*map(ask, self._addresses))
+        return answers
 
     async def _call(self, address: str, body: bytes) -> Reply:
         try:
@@ -107,7 +136,10 @@ class ZoneLink:
             return self._leader
 
     async def _greet(self, address: str) -> None:
-        await _exchange(self._session, address, self._hello, self._anonymous, None)
+        try:
+            await _exchange(self._session, address, self._hello, self._anonymous, None)
+        except Denied as error:
+            raise Untrusted(str(error)) from None
 
 
 async def apply(session: aiohttp.ClientSession, token: Token, sent: Application) -> Admission:
@@ -137,7 +169,8 @@ async def apply(session: aiohttp.ClientSession, token: Token, sent: Application)
         address, certificate = await _first(token.addresses, fetch_certificate)
     except LinkError as error:
         if foreign:
-            raise Denied(str(error), action_error(_FOREIGN)) from None
+            advice = "If the master has replaced its key since, create a new token"
+            raise Denied(f"{error}. {advice}", action_error(_FOREIGN)) from None
         raise
     context = wire.client_context(None, certificate)
     answer = await _exchange(session, address, wire.JOIN, context, msgspec.msgpack.encode(sent))
@@ -148,6 +181,7 @@ async def apply(session: aiohttp.ClientSession, token: Token, sent: Application)
 async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -> tuple[str, T]:
     """Return the first address for which ``ask`` succeeds, and its result."""
     reasons = {address: f"{address}: no answer" for address in addresses}
+    untrusted: list[str] = []
 
     async def attempt(address: str) -> tuple[str, T] | None:
         try:
@@ -155,6 +189,8 @@ async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -
                 return address, await ask(address)
         except LinkError as error:
             reasons[address] = str(error)
+            if isinstance(error, Untrusted):
+                untrusted.append(address)
         except TimeoutError:
             pass
         return None
@@ -167,7 +203,8 @@ async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -
     finally:
         for each in attempts:
             each.cancel()
-    raise LinkError("; ".join(reasons.values()) or "it has no address", may_have_run=False)
+    text = "; ".join(reasons.values()) or "it has no address"
+    raise Untrusted(text) if untrusted else LinkError(text, may_have_run=False)
 
 
 async def _exchange(
@@ -184,7 +221,10 @@ async def _exchange(
             method, url, data=body and io.BytesIO(body), ssl=context, allow_redirects=False
         ) as response:
             is_ok = response.status == HTTPStatus.OK
-            answer = await wire.read(response.content, MESSAGE_MAX if is_ok else _ERROR_BYTES)
+            limit = wire.SUCCESSIONS_BYTES if path == wire.SUCCESSIONS else MESSAGE_MAX
+            answer = await wire.read(response.content, limit if is_ok else _ERROR_BYTES)
+    except aiohttp.ClientConnectorCertificateError:
+        raise Untrusted(f"{address}: {_FOREIGN}") from None
     except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
         raise LinkError(f"{address}: {_cause(error)}", may_have_run=False) from None
     except (aiohttp.ClientError, OSError):
@@ -200,8 +240,6 @@ async def _exchange(
 
 
 def _cause(error: Exception) -> str:
-    if isinstance(error, aiohttp.ClientConnectorCertificateError):
-        return _FOREIGN
     cause = getattr(error, "os_error", error)
     if isinstance(cause, ConnectionRefusedError):
         return "no leader listens there"

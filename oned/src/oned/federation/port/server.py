@@ -17,6 +17,7 @@ from oned.model.calls.replies import failure_headers
 from oned.model.federation.joining import Application
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import MESSAGE_MAX, Admission, Leave, LinkError, Reply, Request
+from oned.model.federation.successions import Successions
 from oned.net import tls
 from oned.net.listener import Listener
 
@@ -41,27 +42,34 @@ class Server:
     Args:
         handle: answers the request of the zone with this ID.
         admit: answers a zone that wants to join.
+        introduce: takes anybody's successions, and returns this zone's.
     """
 
     def __init__(
         self,
         handle: Callable[[int, Request], Awaitable[Reply]],
         admit: Callable[[Application], Awaitable[Admission]],
+        introduce: Callable[[Successions], Awaitable[Successions]] | None = None,
     ) -> None:
-        self._handle, self._admit = handle, admit
+        self._handle, self._admit, self._introduce = handle, admit, introduce
+        self._chain = b""
         self._context = tls.Renewable(ssl.PROTOCOL_TLS_SERVER)
         self._zones: dict[str, int] = {}
         self._senders: dict[asyncio.Transport, str] = {}
         self._open: tuple[Listener, web.ServerRunner] | None = None
 
     def trust(self, chain: bytes, members: Sequence[MemberZone]) -> None:
-        """Set this zone's certificate and its peers, and end the connections of all others."""
+        """Set this zone's certificate and its peers, and end the connections of all others.
+
+        A new certificate ends all connections, so that each peer learns of it.
+        """
+        is_new, self._chain = chain != self._chain, chain
         self._context.current = wire.server_context(chain, [it.certificate for it in members])
         self._zones = {
             wire.fingerprint(ssl.PEM_cert_to_DER_cert(it.certificate)): it.zone_id for it in members
         }
         for transport, fingerprint in list(self._senders.items()):
-            if fingerprint not in self._zones:
+            if is_new or fingerprint not in self._zones:
                 transport.abort()
 
     async def start(self, host: str, port: int) -> None:
@@ -104,6 +112,9 @@ class Server:
                 return _encoded(
                     await self._admit(await _read(request, Application, wire.JOIN_BYTES))
                 )
+            if (request.method, request.path) == ("POST", wire.SUCCESSIONS) and self._introduce:
+                heard = await _read(request, Successions, wire.SUCCESSIONS_BYTES)
+                return _encoded(await self._introduce(heard))
         except Failure as failure:
             headers = failure_headers(failure.kind, failure.attribute)
             raise web.HTTPForbidden(text=failure.text, headers=headers) from None
@@ -160,5 +171,5 @@ async def _read(request: web.BaseRequest, kind: Any, limit: int) -> Any:
         raise web.HTTPBadRequest(text=f"the request is not understood: {error}") from None
 
 
-def _encoded(reply: msgspec.Struct) -> web.Response:
+def _encoded(reply: object) -> web.Response:
     return web.Response(body=msgspec.msgpack.encode(reply))

@@ -25,7 +25,7 @@ from oned.model.federation.messages import Admission, Link, LinkError
 from oned.model.tables import attributes
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
-from oned.resources.federation import admission, certificates, roles, settings
+from oned.resources.federation import admission, certificates, keys, roles, settings
 from oned.transactions.changes import Changes
 
 FOLLOWED = (attributes.TABLE, MEMBERS.name)
@@ -36,8 +36,6 @@ RETRY_SECONDS = 0.2
 
 JOIN_SECONDS = 8.0
 """For the exchange with the master. The operator waits ten seconds for a call."""
-
-_NO_KEY = "this server lacks the zone's one_key, which protects the key of its certificate"
 
 _log = structlog.get_logger()
 
@@ -52,7 +50,7 @@ class Port:
         self._is_readable = is_readable
         self._changes, self._services = changes, changes.services
         self._federation = Federation(changes, self._connect, settings.addresses)
-        self._server = Server(self._federation.handle, self._admit)
+        self._server = Server(self._federation.handle, self._admit, self._federation.introduce)
         self._session: aiohttp.ClientSession | None = None
         self._links: dict[int, tuple[tuple[MemberZone, Credentials], Link]] = {}
         self._is_leading = False
@@ -125,11 +123,11 @@ class Port:
         """Open or close the port, and update whom it trusts. Return why it cannot be opened."""
         services = self._services
         own = services.membership if self._is_leading else membership.ALONE
-        if own.epoch is None or own.credentials is None or services.phase is not Phase.ACTIVE:
+        if own.epoch is None or own.is_replaced or services.phase is not Phase.ACTIVE:
             await self._server.stop()
             return ""
-        if (chain := certificates.chain(own.credentials, services.vault.cipher())) is None:
-            return _NO_KEY
+        if (chain := self._changes.read(keys.chain)) is None:
+            return self._changes.read(keys.why_unusable)
         self._server.trust(chain, membership.members(services.database.reader))
         wanted = services.config.federation
         host = wanted.listen_address or services.config.listen_address
@@ -144,8 +142,8 @@ class Port:
         assert own is not None
         known = self._links.get(zone.slot)
         if known is None or known[0] != (zone, own):
-            if (chain := certificates.chain(own, self._services.vault.cipher())) is None:
-                raise LinkError(_NO_KEY, may_have_run=False)
+            if (chain := self._changes.read(keys.chain)) is None:
+                raise LinkError(self._changes.read(keys.why_unusable), may_have_run=False)
             fingerprint = certificates.fingerprint(own.certificate)
             link = client.ZoneLink(self._connections(), zone, chain, fingerprint)
             known = self._links[zone.slot] = (zone, own), link

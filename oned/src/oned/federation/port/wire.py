@@ -24,6 +24,14 @@ JOIN = "/1/join"
 
 JOIN_BYTES = 16 * 1024
 
+SUCCESSIONS = "/1/successions"
+"""POST, without a certificate: the ``Successions`` that each side knows.
+
+They certify themselves, so zones can exchange them while neither knows the other's present key.
+"""
+
+SUCCESSIONS_BYTES = 256 * 1024
+
 UNKNOWN_OUTCOME = 500
 """Every other status but 200 means that the request did not run."""
 

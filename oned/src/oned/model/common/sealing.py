@@ -1,7 +1,8 @@
 """Attributes that are stored encrypted, with a key that every server of a zone has a copy of.
 
 The database never holds the key, only a constant encrypted with it. A server with the wrong key
-detects that, and refuses to write values that no other server could read.
+detects that, and refuses to write values that no other server could read. The keys that it has
+replaced are stored encrypted with it, so that nothing has to be encrypted again.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ T = TypeVar("T", bound=PoolObject)
 
 _MARK = "ONE_KEY_MARK"
 _MARKED = "one_key"
+_FORMER = "ONE_KEY_FORMER"
 
 
 def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
@@ -40,7 +42,7 @@ def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
         return
     for path in encrypted_paths(call, kind):
         added = set(encryption.values(new, [path])) - set(encryption.values(old, [path]))
-        cipher = call.reader.cipher if added else None
+        cipher = (find_key(call) or call.reader.cipher) if added else None
         if cipher and any(cipher.open(value) is not None for value in added):
             raise internal_error(f"Give {path} in clear text, not encrypted", attribute=path)
 
@@ -68,8 +70,8 @@ def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
     given = encryption.values(new, paths)
     if not given:
         return
-    cipher, mark = call.reader.cipher, attributes.read(call.reader, _MARK)
-    is_right = cipher is not None and _fits(cipher, mark)
+    right, mark = find_key(call), attributes.read(call.reader, _MARK)
+    cipher, is_right = right or call.reader.cipher, right is not None
     if not is_right and given == encryption.values(old, paths):
         return
     if cipher is None:
@@ -91,6 +93,11 @@ def key_mark(cipher: AttributeCipher) -> attributes.Attribute:
     return attributes.Attribute(_MARK, cipher.seal(_MARKED))
 
 
+def former_keys(cipher: AttributeCipher) -> attributes.Attribute:
+    """Build the row that keeps the keys which ``cipher`` has replaced."""
+    return attributes.Attribute(_FORMER, cipher.seal(" ".join(it.hex() for it in cipher.keys[1:])))
+
+
 def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
     """The body of an object with its attributes encrypted; oneadmin's group may ask for clear text.
 
@@ -99,8 +106,7 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
     paths, values = encrypted_paths(call, model.KIND), stored_values(call, model.KIND, body)
     if not values:
         return body
-    cipher = call.reader.cipher
-    if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
+    if (cipher := find_key(call)) is None:
         return body
     change = encryption.unseal if clear and call.caller.is_admin else encryption.seal
     if change is encryption.seal and all(cipher.open(it) is not None for it in values):
@@ -144,12 +150,31 @@ def unseal(call: Call, kind: Kind, template: Template) -> None:
 
 def zones_key(call: Call) -> AttributeCipher:
     """Return the cipher, or raise ``Failure`` if this server does not have the zone's key."""
-    cipher = call.reader.cipher
-    if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
+    if (cipher := find_key(call)) is None:
         raise internal_error(
             "The leader lacks the zone's file one_key. 'oned check' there says how to get it"
         )
     return cipher
+
+
+def find_key(call: Call) -> AttributeCipher | None:
+    """Return the zone's cipher, if this server has its key."""
+    reader = call.reader
+    # A server loads a key that the zone has just adopted only at its next check.
+    return completed(reader, reader.cipher) or completed(reader, reader.observed.key_file())
+
+
+def completed(reader: Reader, cipher: AttributeCipher | None) -> AttributeCipher | None:
+    """Add the zone's former keys to a cipher; None if it does not have the present one."""
+    if cipher is None or not _fits(cipher, attributes.read(reader, _MARK)):
+        return None
+    former = attributes.read(reader, _FORMER)
+    return _with_former(cipher, former) if former else cipher
+
+
+@lru_cache(maxsize=4)
+def _with_former(cipher: AttributeCipher, sealed: str) -> AttributeCipher:
+    return AttributeCipher(cipher.keys[0], map(bytes.fromhex, (cipher.open(sealed) or "").split()))
 
 
 def is_zones_key(reader: Reader, cipher: AttributeCipher | None) -> bool:

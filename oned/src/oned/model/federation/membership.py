@@ -10,6 +10,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec import Struct
 
+from oned.model.federation.successions import Successions, lineage
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
@@ -33,6 +34,11 @@ EXPELLED_MAX = 1024
 """Certificates that a zone remembers as expelled."""
 
 ZONES_MAX = 16
+
+REPLACED = (
+    "this zone was replaced: a promoted standby or a later copy of it has a newer federation key."
+    " Shut it down. If that copy is gone, join again with a new token"
+)
 
 
 class Role(StrEnum):
@@ -77,7 +83,7 @@ class Epoch(Struct, frozen=True, kw_only=True):
 
     Attributes:
         federation: its UUID.
-        number: grows with each promotion, and with each restore of the master.
+        number: grows with each promotion, and with each restore or new key of the master.
         promotions: counts only the former, so that a restored master does not depose a newer one.
         branch: the ID of the master's ``Branch``.
         block: the block of IDs at which that branch began.
@@ -131,6 +137,7 @@ class Membership(Struct, frozen=True, kw_only=True, omit_defaults=True):
         left: the epoch in which it left, until it has told the master or given up.
         expelled: the ``digest`` of each certificate that any zone is known to have expelled.
         recovery: set only in a master.
+        successions: the replacements of keys that it knows, its own included.
     """
 
     zone_id: int = LOCAL_ZONE
@@ -142,6 +149,7 @@ class Membership(Struct, frozen=True, kw_only=True, omit_defaults=True):
     left: Epoch | None = None
     expelled: tuple[str, ...] = ()
     recovery: Recovery | None = None
+    successions: Successions = ()
 
     @property
     def role(self) -> Role:
@@ -156,10 +164,25 @@ class Membership(Struct, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def writes_shared(self) -> bool:
         """Whether this zone may change shared rows by itself."""
-        return not self.is_slave and self.recovery is None
+        return not self.is_slave and self.recovery is None and not self.is_replaced
+
+    @property
+    def is_replaced(self) -> bool:
+        """Whether the zone's key has a successor that it does not hold."""
+        own = self.credentials
+        return own is not None and any(it.former == own.certificate for it in self.successions)
+
+    def lineage(self, certificate: str) -> list[str]:
+        """Return all known certificates of the zone that had this one, the newest last."""
+        return lineage(self.successions, certificate)
+
+    def followed(self, zone: MemberZone) -> MemberZone:
+        """Return a zone with its newest certificate."""
+        return zone._replace(certificate=self.lineage(zone.certificate)[-1])
 
     def trusts(self, zone: MemberZone) -> bool:
-        return bool(zone.certificate) and digest(zone.certificate) not in self.expelled
+        digests = map(digest, self.lineage(zone.certificate))
+        return bool(zone.certificate) and not any(it in self.expelled for it in digests)
 
     def row(self) -> attributes.Attribute:
         return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
@@ -192,10 +215,10 @@ def members(reader: Reader) -> list[MemberZone]:
     own = read(reader)
     if (epoch := own.epoch) is None:
         return []
-    known = {each.zone_id: each for each in MEMBERS.find(reader) if own.trusts(each)}
-    stored = known.get(epoch.master.zone_id)
-    if own.trusts(epoch.master) and not (stored and stored.certificate == epoch.master.certificate):
-        known[epoch.master.zone_id] = epoch.master  # Its row has yet to arrive.
+    known = {each.zone_id: own.followed(each) for each in MEMBERS.find(reader) if own.trusts(each)}
+    stored, master = known.get(epoch.master.zone_id), own.followed(epoch.master)
+    if own.trusts(master) and not (stored and stored.certificate == master.certificate):
+        known[master.zone_id] = master  # Its row has yet to arrive.
     return list(known.values())
 
 

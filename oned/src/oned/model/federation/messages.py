@@ -11,6 +11,7 @@ from oned.model.access.callers import Caller
 from oned.model.accounts.denials import Denial
 from oned.model.federation.log import Branch, Position, Record, Scan, Version
 from oned.model.federation.membership import FEDERATION_LEVEL, FIRST_LEVEL, Epoch, MemberZone
+from oned.model.federation.successions import Successions
 from oned.model.tables.entry import Row
 
 MESSAGE_MAX = 32 * 2**20
@@ -71,6 +72,7 @@ class Probe(_Message, frozen=True, kw_only=True):
 
     addresses: tuple[str, ...] = ()
     expelled: tuple[str, ...] = ()
+    successions: Successions = ()
 
 
 class Pull(_Message, frozen=True, kw_only=True):
@@ -183,9 +185,15 @@ class Failed(_Message, frozen=True, kw_only=True):
 
 
 class OtherEpoch(_Message, frozen=True, kw_only=True):
-    """Nothing was done: this zone is not the master of the request's epoch. It answers a probe."""
+    """Nothing was done: this zone is not the master of the request's epoch. It answers a probe.
+
+    Attributes:
+        informed: the zones that are known to have the asking zone's newest certificate.
+    """
 
     expelled: tuple[str, ...] = ()
+    successions: Successions = ()
+    informed: tuple[int, ...] = ()
 
 
 class Surveyed(_Message, frozen=True, kw_only=True):
@@ -219,6 +227,13 @@ class LinkError(OnedError):
         self.may_have_run = may_have_run
 
 
+class Untrusted(LinkError):
+    """One of the two zones does not know the other's certificate, which may be a new one."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(reason, may_have_run=False)
+
+
 class Link(Protocol):
     """The connection to the leader of one other zone."""
 
@@ -228,6 +243,10 @@ class Link(Protocol):
         Raises:
             LinkError: there is no reply.
         """
+        ...
+
+    async def introduce(self, known: Successions) -> list[Successions]:
+        """Exchange successions with whoever listens at the zone's addresses. This never fails."""
         ...
 
 

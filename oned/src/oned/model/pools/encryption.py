@@ -12,6 +12,7 @@ import base64
 import binascii
 import hmac
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.padding import PKCS7
@@ -25,14 +26,15 @@ _BLOCK = 16
 
 
 class AttributeCipher:
-    """Encrypts and decrypts values with one key."""
+    """Encrypts and signs with one key. It also decrypts with the ``former`` ones."""
 
-    def __init__(self, one_key: str) -> None:
+    def __init__(self, one_key: str | bytes, former: Iterable[bytes] = ()) -> None:
         """Raise ``ValueError`` if the key is too short."""
-        key = one_key.encode()[:KEY_LENGTH]
+        key = (one_key.encode() if isinstance(one_key, str) else one_key)[:KEY_LENGTH]
         if len(key) < KEY_LENGTH:
             raise ValueError(f"a key has {KEY_LENGTH} characters at least")
-        self._cipher = Cipher(algorithms.AES(key), modes.CBC(bytes(_BLOCK)))
+        self.keys = tuple(dict.fromkeys((key, *former)))
+        self._ciphers = [Cipher(algorithms.AES(it), modes.CBC(bytes(_BLOCK))) for it in self.keys]
         self._signing_key = hmac.digest(key, b"signatures", "sha256")
 
     def sign(self, text: str) -> str:
@@ -43,23 +45,26 @@ class AttributeCipher:
         """Encrypt ``text``, unless it is empty or encrypted already."""
         if not text or self.open(text) is not None:
             return text
-        padder, encryptor = PKCS7(8 * _BLOCK).padder(), self._cipher.encryptor()
+        padder, encryptor = PKCS7(8 * _BLOCK).padder(), self._ciphers[0].encryptor()
         padded = padder.update(text.encode()) + padder.finalize()
         return base64.b64encode(encryptor.update(padded) + encryptor.finalize()).decode()
 
     def open(self, value: str) -> str | None:
-        """Decrypt ``value``; None if this key did not encrypt it."""
+        """Decrypt ``value``; None if none of the keys encrypted it."""
         try:
             sealed = base64.b64decode(value, validate=True)
-            if not sealed or len(sealed) % _BLOCK:
-                return None
-            decryptor, unpadder = self._cipher.decryptor(), PKCS7(8 * _BLOCK).unpadder()
-            padded = decryptor.update(sealed) + decryptor.finalize()
-            text = (unpadder.update(padded) + unpadder.finalize()).decode()
-            check_value(text)
-        except (ValueError, binascii.Error, TemplateError):
+        except (ValueError, binascii.Error):
             return None
-        return text
+        if not sealed or len(sealed) % _BLOCK:
+            return None
+        for cipher in self._ciphers:
+            decryptor, unpadder = cipher.decryptor(), PKCS7(8 * _BLOCK).unpadder()
+            padded = decryptor.update(sealed) + decryptor.finalize()
+            with suppress(ValueError, TemplateError):
+                text = (unpadder.update(padded) + unpadder.finalize()).decode()
+                check_value(text)
+                return text
+        return None
 
 
 def values(template: Template, paths: Iterable[str]) -> list[str]:

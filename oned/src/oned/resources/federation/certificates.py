@@ -1,8 +1,8 @@
 """A zone's self-signed certificate.
 
 There is no CA: a peer is the zone whose certificate it shows. A certificate does not expire, and is
-revoked by removing it from the table of members. Ed25519 signs without randomness, so a certificate
-follows from its seed, and a join that is repeated shows the same one.
+revoked by an expulsion or a succession. Ed25519 signs without randomness, so a certificate follows
+from its seed, and a join that is repeated shows the same one.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from oned.model.federation.membership import Credentials
+from oned.model.federation.successions import Succession
 from oned.model.pools.encryption import AttributeCipher
 
 _FOREVER = datetime(2000, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, tzinfo=UTC)
@@ -33,13 +34,49 @@ def create(seed: str, cipher: AttributeCipher) -> Credentials:
     return Credentials(certificate.public_bytes(_PEM).decode(), cipher.seal(secret.hex()))
 
 
+def resealed(credentials: Credentials, cipher: AttributeCipher) -> Credentials:
+    """Encrypt the key with the newest of ``cipher``'s keys, if one of them opens it."""
+    secret = cipher.open(credentials.sealed_key)
+    return Credentials(credentials.certificate, cipher.seal(secret)) if secret else credentials
+
+
 def chain(credentials: Credentials, cipher: AttributeCipher | None) -> bytes | None:
     """The certificate and its key as PEM; None if ``cipher`` is not the zone's."""
-    if cipher is None or (secret := cipher.open(credentials.sealed_key)) is None:
+    if (key := _private_key(credentials, cipher)) is None:
         return None
-    key = Ed25519PrivateKey.from_private_bytes(bytes.fromhex(secret))
     text = key.private_bytes(_PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     return credentials.certificate.encode() + text
+
+
+def _private_key(own: Credentials, cipher: AttributeCipher | None) -> Ed25519PrivateKey | None:
+    if cipher is None or (secret := cipher.open(own.sealed_key)) is None:
+        return None
+    return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(secret))
+
+
+def succession(former: Credentials, certificate: str, cipher: AttributeCipher) -> Succession | None:
+    """Sign a zone's next certificate; None if ``cipher`` does not open the former key."""
+    if (key := _private_key(former, cipher)) is None:
+        return None
+    return Succession(former.certificate, certificate, key.sign(_signed(certificate)).hex())
+
+
+def is_genuine(given: Succession) -> bool:
+    """Whether the former key has signed a valid certificate."""
+    if not (is_valid(given.former) and is_valid(given.certificate)):
+        return False
+    key = x509.load_pem_x509_certificate(given.former.encode()).public_key()
+    assert isinstance(key, Ed25519PublicKey)
+    try:
+        key.verify(bytes.fromhex(given.signature), _signed(given.certificate))
+    except (ValueError, InvalidSignature):
+        return False
+    return True
+
+
+def _signed(certificate: str) -> bytes:
+    """The prefix keeps it apart from what the key signs in a handshake or a certificate."""
+    return b"OneZone succession\n" + certificate.encode()
 
 
 def fingerprint(certificate: str) -> str:

@@ -19,9 +19,20 @@ from oned.model.tables.levels import Level
 
 
 def merged(own: Membership, digests: Iterable[str]) -> Membership:
-    """Add expulsions, except for the zone's own. Beyond the limit, the oldest ones stay."""
-    itself = membership.digest(own.credentials.certificate if own.credentials else "")
-    new = (it for it in digests if len(it) == len(itself) and it != itself)
+    """Add expulsions, except for the zone's own. Beyond the limit, the oldest ones stay.
+
+    An expulsion covers all certificates that its zone has had.
+    """
+
+    def related(certificate: str) -> list[str]:
+        return [membership.digest(it) for it in own.lineage(certificate)]
+
+    given = [*own.expelled, *digests]
+    for each in own.successions:
+        if not set(covered := related(each.former)).isdisjoint(given):
+            given += covered
+    itself = related(own.credentials.certificate if own.credentials else "")
+    new = (it for it in given if len(it) == len(itself[0]) and it not in itself)
     return replace(own, expelled=tuple(dict.fromkeys((*own.expelled, *new)))[:EXPELLED_MAX])
 
 

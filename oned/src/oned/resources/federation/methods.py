@@ -12,9 +12,11 @@ from oned.model.federation import membership
 from oned.model.federation.joining import Token
 from oned.model.federation.membership import Role
 from oned.model.pools import xml
+from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.federation import (
     admission,
+    keys,
     overview,
     promotion,
     recovery,
@@ -68,6 +70,14 @@ def register(registry: Registry) -> None:
                 rights=_RIGHTS,
                 summary=f"{summary}, as XML (not in OpenNebula)",
             )
+    with registry.since(Level.FITNESS):
+        registry.write(
+            "one.federation.replacekey",
+            _for_admins(keys.replace_on_request),
+            when_disabled=True,
+            rights=_RIGHTS,
+            summary="Replace the key with which this zone identifies itself (not in OpenNebula)",
+        )
 
 
 def _for_admins(handler: Callable[..., Any]) -> Callable[..., Any]:
@@ -82,6 +92,7 @@ def _for_admins(handler: Callable[..., Any]) -> Callable[..., Any]:
 def _invite(call: Call, name: str, seconds: int) -> str:
     if not 0 < seconds <= TOKEN_SECONDS_MAX:
         raise action_error(f"A token is valid for 1 to {TOKEN_SECONDS_MAX} seconds")
+    keys.require_unreplaced(call)
     return str(admission.invite(call, name, seconds))
 
 
@@ -108,6 +119,7 @@ def _expel(call: Call, zone_id: int) -> int:
 
 
 def _promote(call: Call, force: bool) -> int:
+    keys.require_unreplaced(call)
     if call.membership.role is not Role.MASTER:  # The call may be a repetition.
         promotion.promote(call, force=force)
         _check_settings(call, Role.MASTER)
@@ -137,6 +149,8 @@ def _status(call: Call) -> str:
         "lost_writes": own.lost_writes,
         "denials": own.denials,
         "error": xml.printable(live.get("error") or ""),
+        "replaced": int(call.membership.is_replaced),
+        "unaware_of_key": ", ".join(map(str, live.get("unaware_of_key", ()))),
     }
     addresses = {each.zone_id: each.addresses for each in own.members}
     zones = []

@@ -26,7 +26,7 @@ from oned.model.federation.membership import (
 )
 from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Reader, Statement
-from oned.resources.federation import expulsions, shared
+from oned.resources.federation import expulsions, keys, shared
 
 HANDOVER_SECONDS = 60
 """How long a slave asks for the master's role."""
@@ -144,6 +144,7 @@ def after_restore(
     *,
     later: Later | None = None,
     hold: bool = False,
+    own: Membership | None = None,
 ) -> list[Statement]:
     """Return what a zone must store if its tables may have gone back in time.
 
@@ -156,8 +157,9 @@ def after_restore(
         block: the last block of IDs that they began.
         later: what the last of them knew of the federation.
         hold: a master waits for an administrator, who may roll the accounts back.
+        own: the zone's membership, if the same entry changes it.
     """
-    own = membership.read(reader)
+    own = own or membership.read(reader)
     if own.epoch is None:
         return []
     raised = [counters.raise_to(it, used_ids[it]) for it in shared.COUNTERS if it in used_ids]
@@ -166,7 +168,7 @@ def after_restore(
         known = {it.zone_id: it for it in membership.members(reader)}
         out = [known[it.zone_id] for it in later.rows if it.zone_id in known and not it.certificate]
         digests = (*later.own.expelled, *(membership.digest(it.certificate) for it in out))
-        own = expulsions.merged(own, digests)
+        own = expulsions.merged(keys.carried(own, later.own), digests)
         for zone in later.rows:
             is_known = zone.zone_id in known and own.trusts(known[zone.zone_id])
             if own.trusts(zone) and not is_known and not own.is_slave:
@@ -206,7 +208,12 @@ def branch_off(reader: Reader, above: Epoch, fresh: str, used: int = 0) -> list[
     branch = Branch(fresh[:16], (*ends, (former.id, head.sequence))[-_ANCESTORS_MAX:])
     number = max(above.number, own.epoch.number if own.epoch else 0) + 1
     epoch = replace(
-        above, number=number, master=member, branch=branch.id, block=block, handed_over_at=""
+        above,
+        number=number,
+        master=own.followed(member),
+        branch=branch.id,
+        block=block,
+        handed_over_at="",
     )
     new = replace(own, epoch=epoch, block=block, promote_until=0, promotion_error="", recovery=None)
     first = log.following(head, Record(sequence=0, epoch=number, hash=""), branch.id)

@@ -55,7 +55,11 @@ def _wanted(call: Call, part: Part, own: Row | None, sent: Row | None) -> Row | 
     is_own = own is not None and own[0] == call.zone_id
     if part.table is MEMBERS:
         member = MemberZone._make(sent) if sent else None
-        return sent if member and call.membership.trusts(member) and not is_own else own
+        if member is None or is_own or not call.membership.trusts(member):
+            return own
+        if own and str(own[2]) in call.membership.lineage(member.certificate):
+            return member._replace(certificate=str(own[2]))  # A succession vouches for the newest.
+        return sent
     if part.model is not Zone or own is None:
         return sent
     if sent is None:

@@ -32,6 +32,7 @@ from oned.model.tables.table import Layout, Table
 from oned.model.zones import Zone
 from oned.resources.accounts.vdcs.grants import GRANTS
 from oned.resources.accounts.vdcs.model import Vdc
+from oned.resources.federation import keys
 from oned.resources.markets.model import App, Marketplace
 
 RECORD_MAX = 6 * 2**20
@@ -186,6 +187,7 @@ def record(call: Call) -> list[Statement]:
     epoch = call.membership.epoch
     if epoch is None or call.replicates or not (found := written(call.reader, call.changes)):
         return []
+    keys.require_unreplaced(call)
     if call.membership.is_slave:
         raise action_error(
             f"Nothing was changed: {found[0].table} is shared by the federation, and only its"

@@ -19,6 +19,7 @@ from oned.cli.programs.onezone.activation import activate
 from oned.cli.programs.onezone.check import check
 from oned.cli.programs.onezone.clock import clock_accept
 from oned.cli.programs.onezone.federation import federation
+from oned.cli.programs.onezone.keys import adopt_key
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.programs.onezone.standby import handover, promote
 from oned.cli.programs.onezone.survey import STATUS_TIMEOUT_SECONDS
@@ -53,7 +54,10 @@ secrets. Erase it, or change them on the servers that stay (docs/how-to/replace-
   serveradmin's password
       oneuser passwd serveradmin --sha256 PASSWORD, then .one/*_auth on every server
   one_key, with which attributes are encrypted
-      a new one on every server, then set these attributes again
+      a new one on every server, then onezone adopt-key ZONEID --old FILE, and new secrets in these
+      attributes
+  in a federation, the zone's key, which acts as any user in every zone
+      onezone federation replace-key, after one_key
   the SSH key, with which servers log in to hosts
       a new .ssh/id_ed25519 on every server, and in place of the old one in hosts' authorized_keys
   users' password hashes and login tokens
@@ -321,6 +325,7 @@ def migrations(session: Session, zoneid: str) -> None:
 
 
 onezone.add_command(activate)
+onezone.add_command(adopt_key)
 onezone.add_command(check)
 onezone.add_command(federation)
 onezone.add_command(clock_accept)

@@ -18,6 +18,7 @@ from oned.cli.command import ResourceGroup, argument
 from oned.cli.declare.program import Column
 from oned.cli.declare.values import local_time, text
 from oned.cli.programs.onezone import recovery
+from oned.cli.programs.onezone.keys import replace_key
 from oned.cli.terminal import echo, has_terminal, read_stdin_line
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.connection import connected
@@ -76,6 +77,7 @@ def federation() -> None:
 
 
 federation.add_command(recovery.resume)
+federation.add_command(replace_key)
 
 
 @federation.command("invite")
@@ -251,6 +253,8 @@ def show_status(session: Session, xml: bool) -> None:
         echo(f"Trouble: {error}")
     if (denials := status.findtext("DENIALS", "0")) != "0":
         echo(f"Lockouts and revoked tokens that the other zones do not know of yet: {denials}.")
+    if unaware := status.findtext("UNAWARE_OF_KEY"):
+        echo(f"Zones that have yet to learn this zone's new key: {unaware}.")
     if (lost := status.findtext("LOST_WRITES")) != "0":
         echo(f"Changes that only this zone had: {lost}. See 'onezone federation report'.")
     echo("\n" + _ZONES.render(status.findall("ZONE")))

@@ -12,7 +12,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
-from oned.resources.federation import promotion
+from oned.resources.federation import keys, promotion
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import Host
 from oned.resources.hosts.records import LEFTOVERS
@@ -86,7 +86,13 @@ def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
     raised: list[Statement] = [counters.raise_to(*each) for each in sorted(last_ids.items())]
     draft.call.replicates = True
     federation = promotion.after_restore(
-        reader, draft.call.fresh, last_ids, future.block, later=future.federation, hold=hold
+        reader,
+        draft.call.fresh,
+        last_ids,
+        future.block,
+        later=future.federation,
+        hold=hold,
+        own=keys.drafted(draft),
     )
     draft.commit(*raised, *federation)
     return found

@@ -23,6 +23,7 @@ from oned.model.tables import attributes, zone_history
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH, Target
 from oned.model.zones import Zone
+from oned.resources.federation import keys
 from oned.resources.zone.restores import copies, original, precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.standby import succession
@@ -152,10 +153,14 @@ def _promote(call: Call, oid: int, given: str) -> str:
     # Unless it has read the archive's end, the standby cannot know that the handover still holds.
     is_planned = is_complete and not archive["error"] and mode is Mode.PLANNED
     nested = call.again()
+    first = Draft(nested)
+    if reason := keys.replace(first):
+        notes.append(f"Keep the primary down: other zones still accept its key, because {reason}")
     if is_planned:
+        first.commit()
         notes.append("The primary has handed over: nothing is lost")
     else:
-        notes += _precautions(precautions.take(Draft(nested), Future()))
+        notes += _precautions(precautions.take(first, Future()))
     draft.commit(*nested.changes, *succession.take_place(draft, position))
     return _answer([*notes, *succession.notes(call, position, is_planned=is_planned)])
 

@@ -1,0 +1,84 @@
+"""``one.zone.adoptkey``: the zone goes over to the ``one_key`` that its servers have been given."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, unauthorized
+from oned.model.calls.registry import Registry, boolean, integer, string
+from oned.model.common import sealing
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables import attributes
+from oned.model.tables.levels import Level
+from oned.resources.federation import certificates
+
+FORMER_MAX = 64
+"""Keys that a zone can replace. Each is tried on a value that the newer ones do not decrypt."""
+
+
+def register(registry: Registry) -> None:
+    with registry.since(Level.FITNESS):
+        registry.write(
+            "one.zone.adoptkey",
+            _adopt,
+            *(integer("id"), string("old_key", secret=True), boolean("is_lost")),
+            when_disabled=True,
+            rights=("group oneadmin",),
+            summary="Encrypt with the leader's new one_key from now on (not in OpenNebula)",
+        )
+
+
+def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
+    if not call.caller.is_admin:
+        raise unauthorized(call.caller.uid, "Only the group oneadmin may replace one_key")
+    if oid != call.zone_id:
+        raise action_error("A zone's one_key has to be replaced through its own endpoints")
+    if (new := call.reader.observed.key_file()) is None:
+        raise action_error("Nothing was changed: the leader has no usable file one_key")
+    given = _parse(old_key) if old_key else None
+    if (present := sealing.completed(call.reader, new)) is not None:
+        is_repeated = given is None or given.keys[0] in present.keys[1:]
+        if not (is_repeated or sealing.is_zones_key(call.reader, None)):
+            raise action_error(
+                "Nothing was changed: the leader's file one_key is still the zone's key. Put the"
+                " new one on every server first"
+            )
+        call.warn("The leader's file one_key is the zone's key already.")
+        return oid
+    old = sealing.completed(call.reader, given or call.reader.cipher)
+    if old is None and (given or not is_lost):
+        raise action_error(
+            f"Nothing was changed: {'this is not' if given else 'the leader no longer has'} the key"
+            " that the zone has used so far. Give that one, or say that it is lost",
+            attribute="old_key",
+        )
+    if old and len(old.keys) > FORMER_MAX:
+        raise action_error(f"Nothing was changed: a zone keeps {FORMER_MAX} former keys at most")
+    _store(call, AttributeCipher(new.keys[0], old.keys if old else ()))
+    if old is None:
+        call.warn("What the lost key encrypted stays unreadable. Set those attributes again.")
+    if call.membership.epoch:
+        call.warn(
+            "Now replace the zone's federation key: onezone federation replace-key"
+            if old
+            else "The zone's federation key is lost too. Join again with a new token."
+        )
+    return oid
+
+
+def _parse(old_key: str) -> AttributeCipher:
+    try:
+        return AttributeCipher(old_key.strip())
+    except ValueError as error:
+        raise action_error(f"The old key is no one_key: {error}", attribute="old_key") from None
+
+
+def _store(call: Call, cipher: AttributeCipher) -> None:
+    with Draft(call) as draft:
+        draft.put(attributes.ROWS, sealing.key_mark(cipher))
+        draft.put(attributes.ROWS, sealing.former_keys(cipher))
+        if own := call.membership.credentials:
+            resealed = certificates.resealed(own, cipher)
+            draft.put(attributes.ROWS, replace(call.membership, credentials=resealed).row())
