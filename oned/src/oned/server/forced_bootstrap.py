@@ -25,14 +25,16 @@ from oned import textfiles
 from oned.clock_and_rng import SYSTEM
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
+from oned.model import standby
+from oned.model.federation import membership
 from oned.model.tables.entry import Change
 from oned.net import pki
 from oned.net.endpoint import located
 from oned.raft.types import Configuration, Member, ServerId
 from oned.resources.federation import promotion
-from oned.resources.zone.restores import copies
+from oned.resources.zone.restores import copies, federated
 from oned.server import restoring
-from oned.server.restoring import Outcome
+from oned.server.restoring import Outcome, Rollback
 from oned.storage import backup, locations
 from oned.storage.archive import targets
 from oned.storage.archive.targets import Target
@@ -58,6 +60,7 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         time: with this, ``index`` or ``latest``, the source is an archive: see ``Target``.
         inactive: the zone stays inactive even if its original is gone.
         standby: the zone follows the archive from the target on, until it is promoted.
+        roll_back_accounts: a federation's master waits for ``onezone federation resume``.
     """
 
     id: str
@@ -70,6 +73,7 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     history: str | None = None
     inactive: bool = False
     standby: bool = False
+    roll_back_accounts: bool = False
 
     def target(self) -> Target | None:
         """The point in the archive. Raises ``ConfigError`` if it is ambiguous."""
@@ -80,6 +84,8 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise ConfigError("a time, an index or latest needs an archive as the source")
         if target is None and self.standby:
             raise ConfigError("a standby needs an archive as the source, and latest")
+        if self.roll_back_accounts and (self.source is None or self.standby):
+            raise ConfigError("roll_back_accounts needs a source, and is not for a standby")
         return target
 
 
@@ -148,7 +154,7 @@ def prepare(
     environment: Environment,
     restored: Callable[[Outcome], None] = lambda _outcome: None,
 ) -> Task:
-    """Carry out a rebuild on a stopped server. ``restored`` gets the outcome of a restore.
+    """Carry out a rebuild on a stopped server. ``restored`` gets the outcome of its first server.
 
     Raises:
         OnedError: it failed. Nothing was changed, or it can be repeated.
@@ -161,7 +167,7 @@ def prepare(
     _clear(environment.var)
     match task:
         case Task.BEGIN_WITH_OWN:
-            _begin_with_own(database, request, config, environment)
+            restored(_begin_with_own(database, request, config, environment))
         case Task.BEGIN_WITH_BACKUP:
             restored(_begin_with_backup(database, request, config, environment))
         case Task.MAKE_WAY:
@@ -280,7 +286,7 @@ def read_credentials(path: Path) -> tuple[str, str]:
 
 def _begin_with_own(
     database: Path, request: Request, config: Config, environment: Environment
-) -> None:
+) -> Outcome:
     if held(database) is None:
         raise StorageError(
             f"there is no zone in {database} to begin with: name another server, or a backup"
@@ -289,11 +295,15 @@ def _begin_with_own(
     store = Store(database)
     try:
         store.apply_all()
-        also = Change(tuple(promotion.after_restore(store, SYSTEM.token(32), {})))
+        outcome, also = Outcome(), Change()
+        if standby.read(store) is None:  # A standby catches up from its archive instead.
+            outcome.federation = federated.notes(membership.read(store), membership.ALONE)
+            also = Change(tuple(promotion.after_restore(store, SYSTEM.token(32), {})))
         rebuild(store, config, environment, oneadmin=oneadmin, also=also, inactive=request.inactive)
         store.sync()
     finally:
         store.close()
+    return outcome
 
 
 def _begin_with_backup(
@@ -323,6 +333,7 @@ def _begin_with_backup(
             name=request.id,
             environment=environment,
             as_standby=request.standby,
+            rollback=Rollback.IF_MASTER if request.roll_back_accounts else Rollback.NO,
         )
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from pathlib import Path
 from typing import TypeAlias, cast
 
@@ -20,12 +21,13 @@ from oned.model.access.rules import Rules
 from oned.model.calls.call import Call, Servers
 from oned.model.calls.draft import Draft
 from oned.model.federation import membership
+from oned.model.federation.membership import Membership
 from oned.model.observed import Observed
 from oned.model.tables import attributes, levels, orders, zone_history
 from oned.model.tables.entry import Change
 from oned.model.tables.levels import Level
 from oned.model.zones import LOCAL_ZONE
-from oned.resources.zone.restores import precautions
+from oned.resources.zone.restores import federated, precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.precautions import Findings
 from oned.resources.zone.standby import following
@@ -56,6 +58,7 @@ class Outcome:
         header: of the backup, or of the base snapshot.
         time_us: of the last change that was replayed; 0 if none was.
         warnings: later copies of the zone that could not be read, and a wrong ``one_key``.
+        federation: what the restore does there; nothing for a zone that stands alone.
     """
 
     header: Header | None = None
@@ -65,6 +68,16 @@ class Outcome:
     time_us: int = 0
     findings: Findings = field(default_factory=Findings)
     warnings: list[str] = field(default_factory=list)
+    federation: list[str] = field(default_factory=list)
+
+
+class Rollback(Enum):
+    """Whether a restored master waits to roll the federation's accounts back."""
+
+    NO = auto()
+    REQUIRED = auto()
+    IF_MASTER = auto()
+    """Any other zone is restored with a warning, because nobody is there to repeat the command."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +124,7 @@ def restore(
     name: str = "",
     environment: Environment | None = None,
     as_standby: bool = False,
+    rollback: Rollback = Rollback.NO,
 ) -> Outcome:
     """Create ``database``: see ``backup.restore``.
 
@@ -124,6 +138,7 @@ def restore(
         name: the suffix for that database.
         environment: of the server whose ``one_key`` is checked.
         as_standby: the zone goes on to follow the archive. ``rebuild`` must keep it inactive.
+        rollback: it needs ``rebuild``.
     """
     if as_standby and config.standby is None:
         raise ConfigError(f"{config.path}: a standby needs STANDBY = [ LOCATION = ... ]")
@@ -137,22 +152,47 @@ def restore(
         outcome.zone_id, outcome.index = membership.zone_id(store), store.state.applied
         if environment is not None:
             outcome.warnings += stored_settings.key_warnings(store, config, environment)
+        own = membership.read(store)
         if rebuild is None:
+            if not store.configurations()[-1][1].members:  # A solo server leads it at once.
+                outcome.federation = federated.notes(own, _later_membership(former, Future()))
             return
         if as_standby:
             rebuild(store, _standby_change(source, store, outcome))
         elif standby.read(store) is not None:  # it stays one, and takes precautions when promoted
+            _may_hold("the restored zone is a standby", rollback, outcome)
             rebuild(store, Change())
         else:
             call = _call(store, config)
             future = _future(source, store, former, outcome.warnings)
-            outcome.findings = precautions.take(Draft(call), future)
+            later = _later_membership(former, future)
+            hold = _may_hold(federated.why_no_rollback(own, later), rollback, outcome)
+            outcome.federation = federated.notes(own, later, is_held=hold)
+            outcome.findings = precautions.take(Draft(call), future, hold=hold)
             rebuild(store, Change(call.changes))
 
     outcome.header = backup.restore(
         source.snapshot, database, finish=finish, replace=replace, name=name
     )
     return outcome
+
+
+def _may_hold(objection: str, rollback: Rollback, outcome: Outcome) -> bool:
+    if objection and rollback is Rollback.REQUIRED:
+        raise StorageError(f"nothing was changed: no accounts can be rolled back, as {objection}")
+    if objection and rollback is Rollback.IF_MASTER:
+        outcome.warnings.append(f"no accounts are rolled back, as {objection}")
+    return not objection and rollback is not Rollback.NO
+
+
+def _later_membership(former: Path, future: Future) -> Membership:
+    """The zone's last known place in a federation, also if ``former`` is of another history."""
+    if future.federation:
+        return future.federation.own
+    if former.exists():
+        with suppress(StorageError), local_log.opened(former) as log:
+            return membership.read(log.reader)
+    return membership.ALONE
 
 
 def _standby_change(source: Source, restored: Store, outcome: Outcome) -> Change:

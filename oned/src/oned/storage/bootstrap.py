@@ -28,6 +28,7 @@ from oned.resources.accounts.vdcs import grants
 from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, MODELS, TABLES
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
+from oned.resources.federation import rebuilds
 from oned.template import Template, Vector
 
 ONEADMIN_GROUP_NAME = "oneadmin"
@@ -203,6 +204,7 @@ def forced_bootstrap_change(
     statements = [
         zone_history.rebuilt(reader, now, token),
         *recognition.renewed(recognition.read(reader), token(recognition.KEY_BYTES)),
+        *rebuilds.noted(reader, endpoint),
     ]
     if server is not None:
         _register(zone, server)

@@ -18,7 +18,15 @@ from oned.model.pools import objects, xml
 from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Row, Statement
 from oned.model.zones import Zone
-from oned.resources.federation import copying, differences, expulsions, owners, promotion, shared
+from oned.resources.federation import (
+    copying,
+    differences,
+    expulsions,
+    owners,
+    promotion,
+    rebuilds,
+    shared,
+)
 from oned.resources.federation.copying import Place, Rows
 from oned.resources.federation.findings import Findings
 from oned.resources.federation.shared import Part
@@ -76,11 +84,17 @@ def _is_member(call: Call, zone_id: object) -> bool:
 
 
 def granting(call: Call, rows: Rows) -> set[Place]:
-    return {
+    """Select the rows that grant rights. Undoing the password of a rebuild grants none."""
+    found = {
         (part, key)
         for (part, key), row in rows.items()
         if differences.meaning(part, part.table.read(call.reader, key), row).grants
     }
+    place = rebuilds.ADMIN_PLACE
+    if place in found and (admin := rebuilds.shared_admin(call.reader)):
+        if not differences.meaning(place[0], admin, rows[place]).grants:
+            found.remove(place)
+    return found
 
 
 def in_entries(rows: Rows) -> list[Rows]:
@@ -135,9 +149,14 @@ def finish(call: Call, found: Findings, kept: Rows | None = None) -> None:
         )
     call.replicates = True
     rows = dict(kept or {})
-    named = _missing_zones(call, rows)
+    if kept is None and found.answers and found.source is None:  # Its slaves lag behind it.
+        if admin := rebuilds.shared_admin(call.reader):
+            rows[rebuilds.ADMIN_PLACE] = admin
+    draft, named = Draft(call), _missing_zones(call, rows)
+    if attributes.read(call.reader, rebuilds.ADMIN) is not None:
+        draft.delete(attributes.ROWS, rebuilds.ADMIN)
     begun = promotion.branch_off(call.reader, found.epoch, call.fresh, found.last_id)
-    Draft(call).commit(*copying.statements(call, rows), *named, *begun)
+    draft.commit(*copying.statements(call, rows), *named, *begun)
 
 
 def _missing_zones(call: Call, kept: Rows) -> list[Statement]:

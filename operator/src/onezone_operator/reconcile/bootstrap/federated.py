@@ -47,6 +47,7 @@ def describe(zone: OneZone, task: OneZoneTask) -> list[str]:
             " Until then no zone can change them. The condition FederationReady says if it waits"
             " for you."
         )
-    if task.spec.type != "Restore":
-        return [said]
-    return [said, "A backup from before the zone federated takes it out of the federation."]
+    found = [said, "The zone's Secret must have the password that oneadmin has in the other zones."]
+    if task.spec.type == "Restore":
+        found.append("A backup from before the zone federated takes it out of the federation.")
+    return found

@@ -114,6 +114,7 @@ def describe(outcome: Outcome) -> Iterator[str]:
         yield f"The last change that was restored is from {timestamps.show(outcome.time_us)}."
     if outcome.findings.has_hosts:
         yield from _findings(outcome.findings)
+    yield from outcome.federation
 
 
 def _findings(found: Findings) -> Iterator[str]:

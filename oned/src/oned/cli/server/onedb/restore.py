@@ -33,6 +33,7 @@ from oned.errors import ConfigError, StorageError
 from oned.model.tables.entry import Change
 from oned.server import copy_detection, forced_bootstrap, identity, restoring
 from oned.server.forced_bootstrap import Task
+from oned.server.restoring import Rollback
 from oned.storage import backup
 from oned.storage.archive import targets
 from oned.storage.snapshot import Header
@@ -61,7 +62,9 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
     and one_key is also kept in restore-report.txt, beside the database.
 
     With "inactive": true, the zone stays inactive as with "onedb restore --inactive". With
-    "standby": true, it becomes a standby as with "onedb restore --standby".
+    "standby": true, it becomes a standby as with "onedb restore --standby". With
+    "roll_back_accounts": true, a federation's master waits as with "onedb restore
+    --roll-back-accounts"; any other zone is restored with a warning.
     """
     config, environment = settings(config_path)
     asked = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
@@ -136,6 +139,11 @@ def _report(path: Path, outcome: restoring.Outcome) -> None:
     is_flag=True,
     help="With --first-server and --latest: follow the archive of STANDBY in oned.conf",
 )
+@click.option(
+    "--roll-back-accounts",
+    is_flag=True,
+    help="For a federation's master: wait for 'onezone federation resume --roll-back'",
+)
 @target_options
 @click.option(
     "--dry-run", is_flag=True, help="Restore into a temporary database, and say what it would lack"
@@ -150,6 +158,7 @@ def restore_backup(
     inactive: bool,
     standby: bool,
     dry_run: bool,
+    roll_back_accounts: bool,
     **point: Any,
 ) -> None:
     """Create a database from a backup or an archive; the server must be stopped.
@@ -167,6 +176,10 @@ def restore_backup(
     With --time, --index or --latest, LOCATION is an archive of the log: see "onedb archive-list".
     That needs --first-server, or --sqlite for a copy to look at. The restore lists the VMs on the
     hosts that the zone will not know. --dry-run does only that, and the server may be running.
+
+    A zone of a federation rewinds no other: it takes users and other shared objects from them
+    again, including oneadmin's password. To give all zones those of the backup, restore the master
+    with --first-server and --roll-back-accounts.
     """
     place, target = database_path(database, config_path), targets.parse(**point)
     if target and not (first_server or dry_run or database):
@@ -177,6 +190,9 @@ def restore_backup(
     _check_role(first_server=first_server, inactive=inactive)
     if standby and (dry_run or not (first_server and target)):
         raise click.UsageError("--standby needs --first-server and --latest, and has no dry run")
+    rollback = _rollback(
+        is_asked=roll_back_accounts, leads=(first_server or dry_run) and not standby
+    )
     rebuild: restoring.Rebuild | None = _nothing if dry_run else None
     environment: Environment | None
     if first_server and not dry_run:
@@ -207,6 +223,7 @@ def restore_backup(
                 replace=force,
                 environment=environment,
                 as_standby=standby,
+                rollback=rollback,
             )
             if rebuild is None and place.name == "one.db":
                 copy_detection.note_restored(place)
@@ -227,6 +244,12 @@ def restore_backup(
 def _check_role(*, first_server: bool, inactive: bool) -> None:
     if inactive and not first_server:
         raise click.UsageError("--inactive needs --first-server")
+
+
+def _rollback(*, is_asked: bool, leads: bool) -> Rollback:
+    if is_asked and not leads:
+        raise click.UsageError("--roll-back-accounts needs --first-server, and no --standby")
+    return Rollback.REQUIRED if is_asked else Rollback.NO
 
 
 def _rebuild(

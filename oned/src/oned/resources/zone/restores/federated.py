@@ -1,0 +1,86 @@
+"""Says what a restore or a rebuild does in a federation."""
+
+from __future__ import annotations
+
+from oned.model.federation.membership import Membership, Role
+
+_ONE_AUTH = (
+    "oneadmin has the password of one_auth only until then, and afterwards the federation's. If"
+    " these differ, correct one_auth."
+)
+
+
+def _is_deposed(own: Membership, later: Membership) -> bool:
+    """Whether a restored master has become a slave since."""
+    if not (own.epoch and later.epoch and later.is_slave):
+        return False
+    return later.epoch.federation == own.epoch.federation and later.epoch.rank > own.epoch.rank
+
+
+def why_no_rollback(own: Membership, later: Membership) -> str:
+    """Say why the restored zone cannot roll accounts back; empty if it can. See ``notes``."""
+    if own.epoch is None:
+        return "the restored zone is in no federation, so it has the backup's accounts anyway"
+    if own.is_slave:
+        return f"the restored zone is a slave. Restore its master, zone {own.epoch.master.zone_id}"
+    if later.epoch and _is_deposed(own, later):
+        return f"zone {later.epoch.master.zone_id} has become the master since the backup"
+    return ""
+
+
+def notes(own: Membership, later: Membership, *, is_held: bool = False) -> list[str]:
+    """Return nothing for a zone that has never been in a federation.
+
+    Args:
+        own: of the restored zone.
+        later: of the database that it replaces, or of the end of its archive.
+        is_held: the accounts are to be rolled back.
+    """
+    found = []
+    if later.epoch and (own.epoch is None or own.epoch.federation != later.epoch.federation):
+        found += _dropped_out(own, later)
+    if own.epoch is None:
+        return found
+    if is_held:
+        return [
+            *found,
+            (
+                "The zone is the master of a federation, in which no zone can change shared objects"
+                " until you run 'onezone federation resume --roll-back' here. That shows what all"
+                " zones will lose, and asks. oneadmin then has the password of one_auth in all."
+            ),
+        ]
+    if own.is_slave or _is_deposed(own, later):
+        said = (
+            "The zone is a slave in a federation. Once it is active, it copies users and other"
+            " shared objects from its master again, and rewinds no other zone."
+        )
+        if later.role is Role.MASTER and later.zone_id == own.zone_id:
+            said = (
+                "The zone has become the master of its federation since the backup. Once it is"
+                " active, its slaves tell it so, and it takes their newer users and other shared"
+                " objects. See 'onezone federation status'."
+            )
+    else:
+        said = (
+            "The zone is the master of a federation, and rewinds no other zone. Once it is active,"
+            " it takes newer users and other shared objects from its slaves; no zone can change"
+            " them meanwhile. 'onezone federation status' says if it waits for you."
+        )
+    return [*found, said, _ONE_AUTH]
+
+
+def _dropped_out(own: Membership, later: Membership) -> list[str]:
+    assert later.epoch is not None
+    first = "" if later.is_slave else "run 'onezone federation promote --force' in a slave, then "
+    return [
+        (
+            f"Warning: this zone was the {later.role} {later.zone_id} of federation"
+            f" {later.epoch.federation}, but the backup is from outside it. The restored zone has"
+            f" the ID {own.zone_id} and the backup's accounts. The other zones keep theirs."
+        ),
+        (
+            f"To stay in the federation, restore a later backup. Otherwise {first}expel zone"
+            f" {later.zone_id} in the master, and invite it again."
+        ),
+    ]
