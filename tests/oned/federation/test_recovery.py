@@ -218,6 +218,7 @@ async def lose_a_tenant(world):
     master.restore(backup, on_empty_disk=True)
     await waiting(master)
     await resume(master)
+    await asyncio.sleep(1)
     return master, slave, vm
 
 

@@ -207,6 +207,7 @@ class Zone:
             secret=secret,
             certificate=self.credentials.certificate,
             addresses=self.addresses,
+            level=membership.supported(self.database),
             endpoint=f"http://zone-{self.number}:2633/RPC2",
         )
 
