@@ -116,6 +116,7 @@ VALUES: dict[str, Sequence[object]] = {
     "despite": ("",),
     "old_key": ("",),
     "is_lost": (False,),
+    "mark": ("",),
     "zone.activate options": ("",),
     "zone.promote mode": ("drill",),
     "login_id": ("170000000{n}-000000000000000{n}",),

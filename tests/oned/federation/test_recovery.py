@@ -27,6 +27,7 @@ async def differences(zone, *columns):
 async def resume(zone, *, roll_back=False):
     mark = str(await zone.read("MARK", "federation.differences"))
     await zone("federation.resume", roll_back, mark)
+    await asyncio.sleep(1)
 
 
 def members(zone):
@@ -218,7 +219,6 @@ async def lose_a_tenant(world):
     master.restore(backup, on_empty_disk=True)
     await waiting(master)
     await resume(master)
-    await asyncio.sleep(1)
     return master, slave, vm
 
 
@@ -238,9 +238,30 @@ async def test_a_copy_waits_while_an_owner_would_be_replaced(world):
 
 @scenario
 async def test_the_master_skips_the_ids_that_a_returning_slave_has_seen(world):
-    master, _, _ = await lose_a_tenant(world)
+    former, master = await world.federate(2)
+    world.isolate(master)
+    for _ in range(2):
+        former.restore(former.backup())
+        await waiting(former)
+        await resume(former)
+    assert await add_user(former, "alice") == 32 * promotion.BLOCK + 1
+    await former("vm.allocate", VM, True, session=ALICE)
+    await master.decide(promotion.promote, force=True)
+    assert await add_user(master, "bob") == 17 * promotion.BLOCK + 1
     await world.settle()
-    assert await add_user(master, "bob") == 1600002
+    assert await add_user(former, "carol") == 49 * promotion.BLOCK + 1
+
+
+@scenario
+async def test_a_waiting_master_can_expel_the_zone_that_it_doubts(world):
+    master, slave = await world.federate(2)
+    backup = master.backup()
+    await add_user(slave, "intruder")
+    master.restore(backup)
+    await waiting(master)
+    await master("federation.expel", 100)
+    await add_user(master, "alice")
+    assert (master.names()[2:], members(master)) == (["alice"], [0])
 
 
 async def recover_with_a_failover(world, step):

@@ -159,6 +159,7 @@ def test_both_zones_are_restored_from_their_backups(tmp_path, started):
     assert slave.users() == ["kept", "lost", "oneadmin", "serveradmin"]
 
     master.restore(tmp_path / "west.bck")
+    master.run("onezone", "federation", "resume", "--roll-back", "--yes")
     until(lambda: slave.position() == master.position())
     assert slave.texts("EPOCH", "federation.status") == ["2"]
     assert slave.call("user.allocate", "new", "secret", "") > lost

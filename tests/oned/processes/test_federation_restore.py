@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from functools import partial
 
@@ -50,7 +51,7 @@ def state(zone: Zone) -> dict:
     return zone.status(zone.leader())["federation"]
 
 
-def test_a_restored_slave_catches_up_and_a_restored_master_begins_an_epoch(zones):
+def test_a_restored_slave_catches_up_and_a_restored_master_rewinds_nobody(zones):
     master, slave = zones
     for zone in zones:
         onedb("backup", zone.directory / "bck", "-s", database(zone, "server-0"))
@@ -64,9 +65,13 @@ def test_a_restored_slave_catches_up_and_a_restored_master_begins_an_epoch(zones
     assert slave.texts("SERVER_POOL/SERVER/NAME", "zone.info", 100) == ["server-0"]
 
     restore(master)
+    until(lambda: "only zone 100" in state(master).get("waiting", ""))
+    assert "federation resume" in master.run("onezone", "federation", "status")
+    said = master.run("onezone", "federation", "resume", "--yes")
+    assert re.search(r"user 2 \(alice\) +created +yes, unconfirmed", said)
     until(lambda: state(slave)["epoch"] == 2 and state(slave).get("is_in_step"))
-    assert slave.users() == FIRST_USERS
-    assert "user_pool 2 (alice)" in slave.call("federation.report")
+    assert slave.users() == master.users() == ["alice", *FIRST_USERS]
+    assert state(slave)["lost_writes"] == 0
     assert slave.call("user.allocate", "bob", "secret", "") == 1_600_001
     for zone in zones:
         assert "Total errors found: 0" in onedb("fsck", "-s", database(zone, "server-0"))
@@ -101,6 +106,9 @@ def test_zones_go_back_to_an_entry_of_their_archives(zones):
     assert (slave.users(), state(slave)["epoch"]) == (["alice", "bob", *FIRST_USERS], 1)
 
     restore(master, "archive", "--index", points[master])
+    until(lambda: state(master).get("waiting"))
+    said = master.run("onezone", "federation", "resume", "--roll-back", "--yes")
+    assert re.search(r"user 3 \(bob\) +deleted", said)
     until(lambda: state(slave)["epoch"] == 2 and state(slave).get("is_in_step"))
     assert slave.users() == ["alice", *FIRST_USERS]
     assert "user_pool 3 (bob)" in slave.call("federation.report")
