@@ -12,8 +12,18 @@ from lab.processes import free_ports
 from oned.federation.port import client, server, wire
 from oned.model.calls.failures import action_error
 from oned.model.federation.joining import Application, Token
-from oned.model.federation.membership import Epoch, MemberZone
-from oned.model.federation.messages import Admission, Applicant, Done, Leave, LinkError, Probe, Pull
+from oned.model.federation.membership import ZONES_MAX, Epoch, MemberZone
+from oned.model.federation.messages import (
+    Admission,
+    Applicant,
+    Done,
+    Leave,
+    LinkError,
+    Probe,
+    Pull,
+    Untrusted,
+)
+from oned.model.federation.successions import KEPT_MAX
 from oned.model.pools.encryption import AttributeCipher
 from oned.resources.federation import certificates
 
@@ -23,7 +33,7 @@ SECRET = "5e" * 16
 
 class Zone:
     def __init__(self, zone_id: int, ports: list[int]) -> None:
-        credentials = certificates.create(f"seed {zone_id}", CIPHER)
+        self.credentials = credentials = certificates.create(f"seed {zone_id}", CIPHER)
         self.chain = certificates.chain(credentials, CIPHER)
         self.fingerprint = certificates.fingerprint(credentials.certificate)
         self.addresses = tuple(f"127.0.0.1:{port}" for port in ports)
@@ -40,7 +50,7 @@ class Site(AsyncExitStack):
             federation="f", number=1, promotions=0, master=self.master.member, branch="b"
         )
         self.seen, self.is_pulled, self.may_answer = [], asyncio.Event(), asyncio.Event()
-        self.server = server.Server(self.handle, self.admit)
+        self.server = server.Server(self.handle, self.admit, self.introduce)
         self.trust(self.slave)
         await self.server.start("127.0.0.1", self.ports[1])
         self.push_async_callback(self.server.stop)
@@ -65,6 +75,10 @@ class Site(AsyncExitStack):
         if application.password != "right":
             raise action_error("No")
         return Admission(zone_id=100, name="east", endpoint="", epoch=self.epoch)
+
+    async def introduce(self, heard):
+        self.seen.append(heard)
+        return heard * 2
 
     def link(self, own, to=None):
         return client.ZoneLink(self.session, (to or self.master).member, own.chain, own.fingerprint)
@@ -122,6 +136,27 @@ async def test_an_expelled_zone_loses_its_open_connection(site):
     assert site.seen == [Pull]
 
 
+async def test_a_new_key_ends_open_connections_and_is_told_without_trust(site):
+    link, former = site.link(site.slave), site.master
+    pull = asyncio.create_task(link.call(Pull(epoch=site.epoch, cursor=None)))
+    await site.is_pulled.wait()
+    site.master = Zone(1, site.ports)
+    site.trust(site.slave)
+    assert (await failure(pull))[1] is True
+    for refused in (link, site.link(site.stranger)):
+        with pytest.raises(Untrusted):
+            await refused.call(Probe(epoch=site.epoch))
+    known = (certificates.succession(former.credentials, site.master.member.certificate, CIPHER),)
+    assert await link.introduce(known) == [known * 2]
+    assert site.seen == [Pull, known]
+
+
+def test_all_successions_that_a_zone_keeps_fit_one_exchange():
+    own = certificates.create("seed", CIPHER)
+    most = (certificates.succession(own, own.certificate, CIPHER),) * KEPT_MAX * (ZONES_MAX + 1)
+    assert len(msgspec.msgpack.encode(most)) < wire.SUCCESSIONS_BYTES
+
+
 async def test_a_zone_that_leaves_gets_that_answer_and_no_other(site):
     link = site.link(site.slave)
     assert (await link.call(Leave(epoch=site.epoch))).head == 100
@@ -129,7 +164,9 @@ async def test_a_zone_that_leaves_gets_that_answer_and_no_other(site):
 
 
 async def test_a_secret_goes_only_to_the_tokens_master(site):
-    assert "a foreign certificate" in (await failure(site.apply(site.stranger)))[0]
+    text, _ = await failure(site.apply(site.stranger))
+    assert "a foreign certificate" in text
+    assert "If the master has replaced its key since, create a new token" in text
     assert site.seen == []
     assert await failure(site.apply(site.master, "wrong")) == (
         f"{site.master.addresses[1]}: No",
@@ -144,9 +181,11 @@ async def test_a_secret_goes_only_to_the_tokens_master(site):
         (wire.CALL, b"", 403),
         (wire.JOIN, msgspec.msgpack.encode([1]), 400),
         (wire.JOIN, bytes(wire.JOIN_BYTES + 1), 413),
+        (wire.SUCCESSIONS, msgspec.msgpack.encode([1]), 400),
+        (wire.SUCCESSIONS, bytes(wire.SUCCESSIONS_BYTES + 1), 413),
         ("/RPC2", b"", 404),
     ],
-    ids=["no certificate", "malformed", "too long", "another path"],
+    ids=["no certificate", "malformed", "too long", "no successions", "too many", "another path"],
 )
 async def test_bad_requests_reach_no_handler(site, path, body, status):
     context = wire.client_context(None, site.master.member.certificate)

@@ -160,3 +160,36 @@ async def test_a_standby_calls_no_zone_and_misses_none(world, number):
     await asyncio.sleep(30)
     assert requests == []
     assert not {"contact_seconds_ago", "slaves"} & site.zone.federation.report().keys()
+
+
+@pytest.mark.parametrize("number", [0, 1], ids=["master", "slave"])
+@scenario
+async def test_a_primary_that_returns_learns_that_it_was_replaced(world, number):
+    primary = (await federation(world))[number]
+    site = Site(world, primary)
+    await site.follow()
+    await site.promote("force")
+    world.zones.append(primary)
+    primary.fail_over()
+    await asyncio.sleep(1)
+    assert "was replaced" in await primary.read("ERROR", "federation.status")
+    with pytest.raises(Refused, match="was replaced"):
+        await add_user(primary, "stray")
+    await add_user(site.zone, "after")
+    await world.settle(*world.zones[:3])
+    assert {it.addresses for it in world.zones[2].status.members} >= {"standby:2638"}
+
+
+@scenario
+async def test_a_slave_finds_a_master_with_a_new_key_and_address_that_still_recovers(world):
+    master, slave, silent = await federation(world)
+    site = Site(world, master)
+    await site.follow()
+    world.cut.add(frozenset((site.zone, silent)))
+    await site.promote("disaster")
+    slave.fail_over()
+    await asyncio.sleep(10)
+    assert site.zone.status.is_recovering
+    assert "restored" in await slave.read("ERROR", "federation.status")
+    assert master.certificate not in {it.certificate for it in silent.status.members}
+    await world.settle()

@@ -69,5 +69,6 @@ def key_warnings(reader: Reader, config: Config, environment: Environment) -> It
         )
     yield (
         f"{problem}. Without the right key, encrypted attributes such as CONTEXT/PASSWORD cannot"
-        f" be used or set, and VMs that have one do not boot. {remedy}"
+        f" be used or set, and VMs that have one do not boot. {remedy}. If the file is"
+        " meant to replace the original, run 'onezone adopt-key --old FILE' instead"
     )

@@ -54,8 +54,7 @@ secrets. Erase it, or change them on the servers that stay (docs/how-to/replace-
   serveradmin's password
       oneuser passwd serveradmin --sha256 PASSWORD, then .one/*_auth on every server
   one_key, with which attributes are encrypted
-      a new one on every server, then onezone adopt-key ZONEID --old FILE, and new secrets in these
-      attributes
+      a new one on every server, then onezone adopt-key --old FILE, then new values for these
   in a federation, the zone's key, which acts as any user in every zone
       onezone federation replace-key, after one_key
   the SSH key, with which servers log in to hosts
