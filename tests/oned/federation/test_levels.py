@@ -73,3 +73,13 @@ async def test_a_backup_from_before_the_rise_keeps_an_earlier_expulsion(world):
     set_level(master, Level.FITNESS)
     await world.settle(master, slave)
     assert (master.status.level, [it.zone_id for it in slave.status.members]) == (2, [0, 100])
+
+
+@scenario
+async def test_an_idle_federation_writes_nothing(world):
+    await world.federate(3)
+    await asyncio.sleep(10)
+    entries = []
+    world.applied = lambda _zone, change: entries.append(change)
+    await asyncio.sleep(30)
+    assert entries == []

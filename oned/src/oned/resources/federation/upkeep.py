@@ -38,7 +38,8 @@ def keep_up(call: Call, zone_id: int, level: int) -> None:
         for zone in expulsions.unrecorded(call):
             expulsions.expel(draft, zone)
         members = {it.zone_id: it for it in membership.members(call.reader)}
-        if zone_id in members and (stored := MEMBERS.get(call.reader, zone_id)):
+        stored = MEMBERS.get(call.reader, zone_id)
+        if zone_id in members and stored and stored.level != level:
             members[zone_id] = stored._replace(level=level)
             draft.put(MEMBERS, members[zone_id])
         leveled(draft, members.values())
