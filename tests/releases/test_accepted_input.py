@@ -44,10 +44,16 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 RELEASES = {release: commit for release, commit in history.RELEASES.items() if release != "0.1"}
 MANUAL = history.ROOT / "docs" / "reference" / "input-and-output.md"
 
-_GUARDS = r"(\w+/)?(SECURITY_GROUPS|FILTER_(IP|MAC)_SPOOFING|READONLY|PERSISTENT|FENCE_PASSWORD)"
+_FILTERS = "SECURITY_GROUPS|FILTER_(IP|MAC)_SPOOFING|OVS_FILTERING"
+_GUARDS = rf"(\w+/)?({_FILTERS}|READONLY|PERSISTENT|FENCE_PASSWORD)"
 _FEATURES = "TM_MAD_SYSTEM|CACHE_ENABLE|NFS_AUTO_ENABLE|REPLICA_HOST|DISK_TYPE|LUKS_SECRET"
 EXCEPTIONS = {
-    "A misspelt guard": (".*", rf"{_GUARDS}|GRAPHICS/(RANDOM_)?PASSWD", "misspelt|vector"),
+    "A misspelt guard": (
+        ".*",
+        rf"{_GUARDS}|GRAPHICS/(RANDOM_)?PASSWD",
+        "misspelt|vector",
+    ),
+    "`OVS_FILTERING`": ("vn.*", "(AR/)?OVS_FILTERING", "value"),
     "A misspelt quota limit": ("user.quota", ".*", "misspelt"),
     "`PERSISTENT`": ("image.*", "PERSISTENT", "value|repeated"),
     "`INHERITED_SECURITY_GROUPS`": (".*", r"\w+/INHERITED_SECURITY_GROUPS", "value"),
