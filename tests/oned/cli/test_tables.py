@@ -48,3 +48,18 @@ def test_narrow_terminal_cuts_nothing_more():
 def test_share_that_is_no_number_is_refused():
     with pytest.raises(CommandError, match='The share of name is a number, not "x"'):
         render(width=80, expand=["name=x"])
+
+
+@pytest.mark.parametrize("cell", ["4800001", "#4800001", "@4800001", "*4800001", "V:1000", "0,100"])
+def test_no_column_cuts_an_id(cell):
+    rows = [("1", "alexander", cell), ("2", "b", "abcdefghijk")]
+    assert TABLE.render(rows, ListOptions(header=False)).splitlines() == [
+        f" 1 alexan {cell}",
+        f" 2 b      {'abcdefghijk'[: len(cell)]}",
+    ]
+
+
+def test_a_very_long_list_is_cut_between_ids():
+    ids = [str(4800001 + 1000 * each) for each in range(50)]
+    shown = TABLE.render([("1", "a", ",".join(["7", *ids]))], ListOptions(header=False))
+    assert shown.split()[-1] == ",".join(["7", *ids[:9], ""])

@@ -1,7 +1,8 @@
 """Tables of objects, as OpenNebula's ``list`` commands print them.
 
 Columns have a fixed size, are joined by one blank and cut to their size; on a terminal some share
-what is left of its width. A user's file may lay them out otherwise, see ``layouts``.
+what is left of its width. A column grows rather than cut an ID, which would name another object.
+A user's file may lay them out otherwise, see ``layouts``.
 """
 
 from __future__ import annotations
@@ -37,6 +38,12 @@ _COLOURS = {
     **dict.fromkeys(("on", "rdy", "runn"), "green"),
     **dict.fromkeys(("err", "error", "fail"), "red"),
 }
+
+_ID = r"(?:[#@%*-]|[A-Z]:)?[0-9]{1,10}"
+_IDS = re.compile(rf"{_ID}(?:, ?{_ID})*")
+"""An ID or a list of them, also in the forms of ACL rules (``@1``) and leases (``V:1``)."""
+_IDS_WIDTH_MAX = 80
+"""A longer list is cut behind a comma."""
 
 _FORMULA = re.compile(r"\s*[=+@\uff1d\uff0b\uff20\uff0d-]")
 _AMOUNT = re.compile(r"\s*(?:-|[+-][0-9]+(?:\.[0-9]+)?[KMGT%]?)")
@@ -189,8 +196,13 @@ class Table:
         sizes = []
         for at, column in enumerate(columns):
             size = column.size
+            long = [row[at] for row in cells if len(row[at]) > size]
             if column.adjusts or column.name in adjusted:
-                size = max([size, *(len(row[at]) for row in cells)])
+                size = max([size, *map(len, long)])
+            else:
+                size = max(
+                    [size, *(min(len(it), _IDS_WIDTH_MAX) for it in long if _IDS.fullmatch(it))]
+                )
             sizes.append(given.get(column.name, size))
         left = width - sum(sizes) - len(sizes) + 1
         if left > 0 and not options.no_expand:
@@ -327,7 +339,10 @@ def _holds(value: str, sign: str, wanted: str) -> bool:
 
 def _cell(column: Column, text: str, size: int) -> str:
     """Cut and pad ``text`` to a column's width."""
-    return text[:size].ljust(size) if column.left else text[:size].rjust(size)
+    shown = text[:size]
+    if shown != text and "," in shown and _IDS.fullmatch(text):
+        shown = shown[: shown.rindex(",") + 1]
+    return shown.ljust(size) if column.left else shown.rjust(size)
 
 
 def _without_formula(column: Column, text: str) -> str:
