@@ -105,10 +105,7 @@ async def test_a_write_without_an_answer_is_not_repeated(world):
         await add_user(slave, "alice")
     await world.settle()
     assert slave.names() == [*FIRST_USERS, "alice"]
-    assert [zone.rows("SELECT count(*) FROM hook_queue") for zone in world.zones] == [
-        [(1,)],
-        [(0,)],
-    ]
+    assert [zone.rows("SELECT count(*) FROM hook_queue") for zone in world.zones] == [[(1,)]] * 2
 
 
 @scenario

@@ -23,7 +23,7 @@ from oned.model.accounts import users
 from oned.model.accounts.denials import DENIALS
 from oned.model.calls.call import Call
 from oned.model.calls.effects import Effect
-from oned.model.calls.failures import Failure, internal_error, zone_disabled
+from oned.model.calls.failures import Failure, FailureKind, internal_error, zone_disabled
 from oned.model.calls.registry import Method
 from oned.model.calls.slices import Unfinished
 from oned.model.calls.values import with_warnings
@@ -37,7 +37,9 @@ from oned.model.tables.orders import Target
 from oned.model.tables.rows import Key
 from oned.raft.types import Term
 from oned.resources.federation import shared
+from oned.resources.hooks import shared_calls
 from oned.resources.hooks.call_events import CallEvent, Request
+from oned.resources.hooks.queue import ARGUMENTS_MAX
 from oned.transactions import templates
 from oned.transactions.effects import Effects
 from oned.transactions.fair_scheduling import pause
@@ -167,12 +169,17 @@ class Changes:
         if caller is not SERVER and self.services.zone.value.phase is activation.Phase.ASKING:
             await self._wait_while_asking(method)
             caller = authenticate()
+        is_shared = False
         if method.at_master and self.forward and self.services.membership.epoch:
-            if (forwarded := await self.forward(method, arguments, authenticate)) is not None:
-                return forwarded
-            caller = authenticate()
+            try:
+                if (forwarded := await self.forward(method, arguments, authenticate)) is not None:
+                    return forwarded
+            except Failure as error:
+                await self._report_forwarded(method, arguments, caller, error)
+                raise
+            caller, is_shared = authenticate(), shared_calls.is_shared(method)
         request = None
-        if self.outbox.wants(method.name):
+        if is_shared or self.outbox.wants(method.name):
             request = Request(method, tuple(arguments), arguments)
         try:
             queued = await self._queue(method, arguments, caller, authenticate, request)
@@ -203,9 +210,24 @@ class Changes:
                 while self.services.phase is activation.Phase.ASKING:  # noqa: ASYNC110
                     await asyncio.sleep(_POLL_SECONDS)
 
+    async def _report_forwarded(
+        self, method: Method, arguments: list[Any], caller: Caller, error: Failure
+    ) -> None:
+        """Report a shared write that has failed. One of unknown outcome may have its record."""
+        if error.kind is FailureKind.UNKNOWN or not self.outbox.wants(method.name):
+            return
+        if shared_calls.are_carried(self.services.membership):
+            parsed = [*arguments]
+            for position in templates.parse_short(method, parsed):
+                parsed[position] = await templates.parse_long(parsed[position])
+            request = Request(method, arguments, parsed)
+            await self.report(request.failed(self.outbox.view(), error), caller)
+
     async def report(self, event: CallEvent, caller: Caller) -> None:
         """Publish a call that changed nothing. The leader queues its hooks in a separate entry."""
         self.outbox.publish(event)
+        if caller.zone_id >= 0 and shared_calls.are_carried(self.services.membership):
+            return  # The zone that has forwarded the call runs its own hooks.
         if event.name in self.outbox.triggers:
             method = Method.internal("report", partial(self.outbox.add, event=event))
             with suppress(Failure, ProposalError):  # the call's own answer must still be sent
@@ -306,9 +328,10 @@ class Changes:
             check_orders(call, zone.phase)
             answer = services.encode(result)
             size = _checked_size(call, facts)
-            if own.epoch:
-                size += _add_record(call)
             event = request.succeeded(self.outbox.view(), result, call.changes) if request else None
+            if own.epoch:
+                is_carried = method.at_master and shared_calls.are_carried(own)
+                size += _add_record(call, event if is_carried else None)
             if call.changes and self.outbox.triggers:
                 size += self.outbox.add(call, event)
         except Contended as contended:
@@ -361,9 +384,10 @@ def _checked_size(call: Call, facts: TrackedReader) -> int:
     return size
 
 
-def _add_record(call: Call) -> int:
+def _add_record(call: Call, event: CallEvent | None) -> int:
     """Extend a change by its record in the federation's log, and return the record's size."""
-    added = shared.record(call)
+    # No hook can take a longer event as its argument, and a cut one is still too long.
+    added = shared.record(call, event.info[:ARGUMENTS_MAX] if event else "")
     call.changes += tuple(added)
     return sum(characters(each.parameters) for each in added)
 

@@ -11,7 +11,7 @@ import structlog
 from oned.model.activation import Phase
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.resources.hooks import bodies, queue
+from oned.resources.hooks import bodies, queue, shared_calls
 from oned.resources.hooks.call_events import CallEvent
 from oned.resources.hooks.model import Hook
 from oned.transactions.readers import Current
@@ -63,7 +63,10 @@ class Outbox:
     def add(self, call: Call, event: CallEvent | None) -> int:
         """Extend a call's change by the jobs that it triggers. Return their size."""
         draft = Draft(call)
-        for hook, job in queue.triggered(self.view(), self.hooks.value, call.changes, event):
+        copied = shared_calls.copied(call.changes) if call.replicates else ()
+        for hook, job in queue.triggered(
+            self.view(), self.hooks.value, call.changes, event, copied
+        ):
             if self.backlog[hook] < BACKLOG_MAX:
                 queue.add(draft, hook, job)
             else:

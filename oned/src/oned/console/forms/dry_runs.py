@@ -46,8 +46,6 @@ class _WithoutHosts(Current):
 
 async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
     services, method = viewer.services, viewer.api.registry.get(wanted.method)
-    if method.at_master and services.membership.is_slave:
-        return Verdict()
     arguments = method.bind(wanted.parameters)
     for position in templates.parse_short(method, arguments):
         arguments[position] = await templates.parse_long(arguments[position])

@@ -46,10 +46,17 @@ class Rules:
 
     def __init__(self, rules: Iterable[Rule], *, zone_id: int) -> None:
         self.rules = tuple(rules)
+        self._in_zones = {zone_id: self}
         self._by_user: dict[int, list[Rule]] = {}
         for rule in self.rules:
             if rule.zone in (ALL, INDIVIDUAL | zone_id):
                 self._by_user.setdefault(rule.user, []).append(rule)
+
+    def in_zone(self, zone_id: int) -> Rules:
+        """The same rules, as a zone of the federation evaluates them."""
+        if zone_id not in self._in_zones:
+            self._in_zones[zone_id] = Rules(self.rules, zone_id=zone_id)
+        return self._in_zones[zone_id]
 
     def listed(self) -> list[Rule]:
         """All rules: those of users, of groups, then of everybody."""
@@ -73,6 +80,8 @@ class Rules:
 
     def include(self, caller: Caller, given: Rule) -> bool:
         """Whether the caller has every right that ``given`` gives, by one rule or by several."""
+        if given.zone != ALL and (there := self.in_zone(given.zone & ID)) is not self:
+            return there.include(caller, given)
         wider = [rule for rule in self._of(caller) if rule.reaches(given)]
         return all(
             any(rule.resource & kind and rule.rights & right for rule in wider)

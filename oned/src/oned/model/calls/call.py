@@ -245,8 +245,9 @@ class Call:
 
     @property
     def rules(self) -> Rules:
-        """The access rules."""
-        return self.reader.rules
+        """The access rules of the zone that the client has called, whichever zone runs the call."""
+        rules, forwarder = self.reader.rules, self.caller.zone_id
+        return rules if forwarder < 0 else rules.in_zone(forwarder)
 
     @property
     def membership(self) -> Membership:
@@ -301,7 +302,7 @@ class Call:
         Raises:
             Failure: AUTHORIZATION, naming each right that is missing.
         """
-        rules, is_removal = self.reader.rules, self.method.endswith(_REMOVALS)
+        rules, is_removal = self.rules, self.method.endswith(_REMOVALS)
         missing = [
             check
             for check in wanted

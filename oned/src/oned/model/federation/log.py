@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 import msgspec
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 from oned.model.federation.membership import LEVEL, Epoch, read
 from oned.model.tables import attributes, rows
@@ -42,7 +42,11 @@ class Position(Struct, frozen=True):
 
 
 class Record(Struct, frozen=True, kw_only=True):
-    """One change. The first record of a branch, or after a snapshot, has no rows."""
+    """One change. The first record of a branch, or after a snapshot, has no rows.
+
+    Attributes:
+        event: describes the API call, for the hooks of every zone. Such a record may have no rows.
+    """
 
     sequence: int
     epoch: int
@@ -51,6 +55,7 @@ class Record(Struct, frozen=True, kw_only=True):
     uid: int = 0
     method: str = ""
     rows: tuple[SharedRow, ...] = ()
+    event: str | UnsetType = UNSET
 
     @property
     def position(self) -> Position:

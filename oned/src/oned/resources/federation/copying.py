@@ -101,7 +101,7 @@ def _row(row: Row, reseal: Callable[[str], str]) -> Row:
 
 def _resealed(record: Record, reseal: Callable[[str], str]) -> Record:
     new = [replace(each, row=each.row and _row(each.row, reseal)) for each in record.rows]
-    return replace(record, rows=tuple(new))
+    return replace(record, rows=tuple(new), event=record.event and reseal(record.event))
 
 
 def _check_order(asked: Pull, records: list[Record]) -> None:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import sealing
+from oned.model.federation.log import Record
 from oned.model.federation.messages import Secrets
 from oned.model.tables.entry import Row
 from oned.resources.federation.shared import PARTS, Part
@@ -39,14 +40,22 @@ def in_rows(call: Call, rows: Iterable[tuple[Part, Row]]) -> Secrets:
 
 def in_texts(call: Call, texts: Iterable[str]) -> Secrets:
     """Decrypt the values that a client sends back as it was shown them."""
+    if len(values := _named_in(call, texts)) > SENT_BACK_MAX:
+        raise internal_error(f"A template has {SENT_BACK_MAX} encrypted attributes at most")
+    return _opened(call, values)
+
+
+def in_events(call: Call, records: Iterable[Record]) -> Secrets:
+    """Decrypt the values that records carry for hooks, such as those of a deleted object."""
+    return _opened(call, _named_in(call, [it.event for it in records if it.event]))
+
+
+def _named_in(call: Call, texts: Iterable[str]) -> list[str]:
     kinds = [part.model.KIND for part in PARTS if part.model]
     paths = [path for kind in kinds for path in sealing.encrypted_paths(call, kind)]
     names = "|".join(re.escape(path.rpartition("/")[2]) for path in paths)
     sent = re.compile(rf'(?i:{names})(?:\s*=\s*"?|>(?:<!\[CDATA\[)?)({_SEALED.pattern})')
-    values = [value for text in texts for value in sent.findall(text)] if names else []
-    if len(values) > SENT_BACK_MAX:
-        raise internal_error(f"A template has {SENT_BACK_MAX} encrypted attributes at most")
-    return _opened(call, values)
+    return [value for text in texts for value in sent.findall(text)] if names else []
 
 
 def _opened(call: Call, values: list[str]) -> Secrets:

@@ -62,7 +62,7 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
         records=tuple(records),
         pages=tuple(pages),
         branch=branch if asked.scan else None,
-        secrets=secrets.in_rows(call, sent),
+        secrets=secrets.in_rows(call, sent) | secrets.in_events(call, records),
     )
 
 

@@ -178,14 +178,17 @@ def recovering(zone_id: int) -> Failure:
     )
 
 
-def record(call: Call) -> list[Statement]:
-    """Return what adds the shared rows of a call's change to the federation's log.
+def record(call: Call, event: str = "") -> list[Statement]:
+    """Return what adds the shared rows of a call's change, and its event, to the federation's log.
 
     Raises:
         Failure: there are some, and this zone is a slave.
     """
     epoch = call.membership.epoch
-    if epoch is None or call.replicates or not (found := written(call.reader, call.changes)):
+    if epoch is None or call.replicates:
+        return []
+    found = written(call.reader, call.changes)
+    if not found and (not event or call.membership.is_slave):
         return []
     keys.require_unreplaced(call)
     if call.membership.is_slave:
@@ -207,5 +210,6 @@ def record(call: Call) -> list[Statement]:
         uid=call.author.uid,
         method=call.method,
         rows=tuple(found),
+        event=event or msgspec.UNSET,
     )
     return log.append(call.reader, [log.following(log.head(call.reader), new)])

@@ -17,9 +17,9 @@ from oned.model.common.resource import Resource, at_most
 from oned.model.pools import markup
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import rows
-from oned.resources.hooks import attributes, log, queue
+from oned.resources.hooks import attributes, log, queue, shared_calls
 from oned.resources.hooks.log import LOG
-from oned.resources.hooks.model import Hook
+from oned.resources.hooks.model import API, Hook
 from oned.template import Template
 
 HOOKS_MAX = 256
@@ -34,7 +34,7 @@ def register(registry: Registry) -> None:
         model=Hook,
         verbs=("list", "update", "rename", "delete", "lock"),
         schema=attributes.SCHEMA,
-        after_update=lambda call, hook, _old: attributes.normalize(hook, registry, call.config),
+        after_update=lambda call, hook, _old: _complete(registry, call, hook),
         cascade=lambda draft, hook: draft.clear(LOG, hook.oid),
         quota=at_most(16 << 10),
     )
@@ -67,6 +67,12 @@ def register(registry: Registry) -> None:
         summary="Executions of hooks, as XML: failed (-1), all (0) or successful (1)",
     )
     verbs.register(registry, resource)
+
+
+def _complete(registry: Registry, call: Call, hook: Hook) -> None:
+    attributes.normalize(hook, registry, call.config)
+    if hook.type == API:
+        shared_calls.warn(call, registry.get(hook.trigger))
 
 
 def _allocate(resource: Resource[Hook], call: Call, given: TemplateArgument) -> int:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from base64 import b64encode
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import NamedTuple, Self, TypeAlias
 
@@ -75,11 +75,18 @@ def subscriptions(reader: Reader) -> Subscriptions:
 
 
 def triggered(
-    view: Call, hooks: Subscriptions, entry: Sequence[Statement], call: CallEvent | None
+    view: Call,
+    hooks: Subscriptions,
+    entry: Sequence[Statement],
+    call: CallEvent | None,
+    copied: Iterable[CallEvent] = (),
 ) -> Iterator[tuple[int, Job]]:
-    """Yield the hooks that an entry and its API call trigger, each with its job."""
+    """Yield the hooks that an entry and its API call trigger, each with its job.
+
+    ``copied`` are the calls whose changes the entry copies from the master zone.
+    """
     room, encoded = ENTRY_MAX, cache(lambda text: b64encode(text.encode()).decode())
-    for hook, document, target in _matches(view, hooks, entry, call):
+    for hook, document, target in _matches(view, hooks, entry, [call] if call else copied):
         variables = {"$API": "", "$TEMPLATE": ""}
         variables["$API" if hook.type == API else "$TEMPLATE"] = encoded(document)
         words = [variables.get(word, word) for word in hook.template.get("ARGUMENTS").split()]
@@ -91,7 +98,7 @@ def triggered(
 
 
 def _matches(
-    view: Call, hooks: Subscriptions, entry: Sequence[Statement], call: CallEvent | None
+    view: Call, hooks: Subscriptions, entry: Sequence[Statement], calls: Iterable[CallEvent]
 ) -> Iterator[tuple[Hook, str, tuple[str, str]]]:
     for source in state_events.SOURCES.values():
         for oid, body in dict(bodies.written(source.model.KIND.rows, entry)).items():
@@ -100,7 +107,7 @@ def _matches(
                 document = event.render(view, entry)
                 for hook in hooks[event.trigger]:
                     yield hook, document, (event.target if hook.is_remote else None) or _LOCAL
-    if call is not None:
+    for call in calls:
         for hook in hooks.get(call.name, ()):
             yield hook, call.info, _LOCAL
 

@@ -6,6 +6,7 @@ from functools import partial
 
 from oned.model.access.permissions import Right
 from oned.model.accounts.groups import Group
+from oned.model.calls import access
 from oned.model.calls.access import AccessCheck, create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
@@ -32,6 +33,7 @@ from oned.template import Template
 PAIRS_MAX = 1024
 """Groups times resources in one VDC. One log entry may have to remove the rules of all pairs."""
 
+_CHECKED = "checked"
 _MODELS: tuple[type[PoolObject], ...] = (Cluster, Host, Datastore, Network)
 _ALL = rows.search(Vdc.KIND.table, "SELECT oid FROM vdc_pool")
 _ZONE_ID = BodyPath(Vdc.KIND, "HOSTS/HOST/ZONE_ID")
@@ -86,6 +88,7 @@ def register(registry: Registry) -> None:
                 partial(_change_member, model=model, adds=verb == "add"),
                 *(integer("id"), integer("zone_id"), integer(f"{noun}_id")),
                 at_master=True,
+                prepare=partial(_check_in_slave, model=model),
                 rights=("ADMIN VDC", "ADMIN ZONE", *verbs.needed(Right.ADMIN, model.KIND)),
                 summary=f"{summary.format(model.KIND.word)}; {ALL_RESOURCES} stands for all",
             )
@@ -122,19 +125,54 @@ def _change_group(call: Call, oid: int, gid: int, *, adds: bool) -> int:
     return oid
 
 
+def _check_in_slave(
+    call: Call, _oid: int, zone_id: int, member_id: int, *, model: type[PoolObject]
+) -> str:
+    """Check the right on a slave's own object, which the master does not have."""
+    if zone_id != call.zone_id or (found := call.peek(model, member_id)) is None:
+        return ""
+    call.authorize(needs(Right.ADMIN, found, model.KIND))
+    return _CHECKED
+
+
+def _authorize_member(
+    call: Call, member: Member, model: type[PoolObject], *wanted: AccessCheck
+) -> None:
+    """Require ``wanted``, and ADMIN on a member by the rules of the member's zone.
+
+    An object of a zone that the client has not called needs the right on its whole type.
+    """
+    check = AccessCheck(Right.ADMIN, model.KIND.type)
+    # Only its own zone knows whether an object exists.
+    if member.oid != ALL_RESOURCES and (member.zone_id == call.zone_id or member.oid < 0):
+        found = call.load(model, member.oid)
+        if call.caller.zone_id in (-1, call.zone_id):
+            check = needs(Right.ADMIN, found, model.KIND)
+    if call.membership.epoch is None:
+        call.authorize(*wanted, check)
+        return
+    call.authorize(*wanted)
+    if access.refusal(call.caller, check, rules := call.rules.in_zone(member.zone_id)):
+        raise access.denied(call.caller, [check], rules, is_removal=False)
+
+
 def _change_member(
-    call: Call, oid: int, zone_id: int, member_id: int, *, model: type[PoolObject], adds: bool
+    call: Call,
+    oid: int,
+    zone_id: int,
+    member_id: int,
+    *,
+    model: type[PoolObject],
+    adds: bool,
+    prepared: str = "",
 ) -> int:
     vdc, zone, kind = call.load(Vdc, oid), call.load(Zone, zone_id), model.KIND
-    call.authorize(
-        needs(Right.ADMIN, vdc, Vdc.KIND),
-        needs(Right.ADMIN, zone, Zone.KIND),
-        AccessCheck(Right.ADMIN, kind.type)
-        # Only its own zone knows whether an object exists.
-        if member_id == ALL_RESOURCES or (zone_id != call.zone_id and member_id >= 0)
-        else needs(Right.ADMIN, call.load(model, member_id), kind),
-    )
     member, members = Member(zone_id, member_id), vdc.members(kind.type)
+    wanted = needs(Right.ADMIN, vdc, Vdc.KIND), needs(Right.ADMIN, zone, Zone.KIND)
+    if prepared == _CHECKED:
+        call.authorize(*wanted)
+    else:
+        _authorize_member(call, member, model, *wanted)
     if adds == (member in members):
         raise internal_error(
             f"{kind.type.name} {member_id} from Zone {zone_id} is {'already' if adds else 'not'}"

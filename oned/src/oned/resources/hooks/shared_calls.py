@@ -1,0 +1,52 @@
+"""Hooks on the calls that a federation's master runs. Which zone is the master must not matter.
+
+A successful call runs the hooks of every zone: its record in the federation's log carries the
+event, and a slave queues its jobs in the entry that copies the record. A failed call has no record,
+and runs the hooks of the zone that the client has called.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import msgspec
+
+from oned.model.calls.call import Call
+from oned.model.calls.registry import Method
+from oned.model.federation.log import LOG, Record
+from oned.model.federation.membership import RECOVERY, Membership
+from oned.model.tables.entry import Statement
+from oned.resources.hooks import bodies
+from oned.resources.hooks.call_events import CallEvent, has_event
+
+
+def are_carried(own: Membership) -> bool:
+    """Whether all zones know of events in records. Until then, only the master's hooks run."""
+    return own.epoch is not None and own.epoch.level >= RECOVERY
+
+
+def is_shared(method: Method) -> bool:
+    return method.at_master and has_event(method.name)
+
+
+def copied(entry: Sequence[Statement]) -> Iterator[CallEvent]:
+    """Yield the events of the records that an entry stores."""
+    for _, body in bodies.written(LOG, entry):
+        if body and (record := msgspec.json.decode(body, type=Record)).event:
+            yield CallEvent(record.method, succeeded=True, info=record.event)
+
+
+def warn(call: Call, method: Method) -> None:
+    """Tell who creates or changes a hook on this method which calls it will run for."""
+    if call.membership.epoch is None or not is_shared(method):
+        return
+    if are_carried(call.membership):
+        call.warn(
+            f"This hook runs here for successful calls of {method.name} in every zone of the"
+            " federation, except those that this zone gets only through a snapshot."
+        )
+    else:
+        call.warn(
+            f"Until the federation has level {RECOVERY}, a hook on {method.name} runs only while"
+            " its zone is the master."
+        )
