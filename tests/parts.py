@@ -189,6 +189,7 @@ SLOW = (
             "tests/operator/fixtures/test_other_zones.py",
             *_files("tests/oned/processes", "hooks_and_events while_leading what_a_leader_needs"),
             "tests/oned/processes/test_onedb_on_a_running_zone.py",
+            "tests/oned/processes/test_commands_in_a_federation.py",
             "tests/oned/processes/test_wrong_clock.py",
             "tests/oned/processes/test_zone_check.py::test_a_zone_is_checked_during_its_upgrade_from_0_4",
         ),

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
 from oned.errors import TemplateError
+from oned.printable import one_line
 from oned.template.attributes import Vector
 from oned.template.model import Template
 
@@ -20,6 +21,8 @@ POSITION = "POSITION"
 _OF_OS = {"KERNEL": "KERNEL_DS", "RAMDISK": "INITRD_DS"}
 _FILE_TYPES = (*_OF_OS, "CONTEXT")
 _GROUPS = "SECURITY_GROUPS"
+_OF_ONE_ZONE = ("IMAGE", "IMAGE_ID", "NETWORK", "NETWORK_ID", _GROUPS)
+_NAMED_MAX = 16
 _OF_APP = ("NAME", "APP", POSITION, *NAMING_IMAGE)
 
 
@@ -95,3 +98,21 @@ def drop_unusable_groups(
             notes += [f"Left out security group {oid}, which you cannot use." for oid in lost]
         template.add("NIC", Vector(items))
     return notes
+
+
+def foreign_references(template: Template, app: _Element, zone: Callable[[], int]) -> list[str]:
+    """Return a note if an app's own template names objects of a zone other than ``zone()``."""
+    named = [
+        f"{key} = {one_line(vector[key][:128])}"
+        for name in ("DISK", "NIC", "NIC_ALIAS")
+        for vector in template.vectors(name)
+        for key in _OF_ONE_ZONE
+        if vector.get(key)
+    ]
+    if not named or (origin := int(app.findtext("ZONE_ID") or 0)) == zone():
+        return []
+    note = (
+        f"The app comes from zone {origin}, and its template has {', '.join(named[:_NAMED_MAX])}."
+        " Here these may be other objects: check the template before you use it."
+    )
+    return [note]

@@ -26,6 +26,7 @@ class Argument(NamedTuple):
         default: what the method gets without it; None if it is required.
         convert: checks and converts what was typed.
         words: values of words with a special meaning.
+        zone: the argument that names the zone whose object it is, if not the one that is called.
     """
 
     name: str
@@ -33,6 +34,7 @@ class Argument(NamedTuple):
     default: Scalar | None = None
     convert: Convert = str
     words: Mapping[str, Scalar] = {}
+    zone: str = ""
 
 
 class Option(NamedTuple):

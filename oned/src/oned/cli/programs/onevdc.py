@@ -55,7 +55,7 @@ def _commands(noun: str, called: str, *parameters: Argument) -> tuple[Command, C
 
 def _member_commands(tag: str) -> tuple[Command, Command]:
     noun = tag.lower()
-    member = Argument(f"{noun}id", of=noun, words={"ALL": _ALL, "all": _ALL})
+    member = Argument(f"{noun}id", of=noun, words={"ALL": _ALL, "all": _ALL}, zone="zoneid")
     return _commands(noun, f"a {_MEMBERS[tag]}, or ALL,", Argument("zoneid", of="zone"), member)
 
 

@@ -14,8 +14,9 @@ from pathlib import Path
 
 import click
 
-from oned.cli.server.draining import local_status, show_command
+from oned.cli.server.draining import show_command
 from oned.cli.terminal import echo, read_stdin_line
+from oned.cli.toolkit.own_zone import local_status
 from oned.config import Config, Environment
 from oned.constants import CA_PORT
 from oned.errors import JoinError

@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from oned.cli.server.draining import local_status
 from oned.cli.terminal import echo
+from oned.cli.toolkit.own_zone import local_status
 from oned.config import AdminSettings
 from oned.errors import ConfigError
 

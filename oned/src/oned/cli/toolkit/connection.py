@@ -54,9 +54,12 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
             )
             if in_zone is None:
                 return client
-            url = Session(lambda: client).zone_endpoint(in_zone)
-            return client_from_environment(os.environ, url, client.session)
+            from oned.cli.toolkit import zones  # noqa: PLC0415
 
-        return function(Session(connect, verbose=verbose), *args, **kwargs)
+            current = Session(lambda: client)
+            return zones.enter(current, zones.find(current, in_zone)).client
+
+        is_directed = bool(endpoint) or in_zone is not None
+        return function(Session(connect, verbose=verbose, is_directed=is_directed), *args, **kwargs)
 
     return wrapper

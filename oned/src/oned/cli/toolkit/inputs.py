@@ -140,6 +140,10 @@ def _value(session: Session, part: Typed, typed: Words) -> Scalar | tuple[Scalar
         return part.words[word]
     if isinstance(part, Option) and part.is_file and word != part.bare:
         word = read_template(word).strip()
+    if isinstance(part, Argument) and part.zone:
+        from oned.cli.toolkit import zones  # noqa: PLC0415 (help needs no client)
+
+        return zones.identify_in(session, typed[part.zone], Resource(part.of), word)
     if part.of:
         return session.identify(Resource(part.of), word)
     try:

@@ -25,11 +25,17 @@ class Session:
     """One command's connection to the front-end.
 
     Credentials are looked up at the first call, so that usage errors are reported first.
+
+    Attributes:
+        is_directed: the command line names the server or the zone.
     """
 
-    def __init__(self, connect: Callable[..., Client], *, verbose: bool = False) -> None:
+    def __init__(
+        self, connect: Callable[..., Client], *, verbose: bool = False, is_directed: bool = False
+    ) -> None:
         self._connect = connect
         self.verbose = verbose
+        self.is_directed = is_directed
 
     @functools.cached_property
     def client(self) -> Client:

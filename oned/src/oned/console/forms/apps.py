@@ -126,7 +126,9 @@ class Import(Form):
             called = disk.get("APP", "")
             apps.attach(template, ids[called], images[called], disk)
         template.set("NAME", self.values["NAME"])
-        notes = apps.drop_unusable_groups(template, self._usable_groups)
+        zone = self.viewer.services.zone_id
+        notes = apps.foreign_references(self._content.template, self._app, lambda: zone)
+        notes += apps.drop_unusable_groups(template, self._usable_groups)
         return ApiCall("one.template.allocate", template.to_text(), self.id), notes
 
     def _usable_groups(self) -> set[str]:

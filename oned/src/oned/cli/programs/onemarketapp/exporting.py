@@ -10,6 +10,7 @@ from oned.cli.declare.values import number
 from oned.cli.programs.onemarketapp import STATE, TYPE, compat
 from oned.cli.programs.onemarketapp.created import Created
 from oned.cli.terminal import echo
+from oned.cli.toolkit import zones
 from oned.cli.toolkit.resource import CommandError, Resource
 from oned.errors import TemplateError
 from oned.template import Template, apps
@@ -51,6 +52,7 @@ class Export:
     ) -> None:
         has_own = not only_image and base < 0 and bool(app.findtext("TEMPLATE/VMTEMPLATE64"))
         template = apps.parsed(app, "TEMPLATE/VMTEMPLATE64") if has_own else Template()
+        self._note_other_zone(app, template)
         image = self._create_image(app, name)
         if has_own or (base >= 0 and not only_image):
             apps.attach(template, *image, {POSITION: "0"})
@@ -62,6 +64,7 @@ class Export:
 
     def _export_template(self, app: _Element, name: str, vm_name: str) -> None:
         template = apps.parsed(app, "APPTEMPLATE64")
+        self._note_other_zone(app, template)
         disks = apps.disks(app)
         pool = self._session.pool(Resource("marketapp"))
         parts = {each.get("APP", ""): _find(pool, app, each.get("APP", "")) for each in disks}
@@ -72,6 +75,11 @@ class Export:
         for disk in disks:
             apps.attach(template, *images[disk["APP"]], disk)
         self._create_template(app, template, vm_name)
+
+    def _note_other_zone(self, app: _Element, template: Template) -> None:
+        notes = apps.foreign_references(template, app, lambda: zones.answering(self._session) or 0)
+        for note in notes:
+            echo(note, err=True)
 
     def _create_image(self, app: _Element, name: str) -> tuple[int, Template]:
         """Return its ID and its template."""

@@ -22,6 +22,10 @@ from oned.cli.declare.values import text, word
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
+SILENT = "silent"
+"""The STATE that ``onezone list`` gives a zone of the federation that does not answer."""
+
+_STATES = {"0": "on", "1": "off", SILENT: "err"}
 _ROLES = {"0": "solo", "1": "candidate", "2": "follower", "3": "leader"}
 _PHASES = {
     "inactive": "Not activated: it contacts no host. See 'onezone activate --help'",
@@ -48,7 +52,7 @@ PROGRAM = Program(
         name(),
         Column("ENDPOINT", "Endpoint", 45, text("TEMPLATE/ENDPOINT"), left=True),
         Column("FED_INDEX", "Federation log index", 10, text("FEDLOG_INDEX"), left=True),
-        Column("STAT", "State", 4, word("STATE", {"0": "on", "1": "off"}), left=True),
+        Column("STAT", "State", 4, word("STATE", _STATES), left=True),
     ),
     sections=(
         Section(

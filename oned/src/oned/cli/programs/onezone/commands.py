@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
@@ -14,7 +14,7 @@ import click
 
 from oned.cli.client import ApiError, Client, ClientError
 from oned.cli.command import argument
-from oned.cli.programs.onezone import PROGRAM, survey, zone_advice
+from oned.cli.programs.onezone import PROGRAM, SILENT, survey, zone_advice
 from oned.cli.programs.onezone.activation import activate
 from oned.cli.programs.onezone.check import check
 from oned.cli.programs.onezone.clock import clock_accept
@@ -23,7 +23,9 @@ from oned.cli.programs.onezone.keys import adopt_key
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.programs.onezone.standby import handover, promote
 from oned.cli.programs.onezone.survey import STATUS_TIMEOUT_SECONDS
+from oned.cli.programs.onezone.switching import set_endpoint
 from oned.cli.terminal import echo
+from oned.cli.toolkit import zones
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import ZONE, CommandError
@@ -66,18 +68,49 @@ secrets. Erase it, or change them on the servers that stay (docs/how-to/replace-
 _STATUS_FIELDS = ("STATE", "TERM", "VOTEDFOR", "COMMIT", "LOG_INDEX", "FEDLOG_INDEX")
 
 
-def _add_zone_status(session: Session, zones: Sequence[_Element]) -> None:
-    """Add to each zone the federation index that it reports, and whether it is the current one."""
-    endpoints = [zone.findtext("TEMPLATE/ENDPOINT") or "" for zone in zones]
-    statuses = [it.status for it in survey.ask_all(session.client, endpoints, fitness=False)]
-    for zone, endpoint, status in zip(zones, endpoints, statuses, strict=True):
-        _add(zone, "FEDLOG_INDEX", status.get("FEDLOG_INDEX", UNKNOWN))
-        _add(zone, "CURRENT", "*" if endpoint == session.client.endpoint else "")
+def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
+    """Add to each zone the federation index that it reports, and whether it is the current one.
+
+    In a federation, only a zone itself knows whether it is disabled.
+    """
+    own = None
+    if len(listed) > 1:
+        with suppress(ClientError):
+            own = zones.answering(session.within(STATUS_TIMEOUT_SECONDS))
+    found = [zones.Listed.of(zone) for zone in listed]
+    endpoints = [session.client.endpoint if it.oid == own else it.endpoint for it in found]
+
+    def ask(zone: zones.Listed, endpoint: str) -> tuple[str, str | None]:
+        if own not in (None, zone.oid) and zone.has_endpoint:
+            if (state := _state_of(session, zone)) == SILENT:
+                return UNKNOWN, state
+        else:
+            state = None
+        return raft_status(session.client, endpoint).get("FEDLOG_INDEX", UNKNOWN), state
+
+    with ThreadPoolExecutor(survey.STATUS_CALLS_AT_ONCE) as pool:
+        answers = list(pool.map(ask, found, endpoints))
+    for zone, each, (index, state) in zip(listed, found, answers, strict=True):
+        is_current = each.endpoint == session.client.endpoint if own is None else each.oid == own
+        _add(zone, "FEDLOG_INDEX", index)
+        _add(zone, "CURRENT", "*" if is_current else "")
+        if state is not None and (element := zone.find("STATE")) is not None:
+            element.text = state
 
 
-def _add_server_status(session: Session, zones: Sequence[_Element]) -> None:
+def _state_of(session: Session, zone: zones.Listed) -> str:
+    """Return the STATE that a zone reports of itself, to any user."""
+    client = session.client.at(zone.endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
+    there = Session(lambda: client)
+    with suppress(ClientError):
+        if zones.answering(there) == zone.oid:
+            return there.document("one.zone.info", zone.oid).findtext("STATE", SILENT)
+    return SILENT
+
+
+def _add_server_status(session: Session, shown: Sequence[_Element]) -> None:
     """Add to each zone the status of its servers."""
-    for zone in zones:
+    for zone in shown:
         first = survey.ask(session.client, session.client.endpoint)
         status = first.status
         own = status.get("ZONE_ID", "0")
@@ -192,7 +225,10 @@ def server_invite(session: Session, zoneid: str, serverid: str) -> None:
     """
     # Imported late: it loads the database's package, which no other command here needs.
     from oned.cli.programs.onezone import invitations  # noqa: PLC0415
+    from oned.cli.settings import default_path  # noqa: PLC0415
+    from oned.cli.toolkit import own_zone  # noqa: PLC0415
 
+    session = own_zone.session_for(session, default_path())
     zone = session.document("one.zone.info", session.identify(ZONE, zoneid))
     echo(invitations.invite(zone, serverid))
 
@@ -331,6 +367,7 @@ onezone.add_command(clock_accept)
 onezone.add_command(handover)
 onezone.add_command(promote)
 onezone.add_command(serversync)
+onezone.add_command(set_endpoint)
 
 
 @onezone.command("configure")
@@ -361,28 +398,10 @@ def configure(
     """
     from oned.cli.programs.onezone.companions import command  # noqa: PLC0415 (slow to load)
     from oned.cli.settings import default_path  # noqa: PLC0415
+    from oned.cli.toolkit import own_zone  # noqa: PLC0415
 
-    command.configure(session, programs, config or default_path(), **flags)
-
-
-@onezone.command("set")
-@argument("zoneid")
-@click.option("-k", "--keep", is_flag=True, help="Print a line for the shell, write no file")
-@connected
-def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
-    """Make a zone the target of the commands: write ~/.one/one_endpoint."""
-    endpoint = session.zone_endpoint(zoneid)
-    if keep:
-        escaped = re.sub(r'["$`\\]', r"\\\g<0>", endpoint)
-        echo(f'export ONE_XMLRPC="{escaped}"')
-        return
-    path = Path(os.environ.get("HOME", "/")) / ".one" / "one_endpoint"
-    try:
-        path.parent.mkdir(mode=0o700, exist_ok=True)
-        path.write_text(f"{endpoint}\n", encoding="utf-8")
-    except OSError as error:
-        raise CommandError(f"{path} cannot be written: {error.strerror}") from None
-    echo(f'Endpoint changed to "{endpoint}" in {path}')
+    path = config or default_path()
+    command.configure(own_zone.session_for(session, path), programs, path, **flags)
 
 
 def _check(option: str, text: str, kind: kinds.Kind) -> None:
@@ -410,17 +429,17 @@ def raft_status(client: Client, endpoint: str) -> dict[str, str]:
 
 def _fetch_servers(client: Client, zone: _Element) -> survey.Answer:
     """Fill in another zone's servers and state, which only it knows. Return its answer."""
-    endpoint = zone.findtext("TEMPLATE/ENDPOINT") or ""
+    listed = zones.Listed.of(zone)
     try:
-        other = client.at(endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
-        found = Session(lambda: other).document("one.zone.info", int(zone.findtext("ID", "")))
-    except ClientError as error:
+        other = zones.enter(Session(lambda: client), listed).within(STATUS_TIMEOUT_SECONDS)
+        found = other.document("one.zone.info", listed.oid)
+    except (ClientError, CommandError) as error:
         echo(f"Its servers and state are unknown: {error}", err=True)
         return survey.Answer()
     for name in ("STATE", "SERVER_POOL"):
         if (old := zone.find(name)) is not None and (new := found.find(name)) is not None:
             zone.replace(old, new)
-    return survey.ask(client, endpoint)
+    return survey.ask(client, listed.endpoint)
 
 
 def _endpoints(servers: Sequence[_Element]) -> list[str]:

@@ -11,8 +11,9 @@ from urllib.parse import urlsplit
 from lxml import etree
 
 from oned.cli.terminal import echo
+from oned.cli.toolkit import own_zone
 from oned.cli.toolkit.resource import CommandError
-from oned.config import DEFAULT_PATH, load_config, load_environment
+from oned.config import DEFAULT_PATH, Config, load_config, load_environment
 from oned.errors import OnedError
 from oned.net import pki
 from oned.server import identity
@@ -38,7 +39,9 @@ def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
     if not path.exists():
         return
     zone = read_zone()
-    if load_config(path, os.environ).federation.solo:
+    if _is_foreign(zone, config := load_config(path, os.environ)):
+        return
+    if config.federation.solo:
         number = _servers(zone)[server].findtext("ID")
         echo(_ALONE.format(server=server, number=number, path=path))
         return
@@ -61,6 +64,11 @@ def invite(zone: etree._Element, server: str) -> str:
     if not os.access(key, os.R_OK):
         raise CommandError(f"{key} cannot be read: run this as root on the server that has it")
     config = load_config(path, os.environ)
+    if _is_foreign(zone, config):
+        raise CommandError(
+            f"This machine's server is not in zone {zone.findtext('ID')}: run this on the server"
+            " that has that zone's CA"
+        )
     environment = identity.named(config, load_environment(config))
     authority = pki.load_authority(key.parent)
     if config.federation.solo:
@@ -84,6 +92,12 @@ def invite(zone: etree._Element, server: str) -> str:
     )
     own = _host(servers[environment.server_name])
     return _INVITATION.format(server=server, token=token, host=own)
+
+
+def _is_foreign(zone: etree._Element, config: Config) -> bool:
+    """Whether this machine belongs to another zone, whose servers may have the same names."""
+    own = own_zone.stored_zone(load_environment(config))
+    return own is not None and str(own) != zone.findtext("ID")
 
 
 def _servers(zone: etree._Element) -> dict[str, etree._Element]:

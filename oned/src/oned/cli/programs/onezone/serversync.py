@@ -360,8 +360,10 @@ def _renew_database(session: Session) -> None:
     Raises:
         CommandError: this server cannot receive it.
     """
-    from oned.cli.settings import default_path, settings  # noqa: PLC0415 (as above)
+    from oned.cli.settings import default_path, settings  # noqa: PLC0415
+    from oned.cli.toolkit import own_zone  # noqa: PLC0415 (as above)
 
+    session = own_zone.session_for(session, default_path())
     config, environment = settings(default_path())
     if config.federation.solo:
         raise CommandError(

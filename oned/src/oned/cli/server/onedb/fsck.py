@@ -98,7 +98,7 @@ def check(
             "--sqlite checks a file. Leave it out to check or repair a running zone"
         )
     if repair:
-        return _repair(live.connect(endpoint), scratch, location, force=force)
+        return _repair(live.connect(endpoint, config_path), scratch, location, force=force)
     if location:
         raise click.UsageError("--backup is for --repair. Otherwise nothing is changed")
     if endpoint:

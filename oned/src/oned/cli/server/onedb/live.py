@@ -5,25 +5,31 @@ from __future__ import annotations
 import os
 import sys
 import time
+from pathlib import Path
 
 import click
 
 from oned.cli.client import Client, client_from_environment
 from oned.cli.credentials import find_endpoint, find_session
+from oned.cli.settings import default_path
 from oned.cli.terminal import echo
+from oned.cli.toolkit import own_zone
 
 ID = click.IntRange(0, 2**31 - 1)
 PROGRESS_SECONDS = 2.0
 
 endpoint_option = click.option(
-    "--endpoint", metavar="URL", help="XML-RPC endpoint of the zone; ONE_XMLRPC unless given"
+    "--endpoint",
+    metavar="URL",
+    help="XML-RPC endpoint of the zone; unless given, this machine's zone, or else ONE_XMLRPC",
 )
 
 
-def connect(endpoint: str | None) -> Client:
-    """Return a client with the credentials of ONE_AUTH."""
+def connect(endpoint: str | None, config_path: Path | None = None) -> Client:
+    """Return a client with the credentials of ONE_AUTH, by default for this machine's zone."""
     url = find_endpoint(os.environ, endpoint=endpoint)
-    return client_from_environment(os.environ, url, find_session(os.environ))
+    client = client_from_environment(os.environ, url, find_session(os.environ))
+    return client if endpoint else own_zone.client_for(client, config_path or default_path())
 
 
 class Progress:

@@ -1,0 +1,126 @@
+"""Keeps the commands about this machine's server in that server's zone.
+
+``onezone set`` and ONE_XMLRPC may send a user's other commands to another zone of the federation.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import ssl
+import urllib.request
+from dataclasses import replace
+from http.client import HTTPException
+from pathlib import Path
+from typing import Any
+
+from oned.cli.client import Client, ClientError
+from oned.cli.credentials import DEFAULT_ENDPOINT, pod_endpoint
+from oned.cli.settings import default_path, settings
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.session import Session
+from oned.cli.toolkit.zones import ANSWER_SECONDS
+from oned.config import AdminSettings, Config, Environment
+from oned.errors import OnedError
+from oned.server import identity
+
+
+def client_for(usual: Client, config_path: Path) -> Client:
+    """Return a client for the zone of the server that oned.conf describes.
+
+    That is ``usual`` if it leads to that zone, or if this machine has no server. A path other than
+    the default one always means its own server, if that runs.
+
+    Raises:
+        CommandError: ``usual`` leads to another zone, and ONE_XMLRPC says so or the server is down.
+    """
+    is_named = config_path.absolute() != default_path().absolute()
+    if not is_named and usual.endpoint in (DEFAULT_ENDPOINT, pod_endpoint(os.environ)):
+        return usual
+    try:
+        config, environment = settings(config_path)
+    except (OnedError, OSError):
+        if is_named:
+            raise
+        return usual
+    status = local_status(config.admin)
+    if status and is_named:
+        return _local(usual, config)
+    own = status.get("zone_id") if status else stored_zone(environment)
+    if own is None and is_named:
+        raise CommandError(
+            f"The server of {config_path} does not run. Start it, or name another server of its"
+            " zone with --endpoint."
+        )
+    if own is None or (found := _zone_at(usual)) == own:
+        return usual
+    is_exported = bool(os.environ.get("ONE_XMLRPC"))
+    if status and not is_exported:
+        return _local(usual, config)
+    if found is None:
+        return usual  # The command reports why it does not answer.
+    raise CommandError(
+        f"This machine's server belongs to zone {own}, but"
+        f" {'ONE_XMLRPC' if is_exported else 'one_endpoint'} leads to zone {found}. Name a server"
+        " of the zone that you mean with --endpoint."
+    )
+
+
+def session_for(usual: Session, config_path: Path) -> Session:
+    """Like ``client_for``, unless the command line names a server or a zone."""
+    if usual.is_directed:
+        return usual
+    return Session(lambda: client_for(usual.client, config_path), verbose=usual.verbose)
+
+
+def stored_zone(environment: Environment) -> int | None:
+    """Return the zone's ID in this machine's database, if the user can read one."""
+    path = environment.var / "one.db"
+    try:
+        return identity.zone_id(path) if path.exists() else None
+    except (OnedError, OSError):
+        return None
+
+
+def _zone_at(client: Client) -> int | None:
+    try:
+        return Session(lambda: client).within(ANSWER_SECONDS).zone_id()
+    except ClientError:
+        return None
+
+
+def _local(usual: Client, config: Config) -> Client:
+    local = local_client(config, usual.session)
+    if config.api_tls and not config.api_tls.authority and usual.context:
+        usual.context.check_hostname = False  # as in ``local_client``, but with the user's CAs
+        local = replace(local, context=usual.context)
+    return replace(local, timeout_seconds=usual.timeout_seconds)
+
+
+def _host(address: str) -> str:
+    """Return the host at which this machine reaches its own port that listens on ``address``."""
+    host = "localhost" if address in ("0.0.0.0", "::") else address  # noqa: S104
+    return f"[{host}]" if ":" in host else host
+
+
+def local_status(admin: AdminSettings, *, seconds: float = 5) -> dict[str, Any]:
+    """Return ``/status`` of the server on this machine; empty if it is not running."""
+    try:
+        url = f"http://{_host(admin.listen_address)}:{admin.port}/status"
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(url, timeout=seconds) as answer:
+            status: dict[str, Any] = json.load(answer)
+    except (OSError, ValueError, HTTPException):
+        return {}
+    return status
+
+
+def local_client(config: Config, session: str) -> Client:
+    """Return a client for the server on this machine."""
+    context = None
+    if config.api_tls is not None:
+        authority = config.api_tls.authority
+        context = ssl.create_default_context(cafile=str(authority) if authority else None)
+        context.check_hostname = False  # the certificate need not name localhost
+    place = f"{_host(config.listen_address)}:{config.port}"
+    return Client(f"{config.api_scheme}://{place}/RPC2", session, context=context)
