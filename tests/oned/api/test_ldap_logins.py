@@ -132,6 +132,14 @@ async def test_without_default_auth_only_existing_users_log_in(call, one):
     assert REFUSED in await call(ALICE)
 
 
+async def test_a_remembered_password_ends_when_its_user_is_disabled(call, one, entries):
+    assert groups(await call(ALICE)) == {DEV, OPS}
+    entries.delete(dn("alice"))
+    for is_enabled in (False, True):
+        await one("user.enable", 2, is_enabled)
+    assert REFUSED in await call(ALICE)
+
+
 async def test_groups_and_roles_follow_the_directory(
     call, one, configure, entries, skipped_seconds
 ):

@@ -11,7 +11,9 @@ from lab.processes import free_ports
 from oned.api.channels.onegate.server import BODY_MAX
 from oned.api.server import ApiServer
 from oned.config.settings import OneGateSettings
+from oned.model.accounts.denials import ACCOUNT, DENIALS, Denial
 from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables.entry import Change
 
 VM = "CPU=1\nMEMORY=64\nCONTEXT=[TOKEN=true, BACKEND=YES]\n"
 
@@ -103,6 +105,15 @@ async def test_a_token_is_revoked(one, as_user, guest_of, change):
     assert await guest("PUT", "/vm", "READY=YES") == 200
     await one(*change)
     assert await guest("GET", "/vm") == 401
+
+
+async def test_a_denial_suspends_a_token(one, as_user, guest_of, database):
+    await one("user.allocate", "ann", "secret", "", [])
+    guest = await guest_of(await as_user("ann:secret")("vm.allocate", VM, True))
+    database.apply(Change((DENIALS.insert(Denial(2, ACCOUNT, "ann", "a" + "0" * 16, 0)),)))
+    assert await guest("GET", "/vm") == 401
+    await one("user.enable", 2, True)
+    assert await guest("PUT", "/vm", "READY=YES") == 200
 
 
 async def test_a_new_owner_signs_a_new_token(one, as_user, guest_of):

@@ -5,9 +5,11 @@ import asyncio
 import pytest
 
 from oned.model.accounts.denials import ACCOUNT, Denial
+from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.federation import log
-from oned.model.federation.messages import Deny, Forward
+from oned.model.federation.messages import Deny, Forward, Pull
+from oned.model.tables.entry import Change
 from oned.resources.accounts import revocations
 from oned.resources.federation import denials, promotion, roles
 from tests.oned.federation.scenarios import ALICE, add_token, add_user, log_in, scenario, works
@@ -22,6 +24,11 @@ async def cut_off(world, count=2):
     await world.settle()
     world.isolate(zones[-1])
     return *zones, token
+
+
+async def resume(master, *, roll_back):
+    mark = await master.read("MARK", "federation.differences")
+    await master("federation.resume", roll_back, str(mark))
 
 
 async def where_it_works(world, session):
@@ -109,6 +116,53 @@ async def test_a_repeated_delivery_does_not_undo_a_later_enable(world, lost):
 
 
 @scenario
+async def test_a_lockout_applies_here_although_the_masters_record_is_late(world):
+    master, slave, _ = await cut_off(world)
+    await world.settle()
+    world.loses = lambda request: isinstance(request, Pull)
+    assert not hasattr(await slave.answer("user.enable", 2, False), "warnings")
+    assert await where_it_works(world, ALICE) == []
+    await master("user.enable", 2, True)
+    world.loses = lambda _request: False
+    await world.settle()
+    assert await where_it_works(world, ALICE) == [0, 1]
+
+
+@scenario
+async def test_a_recovering_master_and_its_slave_lock_users_out(world):
+    master, slave, _ = await cut_off(world)
+    await add_user(master, "bob")
+    backup = master.backup()
+    await master("user.update", 2, "LABEL=newer", 1)
+    await world.settle()
+    master.restore(backup, hold=True)
+    assert (await master.answer("user.enable", 2, False)).warnings == [revocations.ONLY_HERE]
+    await slave("user.enable", 3, False)
+    await asyncio.sleep(10)
+    assert [await where_it_works(world, it) for it in (ALICE, "bob:secret")] == [[1], [0]]
+    await resume(master, roll_back=False)
+    await world.settle()
+    assert [await where_it_works(world, it) for it in (ALICE, "bob:secret")] == [[], []]
+    assert await master.read("TEMPLATE/LABEL", "user.info", 2) == "newer"
+
+
+@scenario
+async def test_a_denial_is_not_for_the_next_account_with_its_id(world):
+    master, slave = await world.federate(2)
+    backup = master.backup()
+    await add_user(master, "alice")
+    await world.settle()
+    world.isolate(slave)
+    await slave("user.enable", 2, False)
+    master.restore(backup, on_empty_disk=True)
+    await asyncio.sleep(30)
+    await resume(master, roll_back=True)
+    master.database.apply(Change((User(oid=2, name="bob", groups={1}, password="-").insert(),)))
+    await world.settle()
+    assert await slave.read("concat(NAME, ENABLED)", "user.info", 2) == "bob1"
+
+
+@scenario
 async def test_a_later_call_does_not_overtake_a_denial(world):
     master, slave, _ = await cut_off(world)
     handle = master.federation.handle
@@ -135,13 +189,15 @@ async def test_a_later_call_does_not_overtake_a_denial(world):
     assert await where_it_works(world, "alice:new") == [0, 1]
 
 
+@pytest.mark.parametrize("force", [False, True])
 @pytest.mark.parametrize("promoted", [1, 2])
 @scenario
-async def test_a_denial_survives_a_forced_promotion(world, promoted):
+async def test_a_denial_survives_a_promotion(world, promoted, force):
     *zones, _ = await cut_off(world, 3)
     await zones[2]("user.enable", 2, False)
-    await zones[promoted].decide(promotion.promote, force=True)
+    await zones[promoted].decide(promotion.promote, force=force)
     await world.settle()
+    assert zones[0].status.master_id == zones[promoted].status.zone_id
     assert await where_it_works(world, ALICE) == []
 
 
@@ -160,10 +216,8 @@ async def test_a_denial_survives_a_snapshot(world, monkeypatch):
 
 
 @scenario
-async def test_a_denial_spares_another_account_with_the_id(world):
+async def test_a_denial_ends_with_its_account(world):
     master, slave, _ = await cut_off(world)
-    await master.decide(denials.carry_out, [Denial(2, ACCOUNT, "bob", "a" + "0" * 16, 0)])
-    assert await works(master, ALICE)
     await slave("user.enable", 2, False)
     await master("user.delete", 2)
     await add_user(master, "alice")

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
 from weakref import WeakValueDictionary
 
-from oned.errors import NotLeader, OutcomeUnknown
+from oned.errors import NotLeader, OutcomeUnknown, ProposalError
 from oned.federation.denials import Denials
 from oned.federation.master import Master
 from oned.federation.peers import Peers
@@ -33,7 +33,7 @@ from oned.model.calls.failures import (
 )
 from oned.model.calls.registry import Method
 from oned.model.calls.replies import received
-from oned.model.calls.values import with_warnings
+from oned.model.calls.values import Warned, with_warnings
 from oned.model.federation import log
 from oned.model.federation.membership import Epoch
 from oned.model.federation.messages import Done, Failed, Forward, LinkError, OtherEpoch, Reply
@@ -52,6 +52,7 @@ CALLS_EACH = 16
 """Calls under way, in total and for one user who is not an administrator."""
 
 _ATTEMPTS = 3
+_LATE = "The master zone has made the change, but this zone does not show it yet."
 _MISSING = (Code.NO_EXISTS, Code.RPC_API)
 _HOLD_SECONDS_MAX = 5.0
 
@@ -86,27 +87,36 @@ class Forwarding:
             Failure: the call failed. Its kind says whether it may have run.
             NotLeader: it was not sent.
         """
-        if not denials.is_denial(method.name, arguments):
-            return await self._forward(method, arguments, authenticate)
+        is_denial = denials.is_denial(method.name, arguments)
+        return await (self._revoke if is_denial else self._forward)(method, arguments, authenticate)
+
+    async def _revoke(
+        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
+    ) -> bytes | None:
+        """Forward a call, and store it as a denial unless this zone then has its effect."""
+        changes = self._peers.changes
         # With one stamp for both ways, the master recognizes a denial that it has carried out.
-        stamp = self._peers.changes.read(revocations.new_stamp)
+        stamp = changes.read(revocations.new_stamp)
+        local = replace(method, handler=partial(method.handler, prepared=stamp), at_master=False)
         try:
-            return await self._forward(method, arguments, authenticate, stamp)
+            response = await self._forward(method, arguments, authenticate, stamp)
         except Failure as failure:
             is_refused = failure.kind is FailureKind.REFUSED
             if (is_refused and not isinstance(failure, _MasterDisabled)) or not self._may_deny():
                 raise
-            handler = partial(method.handler, prepared=stamp)
-            local = replace(method, handler=handler, at_master=False)
             try:
-                changes = self._peers.changes
                 return await changes.carry_out(local, arguments, authenticate(), authenticate)
-            except (Failure, NotLeader) as error:
+            except (Failure, ProposalError) as error:
                 # The master may have made the change, or have a user or token that this zone lacks.
                 is_missing = isinstance(error, Failure) and error.code in _MISSING
                 if is_missing or failure.kind is FailureKind.UNKNOWN:
                     raise failure from None
                 raise
+        if isinstance(response, Warned) and _LATE in response.warnings and self._may_deny():
+            with suppress(Failure, ProposalError):
+                await changes.carry_out(local, arguments, authenticate(), authenticate)
+                return bytes(memoryview(response))
+        return response
 
     def _may_deny(self) -> bool:
         services = self._services
@@ -257,8 +267,7 @@ class Forwarding:
 
         if await self._peers.wait_until(is_shown, COPY_SECONDS):
             return with_warnings(done.response, done.warnings)
-        late = "The master zone has made the change, but this zone does not show it yet."
-        return with_warnings(done.response, (*done.warnings, late))
+        return with_warnings(done.response, (*done.warnings, _LATE))
 
 
 def _unavailable(epoch: Epoch, reason: str) -> Failure:

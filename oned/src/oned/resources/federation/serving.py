@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from oned.model.access.callers import Caller
-from oned.model.accounts.users import User
+from oned.model.accounts import denials
 from oned.model.calls.call import Call
 from oned.model.calls.failures import (
     UNAUTHENTICATED,
@@ -119,7 +119,7 @@ def caller_now(reader: Reader, sent: Caller, zone_id: int) -> Caller:
     Raises:
         Failure: the user was deleted or disabled, or has lost the group of its token.
     """
-    user = User.load(reader, sent.uid)
+    user = denials.load(reader, sent.uid)
     if user is None or not user.enabled or (sent.restricted and sent.gid not in user.groups):
         raise Failure(Code.AUTHENTICATION, UNAUTHENTICATED)
     sent = replace(sent, uname=user.name, zone_id=zone_id if sent.zone_id < 0 else sent.zone_id)
