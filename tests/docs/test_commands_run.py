@@ -55,6 +55,7 @@ def adapted(text: str, shell: dict[str, str], folder: Path) -> str:
         "http://192.0.2.11:2633/RPC2": shell["ONE_XMLRPC"],
         "http://localhost:2636": shell["ADMIN"],
         "/var/lib/one/.one/one_auth": shell["ONE_AUTH"],
+        "/var/lib/one/.one/one_key": str(Path(shell["ONE_AUTH"]).with_name("one_key")),
         "/backup/": f"{folder}/backup/",
         "file:///backup\n": f"file://{folder}/backup\n",
     }
