@@ -202,7 +202,7 @@ SLOW = (
             "tests/oned/processes/test_federation_failover.py",
             "tests/oned/processes/test_standby_zone.py",
             "tests/cloud/test_takeover.py",
-            "tests/oned/processes/test_federation_keys.py",
+            *_files("tests/oned/processes", "federation_keys federation_recovery"),
             "tests/oned/processes/test_federation_restore.py",
             "tests/cloud/test_faults.py::*[disconnected]",
             "tests/cloud/test_faults.py::*[paused]",
