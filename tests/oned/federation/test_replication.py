@@ -390,6 +390,14 @@ async def test_a_zone_leaves_with_a_copy_and_an_expelled_one_gets_nothing(world)
 
 
 @scenario
+async def test_a_third_zone_brings_two_together_that_have_both_moved(world):
+    master, slave, _ = await world.federate(3)
+    master.addresses, slave.addresses = ("north:2638",), ("south:2638",)
+    await asyncio.sleep(30)
+    assert await add_user(slave, "alice") == 2
+
+
+@scenario
 async def test_zones_follow_each_other_to_new_addresses(world):
     master, slave = await world.federate(2)
     for zone, address in ((master, "north:2638"), (slave, "south:2638")):

@@ -204,6 +204,7 @@ class Federation:
             reply = await self._peers.call(zone, probe, PROBE_SECONDS)
             if isinstance(reply, OtherEpoch):
                 await self._peers.hear_keys(zone.zone_id, reply.successions, reply.informed)
+                self._peers.told_of(reply.epoch.master.zone_id, reply.master_at)
             expelled = reply.expelled if isinstance(reply, OtherEpoch) else ()
             await self._peers.observe(reply.epoch, expelled)
 

@@ -142,7 +142,11 @@ class Master:
         if isinstance(request, Probe | Survey) or not self._is_master(request):
             own, informed = self._services.membership, self._peers.awareness.informed_of(zone_id)
             return OtherEpoch(
-                epoch=epoch, expelled=own.expelled, successions=own.successions, informed=informed
+                epoch=epoch,
+                expelled=own.expelled,
+                successions=own.successions,
+                informed=informed,
+                master_at=self._peers.addresses_of(epoch.master),
             )
         match request:
             case Pull():

@@ -22,7 +22,7 @@ from oned.model.federation.messages import (
     Untrusted,
 )
 from oned.model.federation.successions import Successions
-from oned.resources.federation import expulsions, keys, promotion
+from oned.resources.federation import expulsions, keys, promotion, roles
 from oned.transactions.changes import Changes
 
 PROBE_SECONDS = 5.0
@@ -36,6 +36,7 @@ class Peers:
         self.changes, self.services, self._connect = changes, changes.services, connect
         self._changed = asyncio.Event()
         self._heard: dict[int, Sequence[str]] = {}
+        self._told: dict[int, Sequence[str]] = {}
         self.awareness = Awareness(self.services)
 
     def wake(self) -> None:
@@ -97,13 +98,24 @@ class Peers:
         """Note a zone's addresses. A slave cannot pull them from a master that has moved."""
         self._heard[zone_id] = addresses
 
+    def told_of(self, zone_id: int, addresses: Sequence[str]) -> None:
+        """Note where a third zone reaches it. Two zones that have both moved need that."""
+        if addresses:
+            self._told[zone_id] = roles.joined_addresses(addresses).split()
+
+    def addresses_of(self, zone: MemberZone) -> tuple[str, ...]:
+        """Return the addresses that a zone itself has given last."""
+        stored = MEMBERS.get(self.services.database.reader, zone.zone_id) or zone
+        return tuple(self._heard.get(zone.zone_id) or stored.addresses.split())
+
     def _located(self, zone: MemberZone) -> MemberZone:
         """Return a zone with its present certificate and addresses. An epoch may lack them."""
         own = self.services.membership
         stored = MEMBERS.get(self.services.database.reader, zone.zone_id)
         zone, stored = own.followed(zone), stored and own.followed(stored)
         known = stored if stored and stored.certificate == zone.certificate else zone
-        addresses = dict.fromkeys((*known.addresses.split(), *self._heard.get(zone.zone_id, ())))
+        later = (*self._heard.get(zone.zone_id, ()), *self._told.get(zone.zone_id, ()))
+        addresses = dict.fromkeys((*known.addresses.split(), *later))
         return known._replace(addresses=" ".join(addresses))
 
     def others(self) -> list[MemberZone]:

@@ -189,11 +189,13 @@ class OtherEpoch(_Message, frozen=True, kw_only=True):
 
     Attributes:
         informed: the zones that are known to have the asking zone's newest certificate.
+        master_at: where it reaches the epoch's master. The asking zone may have moved, too.
     """
 
     expelled: tuple[str, ...] = ()
     successions: Successions = ()
     informed: tuple[int, ...] = ()
+    master_at: tuple[str, ...] = ()
 
 
 class Surveyed(_Message, frozen=True, kw_only=True):
