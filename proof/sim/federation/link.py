@@ -14,17 +14,15 @@ import msgspec
 
 from oned.api.dispatcher import Dispatcher
 from oned.errors import ProposalError
-from oned.federation import Federation
+from oned.federation import Federation, joins
 from oned.federation.port.client import CONNECT_SECONDS
-from oned.model.calls.call import Call
 from oned.model.calls.effects import JoinFederation
 from oned.model.calls.failures import Failure, action_error
 from oned.model.federation import membership
-from oned.model.federation.joining import Application
+from oned.model.federation.joining import Answer, Inquiry, Overview, Question, Referral, Token
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import Admission, LinkError, Reply, Request, Untrusted
 from oned.model.federation.successions import Successions
-from oned.resources.federation import admission, roles
 from proof.sim.machine import Machine
 from proof.sim.network import Socket
 from proof.sim.transport import LAST, MORE
@@ -95,26 +93,21 @@ class Port:
 
     async def _join(self, effect: JoinFederation) -> int:
         try:
-            body = await self._exchange(
-                effect.token.addresses, lambda far: far._admit(effect.application)
-            )
+            return await joins.join(self._changes, effect, self._ask)
         except LinkError as error:
             raise action_error(str(error)) from None
-        admitted: Admission = _decode(body, Admission)
-        await self._changes.decide(roles.join, admitted, effect.credentials)
-        return admitted.zone_id
 
-    async def _admit(self, application: Application) -> Admission:
-        answers: list[Admission] = []
+    async def _ask(self, token: Token, question: Question) -> Answer:
+        body = await self._exchange(token.addresses, lambda far: far._admit(question))
+        kind = Overview | Referral if isinstance(question, Inquiry) else Admission
+        answer: Answer = _decode(body, kind)
+        return answer
 
-        def admit(call: Call) -> None:
-            answers.append(admission.admit(call, application))
-
+    async def _admit(self, question: Question) -> Answer:
         try:
-            await self._changes.decide(admit)
+            return await joins.answer(self._changes, question)
         except (Failure, ProposalError) as error:
             raise LinkError(str(error), may_have_run=False) from None
-        return answers[-1]
 
     async def _exchange(
         self, addresses: Sequence[str], ask: Callable[[Port], Awaitable[object]]

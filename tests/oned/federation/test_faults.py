@@ -15,7 +15,7 @@ import pytest
 from oned.errors import ProposalError
 from oned.model.calls.failures import Failure
 from oned.model.federation import log
-from oned.resources.federation import copying, promotion, roles, serving, status
+from oned.resources.federation import copying, joining, promotion, serving, status, welcoming
 from tests.oned.federation.world import ONEADMIN, Refused, simulated
 
 SEEDS = int(os.environ.get("ONEZONE_FEDERATION_SEEDS", "3"))
@@ -43,8 +43,8 @@ async def join_write_and_promote(world, step):
     master, slave = world.add(), world.add()
     world.at_step = lambda number: [zone.fail_over() for zone in world.zones if number == step]
     await repeated(lambda: master.invite("north"))
-    admission = await repeated(lambda: master.decide(roles.admit, slave.applicant("secret")))
-    await repeated(lambda: slave.decide(roles.join, admission, slave.credentials))
+    admission = await repeated(lambda: master.decide(welcoming.admit, slave.applicant("secret")))
+    await repeated(lambda: slave.decide(joining.join, admission, slave.credentials))
     await world.settle()
     try:
         await slave("user.allocate", "alice", "secret", "core", session=ONEADMIN)

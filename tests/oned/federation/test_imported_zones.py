@@ -16,7 +16,7 @@ from oned.importing.conversion import Request, convert
 from oned.importing.staging import SourceError
 from oned.model import activation
 from oned.model.calls.failures import Failure
-from oned.resources.federation import imported, roles, serving, status
+from oned.resources.federation import imported, joining, serving, status, welcoming
 from oned.storage import tables
 from tests.oned.federation.scenarios import add_user, scenario
 from tests.oned.federation.world import Refused
@@ -90,10 +90,12 @@ async def move_in(world, source, zone_id, *, activates=True):
 
 
 async def join(slave, master, name="east"):
-    await slave.decide(roles.check_joinable)
+    await slave.decide(joining.check_joinable)
     await master.invite(name)
-    applicant = replace(slave.applicant("secret"), former=await slave.decide(imported.claim))
-    await slave.decide(roles.join, await master.decide(roles.admit, applicant), slave.credentials)
+    applicant = replace(slave.applicant("secret"), former=await slave.decide(joining.claim))
+    await slave.decide(
+        joining.join, await master.decide(welcoming.admit, applicant), slave.credentials
+    )
 
 
 def reported(zone):
@@ -161,20 +163,17 @@ async def test_another_master_or_name_is_refused(world, old):
     slave = await move_in(world, east_of(old), EAST)
     inactive = await move_in(world, east_of(old), EAST, activates=False)
     master = await move_in(world, old, 0)
-    del old.objects["ZONE"][EAST]
-    without = await move_in(world, old, 0)
     for user in old.objects["USER"].values():
         user["TEMPLATE"]["TOKEN_PASSWORD"] = "other"
-    for joining, joined, name, said in (
+    for applying, joined, name, said in (
         (inactive, master, "east", "is not activated"),
         (slave, await move_in(world, old, 0), "east", "a slave of another OpenNebula federation"),
         (slave, world.add(), "east", "a slave of another OpenNebula federation"),
-        (slave, without, "east", "no other zone with the ID 100"),
         (slave, master, "far", "the name far, but zone 100 is called east"),
     ):
         with pytest.raises(Failure, match=said):
-            await join(joining, joined, name)
-        assert joining.status.role == "standalone"
+            await join(applying, joined, name)
+        assert applying.status.role == "standalone"
         assert len(joined.status.members) <= 1
     await join(slave, master)
     await world.settle(master, slave)

@@ -9,7 +9,7 @@ from oned.model.calls.failures import Failure
 from oned.model.federation import membership, successions
 from oned.model.federation.membership import INVITATIONS, MEMBERS
 from oned.model.pools.encryption import AttributeCipher
-from oned.resources.federation import certificates, expulsions, promotion, roles
+from oned.resources.federation import certificates, expulsions, promotion, welcoming
 from tests.oned.federation.scenarios import ALICE, add_user, scenario
 from tests.oned.federation.world import Refused
 
@@ -190,7 +190,7 @@ async def test_refusals(world):
     with pytest.raises(Refused, match="in no federation"):
         await master("federation.replacekey")
     await master.invite("old")
-    await master.decide(roles.admit, replace(slave.applicant("secret"), level=1))
+    await master.decide(welcoming.admit, replace(slave.applicant("secret"), level=1))
     with pytest.raises(Refused, match="Upgrade them first"):
         await master("federation.replacekey")
     await add_user(master, "alice")

@@ -197,6 +197,7 @@ async def test_a_zone_that_joined_after_the_backup_is_asked_too(world):
     await (newcomer := world.add()).join(master)
     await world.settle()
     world.isolate(slave)
+    await asyncio.sleep(5)  # Its waiting pull ends.
     await add_user(newcomer, "alice")
     master.restore(backup, on_empty_disk=True)
     world.cut.clear()

@@ -16,7 +16,7 @@ from oned.model.federation.log import Record, SharedRow
 from oned.model.federation.messages import Batch, Failed, Forward, Pull
 from oned.model.tables import repairs
 from oned.resources.accounts.directory_users import Entry
-from oned.resources.federation import copying, promotion, roles, serving, status
+from oned.resources.federation import copying, joining, promotion, roles, serving, status, welcoming
 from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario
 from tests.oned.federation.world import Refused
 
@@ -180,12 +180,6 @@ async def test_ldap_users_log_in_without_the_master_unless_they_lost_a_group(wor
 @scenario
 async def test_a_join_is_refused_by_name_and_can_be_repeated(world):
     master, zone = world.add(), world.add()
-    await add_user(zone, "alice")
-    await zone("acl.addrule", f"{USER_1:x}", f"{HOST:x}", USE)
-    with pytest.raises(Failure, match=r"first: user 2 \(alice\), ACL rule \d+ \(#1 HOST/#0 USE #0"):
-        await zone.decide(roles.check_joinable)
-    await zone("user.delete", 2)
-    await zone("acl.delrule", zone.rows("SELECT max(oid) FROM acl")[0][0])
     await zone("host.allocate", "kvm", "dummy", "dummy", -1)
 
     await master.invite("north", "old", seconds=5)
@@ -193,15 +187,15 @@ async def test_a_join_is_refused_by_name_and_can_be_repeated(world):
     await asyncio.sleep(6)
     for secret, text in (("wrong", "does not know this token"), ("old", "has expired")):
         with pytest.raises(Failure, match=text):
-            await master.decide(roles.admit, zone.applicant(secret))
+            await master.decide(welcoming.admit, zone.applicant(secret))
     with pytest.raises(Failure, match="and the new zone knows 0"):
-        await master.decide(roles.admit, replace(zone.applicant("secret"), level=0))
-    admissions = [await master.decide(roles.admit, zone.applicant("secret")) for _ in range(2)]
+        await master.decide(welcoming.admit, replace(zone.applicant("secret"), level=0))
+    admissions = [await master.decide(welcoming.admit, zone.applicant("secret")) for _ in range(2)]
     assert [(it.zone_id, it.name) for it in admissions] == [(100, "south")] * 2
     with pytest.raises(Failure, match="does not know this token"):
-        await master.decide(roles.admit, replace(zone.applicant("secret"), certificate="other"))
+        await master.decide(welcoming.admit, replace(zone.applicant("secret"), certificate="other"))
     for admission in admissions:
-        await zone.decide(roles.join, admission, zone.credentials)
+        await zone.decide(joining.join, admission, zone.credentials)
     await world.settle()
     assert (zone.services.zone_id, zone.names("host_pool")) == (100, ["kvm"])
     with pytest.raises(Refused, match="couldn't be authenticated"):
@@ -379,7 +373,7 @@ async def test_a_zone_leaves_with_a_copy_and_an_expelled_one_gets_nothing(world)
     await asyncio.sleep(5)
     assert [each.zone_id for each in master.status.members] == [0]
     assert (slave.status.role, slave.status.zone_id) == ("standalone", 100)
-    assert await add_user(slave, "carol") == 3
+    assert await add_user(slave, "carol") == 17 * promotion.BLOCK + 1
     assert "bob" not in other.names()
     reply = await master.federation.handle(101, other.changes.read(copying.next_pull))
     assert reply == replace(reply, text="zone 101 is not in a federation with zone 0")

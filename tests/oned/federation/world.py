@@ -25,15 +25,25 @@ from oned.api.steps.request import Envelope
 from oned.clock_and_rng import Sources
 from oned.config import Config
 from oned.errors import NotLeader, OutcomeUnknown, ProposalError, Rejected
-from oned.federation import Federation
-from oned.model.calls.failures import Failure
+from oned.federation import Federation, joins
+from oned.model.calls.failures import Failure, action_error
 from oned.model.federation import membership
+from oned.model.federation.joining import Inquiry, Overview, Referral, Unsupported
 from oned.model.federation.messages import Applicant, LinkError, Reply, Request, Untrusted
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.entry import Change, decode, encode
 from oned.raft.types import ServerId
 from oned.resources.catalogue import all_methods
-from oned.resources.federation import certificates, promotion, roles, secrets, shared, status
+from oned.resources.federation import (
+    certificates,
+    joining,
+    promotion,
+    roles,
+    secrets,
+    shared,
+    status,
+    welcoming,
+)
 from oned.resources.zone.restores.future import Future
 from oned.storage.bootstrap import bootstrap_change
 from oned.transactions.fair_scheduling import Work
@@ -113,8 +123,12 @@ class Server(Database):
 
 class Zone:
     def __init__(self, world, number, config):
-        self.world, self.number, self.config = world, number, config
+        self.world, self.number = world, number
         self.addresses = (f"zone-{number}:2638",)
+        self.config = replace(
+            config, federation=replace(config.federation, addresses=self.addresses)
+        )
+        self.knows_inquiries = True
         self.key_file = world.directory / f"one_key-{number}"
         self.key_file.write_text(f"{number:x}" * 32)
         cipher = AttributeCipher(self.key_file.read_text())
@@ -143,7 +157,28 @@ class Zone:
             self.changes, lambda zone: _Link(self, zone), lambda _call: self.addresses
         )
         self.services.observed.federation = self.federation.report
+        self.changes.effects.join = self._join
         self.federation.leading(self.database.term)
+
+    async def _join(self, effect):
+        try:
+            return await joins.join(self.changes, effect, self._ask)
+        except LinkError as error:
+            raise action_error(str(error)) from None
+
+    async def _ask(self, token, question):
+        await self.world.step()
+        (other,) = [it for it in self.world.zones if set(it.addresses) & set(token.addresses)]
+        if {self, other} in self.world.cut:
+            raise LinkError("no route", may_have_run=False)
+        assert certificates.fingerprint(other.certificate) == token.fingerprint
+        is_inquiry = isinstance(question, Inquiry)
+        if is_inquiry and not other.knows_inquiries:
+            raise Unsupported("not found")
+        answer = await joins.answer(other.changes, _over_the_wire(question, type(question)))
+        if self.world.loses(question):
+            raise LinkError("the connection was lost", may_have_run=True)
+        return _over_the_wire(answer, Overview | Referral if is_inquiry else type(answer))
 
     def fail_over(self, meanwhile=lambda: None):
         """Continue with a leader that knows only the database."""
@@ -217,8 +252,8 @@ class Zone:
 
     async def join(self, master):
         await master.invite(f"zone-{self.number}")
-        admission = await master.decide(roles.admit, self.applicant("secret"))
-        await self.decide(roles.join, admission, self.credentials)
+        admission = await master.decide(welcoming.admit, self.applicant("secret"))
+        await self.decide(joining.join, admission, self.credentials)
         self.session = ONEADMIN
 
     def rows(self, sql, *parameters):

@@ -86,6 +86,28 @@ def expect_shared_app(master: Zone, slave: Zone) -> None:
     until(lambda: not slave.texts("MARKETPLACEAPPS/ID", "market.info", market))
 
 
+def rejoin(zone: Zone, master: Zone, *options: str, code: int = 0) -> str:
+    def is_silent() -> bool:
+        return not master.texts("ZONE[ID=0][CONTACT < 7]/ID", "federation.status")
+
+    until(is_silent)
+    token = master.run("onezone", "federation", "invite", "OpenNebula").strip()
+    return zone.run("onezone", "federation", "join", token, *options, code=code)
+
+
+def expect_return_with_accounts(zone: Zone, master: Zone, carol: int) -> None:
+    as_carol = Client(zone.leader()["endpoint"], "carol:secret")
+    vm = as_carol.call("one.vm.allocate", "NAME=kept CPU=1 MEMORY=64", True)
+    master.call("user.allocate", "carol", "another", "")
+    refused = rejoin(zone, master, code=255)
+    assert f"\n  user {carol} (carol): the master has user 4 (carol)\n" in refused
+    assert "Zone 0 is a slave" in rejoin(zone, master, "--keep-accounts")
+    assert zone.users() == master.users()
+    assert zone.texts("UID", "vm.info", vm) == [str(carol)]
+    adopted = Client(zone.leader()["endpoint"], "carol-OpenNebula:secret")
+    assert "<UNAME>carol-OpenNebula</UNAME>" in adopted.call("one.vm.info", vm)
+
+
 def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
     master, slave = zones
     master.call("user.allocate", "alice", "secret", "")
@@ -125,7 +147,11 @@ def test_a_zone_joins_takes_over_and_expels_its_former_master(zones):
     until(lambda: master.role() == "slave")
     slave.run("onezone", "federation", "expel", "0")
     until(lambda: "not a member" in "".join(master.texts("ERROR", "federation.status")))
+    until(lambda: "refuses it" in master.run("onezone", "federation", "status"))
+    assert "Zone 0 is a slave" in rejoin(master, slave)
+
     assert "Zone 0 stands alone" in master.run("onezone", "federation", "leave")
-    master.call("user.allocate", "carol", "secret", "")
+    carol = master.call("user.allocate", "carol", "secret", "")
     until(lambda: not listens(master))
     assert "carol" not in slave.users()
+    expect_return_with_accounts(master, slave, carol)

@@ -123,6 +123,7 @@ class Federation:
             return found | {"error": membership.REPLACED}
         if self._is_leading and (unaware := self._peers.awareness.unaware()):
             found["unaware_of_key"] = unaware
+        found["is_out"] = self._peers.is_out()
         if self._is_leading and services.membership.is_slave:
             head = slave.master_head
             found |= {
@@ -150,6 +151,7 @@ class Federation:
         self._tasks.cancel_all()
         self._running_for = ALONE
         self._slave.reset()
+        self._peers.refused_since.clear()
         self._master.slaves.clear()
         self._master.surveyor.reset()
         self._master.held_until = 0.0

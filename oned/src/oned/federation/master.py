@@ -9,6 +9,7 @@ from typing import assert_never
 from msgspec import Struct
 
 from oned.errors import NotLeader, ProposalError, TemplateError
+from oned.federation import joins
 from oned.federation.peers import Peers
 from oned.federation.recovery import Surveyor
 from oned.model import activation
@@ -27,6 +28,7 @@ from oned.model.calls.values import Fault, Warned
 from oned.model.federation import log
 from oned.model.federation.membership import MEMBERS, Epoch, Role
 from oned.model.federation.messages import (
+    Adopt,
     Cleanup,
     Deny,
     Done,
@@ -46,6 +48,7 @@ from oned.resources.accounts import directory_users
 from oned.resources.apps import jobs
 from oned.resources.catalogue import all_methods
 from oned.resources.federation import (
+    adoption,
     cleanups,
     denials,
     promotion,
@@ -133,7 +136,9 @@ class Master:
             await self._peers.hear_keys(zone_id, request.successions)
         expelled = request.expelled if isinstance(request, Probe | Survey) else ()
         await self._peers.observe(request.epoch, expelled)
-        if self._services.membership.recovery and isinstance(request, Pull | Forward | Cleanup):
+        if self._services.membership.recovery and isinstance(
+            request, Pull | Forward | Cleanup | Adopt
+        ):
             raise shared.recovering(self._services.zone_id)
         await self._take_note(zone_id, request)
         epoch = self._epoch_for(zone_id)
@@ -153,6 +158,8 @@ class Master:
                 return await self._pull(request)
             case Forward():
                 return await self._run(zone_id, request)
+            case Adopt():
+                return await joins.decided(self._changes, adoption.adopt, zone_id, request)
             case Cleanup(object_type=kind, oid=oid):
                 await self._changes.decide(cleanups.carry_out, zone_id, Deleted(kind, oid))
             case Deny():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
@@ -28,6 +29,9 @@ from oned.transactions.changes import Changes
 PROBE_SECONDS = 5.0
 """How often the master, and a slave that lacks it, ask the other zones for a newer epoch."""
 
+_REFUSED_SECONDS = 3.0
+"""A zone that has just been admitted, or has a new key, may be refused for a moment."""
+
 _log = structlog.get_logger()
 
 
@@ -37,6 +41,7 @@ class Peers:
         self._changed = asyncio.Event()
         self._heard: dict[int, Sequence[str]] = {}
         self._told: dict[int, Sequence[str]] = {}
+        self.refused_since: dict[int, float] = {}
         self.awareness = Awareness(self.services)
 
     def wake(self) -> None:
@@ -62,14 +67,31 @@ class Peers:
         """
         try:
             async with asyncio.timeout(seconds):
-                try:
-                    return await self._connect(self._located(zone)).call(request)
-                except Untrusted:
-                    if not await self._introduce(zone):
-                        raise
-                return await self._connect(self._located(zone)).call(request)
+                reply = await self._send(zone, request)
         except TimeoutError:
             raise LinkError(f"no answer in {seconds:g} s", may_have_run=True) from None
+        except Untrusted:
+            self.refused_since.setdefault(zone.zone_id, self.services.sources.now())
+            raise
+        self.refused_since.pop(zone.zone_id, None)
+        return reply
+
+    async def _send(self, zone: MemberZone, request: Request) -> Reply:
+        try:
+            return await self._connect(self._located(zone)).call(request)
+        except Untrusted:
+            if not await self._introduce(zone):
+                raise
+        return await self._connect(self._located(zone)).call(request)
+
+    def is_out(self) -> bool:
+        """Whether a slave's master, or all of a master's slaves, keep refusing this zone."""
+        own, long_ago = self.services.membership, self.services.sources.now() - _REFUSED_SECONDS
+        if own.epoch is None or own.is_replaced:
+            return False
+        zones = [own.epoch.master] if own.is_slave else self.others()
+        times = [self.refused_since.get(it.zone_id, math.inf) for it in zones]
+        return bool(times) and max(times) <= long_ago
 
     async def _introduce(self, zone: MemberZone) -> bool:
         """Exchange successions with a zone. Return whether that may have helped."""

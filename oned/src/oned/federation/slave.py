@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from oned.agent.backoff import Backoff
 from oned.errors import OnedError
+from oned.federation import joins
 from oned.federation.master import WAIT_SECONDS
 from oned.federation.peers import Peers
 from oned.fitness.clocks import is_future
@@ -87,6 +88,8 @@ class Slave:
         self._peers.wake()
 
     async def _pull(self, asked: Pull) -> None:
+        if asked.cursor is None and await joins.settle_accounts(self._peers):
+            return
         if not self._services.membership.trusts(asked.epoch.master):
             raise internal_error(
                 f"its master, zone {asked.epoch.master.zone_id}, was expelled. Unless another zone"

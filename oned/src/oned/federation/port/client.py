@@ -16,7 +16,15 @@ import msgspec
 from oned.federation.port import wire
 from oned.model.calls.failures import Code, Failure, action_error
 from oned.model.calls.replies import received_over_http
-from oned.model.federation.joining import Application, Token
+from oned.model.federation.joining import (
+    Answer,
+    Inquiry,
+    Overview,
+    Question,
+    Referral,
+    Token,
+    Unsupported,
+)
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import (
     MESSAGE_MAX,
@@ -142,8 +150,8 @@ class ZoneLink:
             raise Untrusted(str(error)) from None
 
 
-async def apply(session: aiohttp.ClientSession, token: Token, sent: Application) -> Admission:
-    """Ask the master of a token for admission.
+async def apply(session: aiohttp.ClientSession, token: Token, sent: Question) -> Answer:
+    """Ask the master of a token about admission, or for it.
 
     Raises:
         LinkError: it refuses, cannot be reached, or has another certificate than the token names.
@@ -173,9 +181,11 @@ async def apply(session: aiohttp.ClientSession, token: Token, sent: Application)
             raise Denied(f"{error}. {advice}", action_error(_FOREIGN)) from None
         raise
     context = wire.client_context(None, certificate)
-    answer = await _exchange(session, address, wire.JOIN, context, msgspec.msgpack.encode(sent))
-    admission: Admission = _decode(answer, Admission)
-    return admission
+    is_inquiry = isinstance(sent, Inquiry)
+    path, kind = (wire.INQUIRE, Overview | Referral) if is_inquiry else (wire.JOIN, Admission)
+    body = await _exchange(session, address, path, context, msgspec.msgpack.encode(sent))
+    answer: Answer = _decode(body, kind)
+    return answer
 
 
 async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -> tuple[str, T]:
@@ -235,6 +245,8 @@ async def _exchange(
     if response.status == HTTPStatus.FORBIDDEN:
         failure = received_over_http(Code.ACTION, text, response.headers.get)
         raise Denied(f"{address}: {printable(text)}", failure)
+    if response.status == HTTPStatus.NOT_FOUND:
+        raise Unsupported(f"{address}: {printable(text)}")
     may_have_run = is_ok or response.status == wire.UNKNOWN_OUTCOME
     raise LinkError(f"{address}: {printable(text)}", may_have_run=may_have_run)
 

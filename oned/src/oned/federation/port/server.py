@@ -14,9 +14,9 @@ from oned.errors import OutcomeUnknown, ProposalError
 from oned.federation.port import wire
 from oned.model.calls.failures import Failure
 from oned.model.calls.replies import failure_headers
-from oned.model.federation.joining import Application
+from oned.model.federation.joining import Answer, Application, Inquiry, Question
 from oned.model.federation.membership import MemberZone
-from oned.model.federation.messages import MESSAGE_MAX, Admission, Leave, LinkError, Reply, Request
+from oned.model.federation.messages import MESSAGE_MAX, Leave, LinkError, Reply, Request
 from oned.model.federation.successions import Successions
 from oned.net import tls
 from oned.net.listener import Listener
@@ -35,6 +35,8 @@ GRACE_SECONDS = 1.0
 
 NO_MEMBER = "this zone is not a member of its federation"
 
+_QUESTIONS = {wire.INQUIRE: Inquiry, wire.JOIN: Application}
+
 
 class Server:
     """The listening side.
@@ -48,7 +50,7 @@ class Server:
     def __init__(
         self,
         handle: Callable[[int, Request], Awaitable[Reply]],
-        admit: Callable[[Application], Awaitable[Admission]],
+        admit: Callable[[Question], Awaitable[Answer]],
         introduce: Callable[[Successions], Awaitable[Successions]] | None = None,
     ) -> None:
         self._handle, self._admit, self._introduce = handle, admit, introduce
@@ -108,10 +110,8 @@ class Server:
         try:
             if (request.method, request.path) == ("POST", wire.CALL):
                 return await self._call(request)
-            if (request.method, request.path) == ("POST", wire.JOIN):
-                return _encoded(
-                    await self._admit(await _read(request, Application, wire.JOIN_BYTES))
-                )
+            if request.method == "POST" and (kind := _QUESTIONS.get(request.path)):
+                return _encoded(await self._admit(await _read(request, kind, wire.JOIN_BYTES)))
             if (request.method, request.path) == ("POST", wire.SUCCESSIONS) and self._introduce:
                 heard = await _read(request, Successions, wire.SUCCESSIONS_BYTES)
                 return _encoded(await self._introduce(heard))

@@ -5,27 +5,27 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import aiohttp
 import structlog
 
 from oned.errors import OnedError
-from oned.federation import Federation
+from oned.federation import Federation, joins
 from oned.federation.port import client
 from oned.federation.port.server import Server
 from oned.model.activation import Phase
-from oned.model.calls.call import Call
 from oned.model.calls.effects import JoinFederation
 from oned.model.calls.failures import Code, Failure, FailureKind, transient
 from oned.model.federation import membership
-from oned.model.federation.joining import Application
+from oned.model.federation.joining import Answer, Question, Token
 from oned.model.federation.membership import MEMBERS, Credentials, MemberZone
-from oned.model.federation.messages import Admission, Link, LinkError
+from oned.model.federation.messages import Link, LinkError
 from oned.model.tables import attributes
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
-from oned.resources.federation import admission, certificates, keys, roles, settings
+from oned.resources.federation import certificates, keys, settings
 from oned.transactions.changes import Changes
 
 FOLLOWED = (attributes.TABLE, MEMBERS.name)
@@ -35,7 +35,7 @@ RETRY_SECONDS = 0.2
 """Between attempts to listen. On one machine, the former leader may still hold the port."""
 
 JOIN_SECONDS = 8.0
-"""For the exchange with the master. The operator waits ten seconds for a call."""
+"""For each exchange with the master. The operator waits ten seconds for a call."""
 
 _log = structlog.get_logger()
 
@@ -50,7 +50,8 @@ class Port:
         self._is_readable = is_readable
         self._changes, self._services = changes, changes.services
         self._federation = Federation(changes, self._connect, settings.addresses)
-        self._server = Server(self._federation.handle, self._admit, self._federation.introduce)
+        admit = partial(joins.answer, changes)
+        self._server = Server(self._federation.handle, admit, self._federation.introduce)
         self._session: aiohttp.ClientSession | None = None
         self._links: dict[int, tuple[tuple[MemberZone, Credentials], Link]] = {}
         self._is_leading = False
@@ -154,29 +155,18 @@ class Port:
             self._session = client.open_session()
         return self._session
 
-    async def _admit(self, application: Application) -> Admission:
-        answers: list[Admission] = []
-
-        def admit(call: Call) -> None:
-            answers.append(admission.admit(call, application))
-
-        await self._changes.decide(admit)
-        _log.info("a zone is admitted", zone_id=answers[-1].zone_id, name=answers[-1].name)
-        return answers[-1]
-
     async def _join(self, effect: JoinFederation) -> int:
-        """Apply to the master, and store its answer. A repetition gets the same answer."""
         try:
-            async with asyncio.timeout(JOIN_SECONDS):
-                admitted = await client.apply(self._connections(), effect.token, effect.application)
+            return await joins.join(self._changes, effect, self._ask)
         except TimeoutError:
             text = "The master does not answer. Repeat the join"
             raise Failure(Code.ACTION, text, kind=FailureKind.UNKNOWN) from None
         except LinkError as error:
             raise _not_admitted(error) from None
-        await self._changes.decide(roles.join, admitted, effect.credentials)
-        _log.info("joined a federation", zone_id=admitted.zone_id)
-        return admitted.zone_id
+
+    async def _ask(self, token: Token, question: Question) -> Answer:
+        async with asyncio.timeout(JOIN_SECONDS):
+            return await client.apply(self._connections(), token, question)
 
 
 def _not_admitted(error: LinkError) -> Failure:

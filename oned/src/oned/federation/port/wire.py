@@ -22,6 +22,9 @@ CALL = "/1/call"
 JOIN = "/1/join"
 """POST, without a certificate: an ``Application`` and its ``Admission``."""
 
+INQUIRE = "/1/inquire"
+"""POST, without a certificate: an ``Inquiry``, and its ``Overview`` or ``Referral``."""
+
 JOIN_BYTES = 16 * 1024
 
 SUCCESSIONS = "/1/successions"

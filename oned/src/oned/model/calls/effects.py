@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from oned.model.federation.joining import Application, Token
+from oned.model.federation.joining import Accounts, Inquiry, Token
 from oned.model.federation.membership import Credentials
 from oned.raft.types import ServerId
 
@@ -55,8 +55,9 @@ class JoinFederation:
     """Apply to the token's master, and become its slave. The answer is the zone's new ID."""
 
     token: Token
-    application: Application
+    inquiry: Inquiry
     credentials: Credentials
+    accounts: Accounts
 
 
 @dataclass(frozen=True, slots=True)

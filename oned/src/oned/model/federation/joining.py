@@ -1,16 +1,19 @@
-"""The token that invites a zone, and the application that the zone sends with it."""
+"""The token that invites a zone, and what the zone and the master say before it is a member."""
 
 from __future__ import annotations
 
 import base64
 from dataclasses import dataclass, field
-from typing import Self
+from enum import Enum
+from typing import Self, TypeAlias
 
 from msgspec import Struct
 
 from oned.config.kinds import HostPorts
 from oned.constants import FEDERATION_TOKEN_PREFIX
-from oned.model.federation.messages import Applicant
+from oned.model.federation.log import Branch
+from oned.model.federation.membership import MemberZone
+from oned.model.federation.messages import Admission, Applicant, LinkError
 
 _SECRET_BYTES, _FINGERPRINT_BYTES = 16, 32
 _END = b"\n"
@@ -62,3 +65,92 @@ class Application(Struct, frozen=True):
 
     applicant: Applicant
     password: str
+
+
+class Accounts(Enum):
+    """What a join does about the differences between the zone's shared objects and the master's."""
+
+    UNDECIDED = ""
+    KEEP = "keep"
+    REPLACE = "replace"
+
+
+class Inquiry(Struct, frozen=True, kw_only=True):
+    """Asks whether an application would succeed, and what the master has. It changes nothing.
+
+    Attributes:
+        proof: signed with the applicant's key. It stands in for a token that the zone has used.
+    """
+
+    application: Application
+    proof: str
+    wants_inventory: bool
+
+
+class Entry(Struct, frozen=True, array_like=True):
+    """What a join compares of a user or group.
+
+    Attributes:
+        mark: identifies the account from which it was adopted.
+        origin: a hash of the random TOKEN_PASSWORD, which tells namesakes apart.
+        password: a hash of the stored one.
+    """
+
+    oid: int
+    name: str
+    mark: str
+    origin: str = ""
+    driver: str = ""
+    password: str = ""
+    is_enabled: bool = True
+    groups: tuple[int, ...] = ()
+
+
+class Listing(Struct, frozen=True):
+    """A zone's users or groups, without the first ones, and the last ID that it has given out."""
+
+    entries: tuple[Entry, ...]
+    last_id: int
+
+
+class Inventory(Struct, frozen=True, kw_only=True):
+    """A zone's shared objects.
+
+    Attributes:
+        others: a hash of each ACL rule, VDC, marketplace and app, by its description.
+    """
+
+    groups: Listing
+    users: Listing
+    others: dict[str, str]
+
+
+class Overview(Struct, frozen=True, kw_only=True, tag=True):
+    """The master's answer to an inquiry.
+
+    Attributes:
+        members: the master comes first.
+        is_kin: the two zones have had the same shared objects, so equal IDs may mean the same.
+    """
+
+    is_kin: bool
+    branch: Branch | None
+    members: tuple[MemberZone, ...]
+    inventory: Inventory | None
+
+
+class Referral(Struct, frozen=True, tag=True):
+    """The role has moved to this zone since the token was made."""
+
+    master: MemberZone
+
+
+class Unsupported(LinkError):
+    """The other zone's release does not know this kind of request."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(reason, may_have_run=False)
+
+
+Question: TypeAlias = Inquiry | Application
+Answer: TypeAlias = Overview | Referral | Admission

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
 from typing import Protocol, TypeAlias
 
 from msgspec import Struct
@@ -24,17 +25,30 @@ Secrets: TypeAlias = dict[str, str]
 """The clear text of each encrypted value in a message. The receiver encrypts it with its key."""
 
 
+class Past(StrEnum):
+    """What an applicant knows of its time in a federation. A restore may have erased it."""
+
+    NONE = "none"
+    IMPORTED = "imported"
+    LEFT = "left"
+    MEMBER = "member"
+
+
 class FormerSlave(Struct, frozen=True, kw_only=True):
-    """A zone that was imported from a slave of OpenNebula.
+    """What an applicant was. In release 0.4, only an imported slave of OpenNebula tells that.
 
     Attributes:
-        origin: hashes that identify OpenNebula's federation. One must be the master's too.
+        origin: hashes that all zones of one federation have.
         template: the zone's own attributes.
+        federation: the UUID of its last one, if it knows that.
     """
 
     zone_id: int
     origin: tuple[str, ...]
     template: str
+    past: Past = Past.IMPORTED
+    name: str = ""
+    federation: str = ""
 
 
 class Applicant(Struct, frozen=True, kw_only=True):
@@ -52,15 +66,17 @@ class Applicant(Struct, frozen=True, kw_only=True):
     endpoint: str
     level: int = FEDERATION_LEVEL
     former: FormerSlave | None = None
+    wants_new_id: bool = False
 
 
 class Admission(Struct, frozen=True, kw_only=True):
-    """The master's answer to an applicant."""
+    """The master's answer to an applicant. ``lineage`` has the digests of its certificates."""
 
     zone_id: int
     name: str
     endpoint: str
     epoch: Epoch
+    lineage: tuple[str, ...] = ()
 
 
 class _Message(Struct, frozen=True, kw_only=True, tag=True):
@@ -133,7 +149,39 @@ class Survey(_Message, frozen=True, kw_only=True):
     expelled: tuple[str, ...] = ()
 
 
-Request: TypeAlias = Survey | Probe | Pull | Forward | Cleanup | Deny | Leave
+class Fate(StrEnum):
+    """What the master is to do with an account of a zone that has joined.
+
+    ``DISABLE`` adopts it disabled. ``RELEASE`` only reserves an ID for its objects. ``AMEND`` is
+    for a user whom the master has too.
+    """
+
+    ADOPT = "adopt"
+    DISABLE = "disable"
+    RELEASE = "release"
+    AMEND = "amend"
+
+
+class Candidate(Struct, frozen=True, array_like=True):
+    """A user or group of the sender. One that it has deleted has no ``body``."""
+
+    is_user: bool
+    oid: int
+    name: str
+    mark: str
+    fate: Fate
+    body: str = ""
+
+
+class Adopt(_Message, frozen=True, kw_only=True):
+    """Offer accounts to the master. New IDs must be above ``last_ids`` of users and groups."""
+
+    candidates: tuple[Candidate, ...]
+    last_ids: tuple[int, int]
+    secrets: Secrets = {}
+
+
+Request: TypeAlias = Survey | Probe | Pull | Forward | Cleanup | Deny | Adopt | Leave
 
 
 class Page(Struct, frozen=True):
@@ -214,7 +262,13 @@ class Surveyed(_Message, frozen=True, kw_only=True):
     secrets: Secrets = {}
 
 
-Reply: TypeAlias = Surveyed | Batch | UnknownCursor | Done | Failed | OtherEpoch
+class Adopted(_Message, frozen=True, kw_only=True):
+    """The ID and name that each of the offered accounts has in the master."""
+
+    places: tuple[tuple[int, str], ...]
+
+
+Reply: TypeAlias = Surveyed | Batch | Adopted | UnknownCursor | Done | Failed | OtherEpoch
 
 
 class LinkError(OnedError):

@@ -63,15 +63,8 @@ def succession(former: Credentials, certificate: str, cipher: AttributeCipher) -
 
 def is_genuine(given: Succession) -> bool:
     """Whether the former key has signed a valid certificate."""
-    if not (is_valid(given.former) and is_valid(given.certificate)):
-        return False
-    key = x509.load_pem_x509_certificate(given.former.encode()).public_key()
-    assert isinstance(key, Ed25519PublicKey)
-    try:
-        key.verify(bytes.fromhex(given.signature), _signed(given.certificate))
-    except (ValueError, InvalidSignature):
-        return False
-    return True
+    are_valid = is_valid(given.former) and is_valid(given.certificate)
+    return are_valid and has_signed(given.former, _signed(given.certificate), given.signature)
 
 
 def _signed(certificate: str) -> bytes:
@@ -101,3 +94,21 @@ def is_valid(text: str) -> bool:
 
 def _name(key: Ed25519PublicKey) -> x509.Name:
     return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, key.public_bytes_raw().hex())])
+
+
+def sign(credentials: Credentials, cipher: AttributeCipher, text: bytes) -> str:
+    """Sign with credentials that ``cipher`` has made. The result is in hexadecimal digits."""
+    key = _private_key(credentials, cipher)
+    assert key is not None
+    return key.sign(text).hex()
+
+
+def has_signed(certificate: str, text: bytes, signature: str) -> bool:
+    """Whether the key of a valid certificate has made a signature."""
+    key = x509.load_pem_x509_certificate(certificate.encode()).public_key()
+    assert isinstance(key, Ed25519PublicKey)
+    try:
+        key.verify(bytes.fromhex(signature), text)
+    except (ValueError, InvalidSignature):
+        return False
+    return True

@@ -7,9 +7,9 @@ from typing import Any
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, unauthorized
-from oned.model.calls.registry import Registry, Where, boolean, integer, string
+from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer, string
 from oned.model.federation import membership
-from oned.model.federation.joining import Token
+from oned.model.federation.joining import Accounts, Token
 from oned.model.federation.membership import Role
 from oned.model.pools import xml
 from oned.model.tables.levels import Level
@@ -28,6 +28,14 @@ from oned.resources.federation import (
 TOKEN_SECONDS_MAX = roles.TOKEN_SECONDS_MAX
 
 _RIGHTS = ("group oneadmin",)
+_JOINING = (
+    string("token", secret=True),
+    string("password", secret=True),
+    *(
+        Parameter(name, Type.BOOLEAN, default=False)
+        for name in ("keep_accounts", "replace_accounts", "new_id")
+    ),
+)
 
 
 def register(registry: Registry) -> None:
@@ -38,7 +46,7 @@ def register(registry: Registry) -> None:
                 "Make a token with which a zone joins; this zone becomes the master",
             ),
             (
-                *("join", _join, (string("token", secret=True), string("password", secret=True))),
+                *("join", _join, _JOINING),
                 "Make this zone a slave, given oneadmin's password in the master; answers its ID",
             ),
             ("leave", _leave, (), "Make this zone stand alone"),
@@ -96,14 +104,18 @@ def _invite(call: Call, name: str, seconds: int) -> str:
     return str(admission.invite(call, name, seconds))
 
 
-def _join(call: Call, text: str, password: str) -> int:
+def _join(call: Call, text: str, password: str, *choices: bool) -> int:
+    keep, replace, new_id = choices
+    if keep and replace:
+        raise action_error("A join can keep this zone's accounts or replace them, not both")
+    accounts = Accounts.KEEP if keep else Accounts.REPLACE if replace else Accounts.UNDECIDED
     try:
         token = Token.parse(text)
     except ValueError:
         raise action_error(
             "This is no token: copy the whole line that 'onezone federation invite' printed"
         ) from None
-    call.effect = admission.apply(call, token, password)
+    call.effect = admission.apply(call, token, password, accounts, new_id=new_id)
     return call.zone_id
 
 
@@ -146,6 +158,7 @@ def _status(call: Call) -> str:
         "level": own.level,
         "recovering": int(own.is_recovering),
         "waiting": xml.printable(live.get("waiting") or ""),
+        "out": int(bool(live.get("is_out"))),
         "lost_writes": own.lost_writes,
         "denials": own.denials,
         "error": xml.printable(live.get("error") or ""),

@@ -105,6 +105,11 @@ def invite(session: Session, name: str, minutes: int) -> None:
     help="The master's one_auth, if oneadmin's password differs there",
 )
 @click.option(
+    "--keep-accounts", is_flag=True, help="Have the master adopt this zone's own users and groups"
+)
+@click.option("--replace-accounts", is_flag=True, help="Keep only the master's users and groups")
+@click.option("--new-id", is_flag=True, help="Do not ask for the ID that this zone had before")
+@click.option(
     "--wait",
     metavar="seconds",
     type=click.IntRange(0),
@@ -112,23 +117,28 @@ def invite(session: Session, name: str, minutes: int) -> None:
     help="How long to follow the copy (default: 600)",
 )
 @connected
-def join(session: Session, token: str | None, master_auth: Path | None, wait: int) -> None:
+def join(
+    session: Session, token: str | None, master_auth: Path | None, wait: int, **choices: bool
+) -> None:
     """Make this zone a slave, with a token, a file that holds it, or standard input.
 
-    The master's users replace this zone's, so oneadmin gets the master's password. The command asks
-    for it if it differs, and writes it into this machine's one_auth. Repeat it after any failure.
+    A former member gets its ID again. If the zone's users, groups or rules differ from the
+    master's, the command lists that and changes nothing, until an option says what to do.
+
+    oneadmin gets the master's password. The command asks for it if it differs, and writes it into
+    this machine's one_auth. Repeat it after any failure.
     """
     token = _read_token(token)
     before = session.client.session
     password = _read_password(master_auth) if master_auth else before.partition(":")[2]
     try:
-        zone = _Admin(session, password).do(lambda it: _join(it, token, password))
+        zone = _Admin(session, password).do(lambda it: _join(it, token, password, choices))
     except ApiError as error:
         is_password = error.attribute == "password" or error.code == Code.AUTHENTICATION
         if master_auth or not is_password or not has_terminal():
             raise
         password = click.prompt("oneadmin's password in the master", hide_input=True, err=True)
-        zone = _Admin(session, password).do(lambda it: _join(it, token, password))
+        zone = _Admin(session, password).do(lambda it: _join(it, token, password, choices))
     echo(f"The master has admitted this zone with the ID {zone}.")
     admin = _Admin(session, password)
     if not _follow(lambda: admin.do(_status), _copying, wait):
@@ -157,8 +167,10 @@ class _Admin:
         return step(self._session)
 
 
-def _join(session: Session, token: str, password: str) -> int:
-    return int(session.call("one.federation.join", token, password))
+def _join(session: Session, token: str, password: str, choices: dict[str, bool]) -> int:
+    flags = [choices[name] for name in ("keep_accounts", "replace_accounts", "new_id")]
+    # Servers of earlier releases refuse further parameters.
+    return int(session.call("one.federation.join", token, password, *flags * any(flags)))
 
 
 def _read_token(given: str | None) -> str:
@@ -249,6 +261,8 @@ def show_status(session: Session, xml: bool) -> None:
         echo("It was restored, and compares its shared objects with its slaves'.")
     elif status.findtext("COPYING") == "1":
         echo("It is copying the shared objects.")
+    if status.findtext("OUT") == "1":
+        echo("The federation refuses it. It can join again with a new token, or leave.")
     if error := status.findtext("ERROR"):
         echo(f"Trouble: {error}")
     if (denials := status.findtext("DENIALS", "0")) != "0":
@@ -283,7 +297,7 @@ def expel(session: Session, zoneid: str) -> None:
     It keeps what it has copied, including all password hashes and login tokens.
     """
     zone = session.call("one.federation.expel", session.identify(ZONE, zoneid))
-    echo(f"Zone {zone} is expelled. If it still runs, run 'onezone federation leave' there.")
+    echo(f"Zone {zone} is expelled. If it still runs, it can leave, or join with a new token.")
 
 
 @federation.command("promote")

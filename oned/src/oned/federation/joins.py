@@ -1,0 +1,129 @@
+"""The exchange in which a zone joins: it inquires, compares, applies, and settles its accounts.
+
+Each step can be repeated. Nothing changes in either zone before the application.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeAlias, TypeVar
+
+import structlog
+from msgspec.structs import replace
+
+from oned.federation.peers import Peers
+from oned.model.calls.call import Call
+from oned.model.calls.effects import JoinFederation
+from oned.model.calls.failures import Code, internal_error, transient
+from oned.model.federation.joining import (
+    Answer,
+    Inquiry,
+    Overview,
+    Question,
+    Referral,
+    Token,
+    Unsupported,
+)
+from oned.model.federation.membership import ZONES_MAX
+from oned.model.federation.messages import (
+    Admission,
+    Adopted,
+    Failed,
+    OtherEpoch,
+    Past,
+)
+from oned.resources.federation import admission, certificates, comparison, joining, settling
+from oned.transactions.changes import Changes
+
+T = TypeVar("T")
+
+Ask: TypeAlias = Callable[[Token, Question], Awaitable[Answer]]
+"""Sends a question to the zone that a token names."""
+
+_log = structlog.get_logger()
+
+
+async def decided(changes: Changes, decision: Callable[..., T], *arguments: Any) -> T:
+    """Run a decision, and return its result."""
+    results: list[T] = []
+
+    def decide(call: Call) -> None:
+        results.append(decision(call, *arguments))
+
+    decide.__name__ = decision.__name__
+    await changes.decide(decide)
+    return results[-1]
+
+
+async def answer(changes: Changes, question: Question) -> Answer:
+    """Answer a zone that wants to join. Anyone can ask."""
+    if isinstance(question, Inquiry):
+        return await decided(changes, admission.inquire, question)
+    admitted = await decided(changes, admission.admit, question)
+    _log.info("a zone is admitted", zone_id=admitted.zone_id, name=admitted.name)
+    return admitted
+
+
+async def join(changes: Changes, effect: JoinFederation, ask: Ask) -> int:
+    """Make this zone a slave, and return its ID.
+
+    Raises:
+        Failure: the zones differ, or this one cannot join now.
+        LinkError: the master refuses, or does not answer.
+    """
+    token, overview = await _inquire(effect, ask)
+    plan = await decided(changes, comparison.plan, overview, effect.accounts)
+    application = effect.inquiry.application
+    applicant = application.applicant
+    is_new = applicant.wants_new_id or (applicant.former and applicant.former.past is Past.NONE)
+    if overview is None and is_new:  # A master of 0.4 takes any past for a claim to an ID.
+        application = replace(application, applicant=replace(applicant, former=None))
+    admitted = await ask(token, application)
+    assert isinstance(admitted, Admission)
+    await changes.decide(joining.join, admitted, effect.credentials, plan)
+    _log.info("joined a federation", zone_id=admitted.zone_id)
+    return admitted.zone_id
+
+
+async def _inquire(effect: JoinFederation, ask: Ask) -> tuple[Token, Overview | None]:
+    """Return the token with the present master in it, and its answer, if it knows inquiries."""
+    token = effect.token
+    for _ in range(ZONES_MAX):
+        try:
+            reply = await ask(token, effect.inquiry)
+        except Unsupported:
+            return token, None
+        if isinstance(reply, Overview):
+            return token, reply
+        assert isinstance(reply, Referral)
+        if not certificates.is_valid(reply.master.certificate):
+            raise internal_error("The token's zone names a master without a valid certificate")
+        token = dataclasses.replace(
+            token,
+            fingerprint=certificates.fingerprint(reply.master.certificate),
+            addresses=tuple(reply.master.addresses.split()),
+        )
+    raise transient("The master's role is moving. Repeat the join", Code.ACTION)
+
+
+async def settle_accounts(peers: Peers) -> bool:
+    """Do the next step of the join's plan. Return False if none is left, so the copy may begin."""
+    changes = peers.changes
+    if changes.read(settling.moves):
+        await changes.decide(settling.move)
+        return True
+    if (offer := changes.read(settling.next_offer)) is None:
+        return False
+    match await peers.call(offer.epoch.master, offer):
+        case Adopted() as reply:
+            await changes.decide(settling.note_places, offer, reply)
+        case OtherEpoch(epoch=heard, expelled=expelled):
+            await peers.observe(heard, expelled)
+            if peers.services.membership.epoch == offer.epoch:
+                raise internal_error(f"zone {offer.epoch.master.zone_id} is not the master")
+        case Failed(text=text):
+            raise internal_error(text)
+        case _:
+            raise internal_error("the master's reply does not answer the offer of accounts")
+    return True

@@ -1,0 +1,109 @@
+"""On the zone that joins, whatever it was before. These decisions check no rights."""
+
+from __future__ import annotations
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Code, action_error, transient
+from oned.model.common import sealing
+from oned.model.federation import log, membership
+from oned.model.federation.log import Replica, Scan
+from oned.model.federation.membership import Credentials, Membership
+from oned.model.federation.messages import Admission, FormerSlave, Past
+from oned.model.pools import objects
+from oned.model.tables import attributes, rows
+from oned.model.tables.entry import Statement
+from oned.model.zones import LOCAL_ZONE, Zone
+from oned.resources.federation import comparison, imported, inventories, roles, settling, welcoming
+from oned.resources.federation.settling import Plan
+
+TEMPLATE_BYTES_MAX = 8192
+"""Of the zone's own attributes, which are a part of its application."""
+
+_RECORDS = rows.search(log.LOG.name, "SELECT sequence FROM federation_log")
+
+
+def check_joinable(call: Call) -> None:
+    """Raise ``Failure`` unless this zone can become a slave."""
+    roles.require_ready(call)
+    sealing.zones_key(call)
+    settling.require_rest(call)
+
+
+def claim(call: Call) -> FormerSlave:
+    """Return what this zone tells the master about itself."""
+    zone, parting = call.view(Zone, call.zone_id), inventories.parting(call)
+    text = zone.template.to_text()
+    if len(text.encode()) > TEMPLATE_BYTES_MAX:
+        raise action_error(
+            f"A zone can join with {TEMPLATE_BYTES_MAX} bytes of attributes. Remove some with"
+            f" 'onezone update {call.zone_id}', and add them again afterwards"
+        )
+    return FormerSlave(
+        zone_id=call.zone_id,
+        origin=welcoming.origin(call.reader),
+        template=text,
+        past=_past(call),
+        name=zone.name,
+        federation=parting.federation if parting else "",
+    )
+
+
+def _past(call: Call) -> Past:
+    own = call.membership
+    if own.epoch:
+        return Past.MEMBER
+    if imported.is_former_slave(call.reader):
+        return Past.IMPORTED
+    return Past.NONE if own.zone_id == LOCAL_ZONE and not own.credentials else Past.LEFT
+
+
+def join(
+    call: Call, admission: Admission, credentials: Credentials, plan: Plan | None = None
+) -> None:
+    """Become a slave with the admitted ID. The leader then follows the plan, and copies rows."""
+    own, epoch = call.membership, admission.epoch
+    if own.epoch and own.credentials == credentials:
+        return
+    check_joinable(call)
+    if epoch.level > membership.supported(call.reader):
+        raise action_error(f"The federation has level {epoch.level}. Upgrade this zone first")
+    if admission.zone_id < 0 or admission.zone_id == epoch.master.zone_id:
+        raise action_error(f"The master gave this zone the unusable ID {admission.zone_id}")
+    if plan and plan.last_ids != comparison.last_ids(call):
+        raise transient("An account was created meanwhile. Repeat the join", Code.ACTION)
+    master = {membership.digest(epoch.master.certificate), *admission.lineage}
+    new = Membership(
+        zone_id=admission.zone_id,
+        epoch=epoch,
+        credentials=credentials,
+        block=own.block,
+        # An administrator has chosen this master, even if the zone once expelled it as lost.
+        expelled=tuple(it for it in own.expelled if it not in master),
+    )
+    draft = Draft(call)
+    roles.store(draft, new)
+    roles.forget_members(draft)
+    settling.replace_plan(draft, plan)
+    draft.delete(attributes.ROWS, inventories.PARTING)
+    draft.put(attributes.ROWS, Replica(scan=Scan(), is_partial=True).row())
+    for (sequence,) in call.reader.rows(*_RECORDS()):
+        draft.clear(log.LOG, sequence)
+    draft.commit(*_own_row(call, admission))
+    call.warn(
+        "The master's users, groups and VDCs replace this zone's. From now on, oneadmin and"
+        " serveradmin have the passwords that they have in the master zone, and their running VMs"
+        " need a restart to get valid OneGate tokens."
+    )
+
+
+def _own_row(call: Call, admission: Admission) -> list[Statement]:
+    """Give the zone's row its ID and name. Stale copies of other zones' rows may have them."""
+    zone, kind = call.load(Zone, call.zone_id), Zone.KIND
+    taken = {zone.oid, admission.zone_id, objects.named(call.reader, kind, admission.name)}
+    zone.oid, zone.name = admission.zone_id, admission.name
+    zone.template.set("ENDPOINT", admission.endpoint)
+    return [
+        *(kind.rows.delete((oid,)) for oid in sorted(it for it in taken if it is not None)),
+        zone.insert(),
+    ]

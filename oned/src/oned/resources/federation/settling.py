@@ -1,0 +1,163 @@
+"""Settles the accounts of a zone that has just joined, before its first snapshot.
+
+The zone offers them to the master in batches, and moves each to the ID and name that it is told.
+The plan is stored, so the next leader, or a restored backup, goes on with it.
+"""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from oned.model.accounts import denials
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Code, internal_error, transient
+from oned.model.federation.messages import Adopt, Adopted, Candidate, Fate
+from oned.model.pools import objects
+from oned.model.tables import attributes
+from oned.model.tables.entry import Reader
+from oned.resources.federation import owners, renumbering, secrets, shared
+from oned.resources.federation.adoption import CANDIDATES_MAX, CHARACTERS_MAX
+from oned.resources.federation.renumbering import Move
+
+_PLAN, _MOVES = "ONED_FEDERATION_PLAN", "ONED_FEDERATION_MOVES"
+"""Rows of ``system_attributes``. The plan may be long, and the moves change often."""
+
+
+class Pending(Struct, frozen=True, array_like=True):
+    """An account as it was at the join. ``is_deleted``: only its objects are left."""
+
+    is_user: bool
+    oid: int
+    name: str
+    mark: str
+    fate: Fate
+    is_deleted: bool = False
+
+
+class Plan(Struct, frozen=True, kw_only=True):
+    """The accounts that the master has yet to be told of.
+
+    Attributes:
+        last_ids: the zone's counters of users and groups when the plan was made.
+        pending: groups come first, so a user is offered with the master's IDs of its groups.
+        new_groups: the IDs of those that were adopted. The master's users may be added to them.
+    """
+
+    last_ids: tuple[int, int]
+    pending: tuple[Pending, ...] = ()
+    new_groups: tuple[int, ...] = ()
+
+
+def _plan(reader: Reader) -> Plan | None:
+    stored = attributes.read(reader, _PLAN)
+    return msgspec.json.decode(stored, type=Plan) if stored else None
+
+
+def moves(call: Call) -> list[Move]:
+    return msgspec.json.decode(attributes.read(call.reader, _MOVES) or "[]", type=list[Move])
+
+
+def _put(draft: Draft, name: str, value: object) -> None:
+    if value:
+        draft.put(attributes.ROWS, attributes.Attribute(name, msgspec.json.encode(value).decode()))
+    else:
+        draft.delete(attributes.ROWS, name)
+
+
+def require_rest(call: Call) -> None:
+    """Refuse to change the zone's role while an account is parted from some of its objects."""
+    if any(it.source is not None for it in moves(call)):
+        raise transient(
+            "The last join is still moving an account's objects, try again", Code.ACTION
+        )
+
+
+def replace_plan(draft: Draft, plan: Plan | None) -> None:
+    """Store a plan, and drop what is left of an earlier one."""
+    require_rest(draft.call)
+    _put(draft, _PLAN, plan if plan and plan.pending else None)
+    _put(draft, _MOVES, None)
+
+
+def next_offer(call: Call) -> Adopt | None:
+    """Return the request for the next accounts; None if all are settled."""
+    plan, epoch = _plan(call.reader), call.membership.epoch
+    if plan is None or epoch is None:
+        return None
+    candidates, sent, room = list[Candidate](), [], CHARACTERS_MAX
+    for it in plan.pending[:CANDIDATES_MAX]:
+        if room <= 0 or it.is_user != plan.pending[0].is_user:
+            break
+        candidate = Candidate(it.is_user, it.oid, it.name, it.mark, it.fate)
+        model = User if it.is_user else Group
+        oid = None if it.is_deleted else objects.named(call.reader, model.KIND, it.name)
+        if oid is not None:
+            found = call.load(model, oid)
+            if isinstance(found, User):
+                denials.add_to(call.reader, found).tokens = []
+                if it.fate is Fate.AMEND:
+                    found.groups &= set(plan.new_groups)
+            candidate = replace(candidate, body=found.body())
+            part = shared.part_of(model.KIND.table, None)
+            sent += [(part, found.row())] if part else []
+        candidates.append(candidate)
+        room -= len(candidate.body)
+    users, groups = map(max, zip(owners.highest(call.reader), plan.last_ids, strict=True))
+    return Adopt(
+        epoch=epoch,
+        candidates=tuple(candidates),
+        last_ids=(users, groups),
+        secrets=secrets.in_rows(call, sent),
+    )
+
+
+def note_places(call: Call, asked: Adopt, answer: Adopted) -> None:
+    """Store the master's answer as moves."""
+    plan, count = _plan(call.reader), len(asked.candidates)
+    offered = [(it.is_user, it.oid, it.name) for it in asked.candidates]
+    if plan is None or offered != [(it.is_user, it.oid, it.name) for it in plan.pending[:count]]:
+        return  # It was stored already.
+    if len(answer.places) != count:
+        raise internal_error("the master's reply does not answer the offer of accounts")
+    new, groups = moves(call), list(plan.new_groups)
+    for it, (oid, name) in zip(plan.pending, answer.places, strict=False):
+        source = it.oid if it.is_deleted else None
+        if source is not None or it.fate is not Fate.AMEND:
+            new.append(
+                Move(is_user=it.is_user, name=it.name, new_id=oid, new_name=name, source=source)
+            )
+        if not it.is_user and it.fate is Fate.ADOPT:
+            groups.append(oid)
+    rest = replace(plan, pending=plan.pending[count:], new_groups=tuple(groups))
+    with Draft(call) as draft:
+        _put(draft, _PLAN, rest if rest.pending else None)
+        _put(draft, _MOVES, new)
+
+
+def move(call: Call) -> None:
+    """Decide the next batch of the moves. This needs no master."""
+    call.replicates = True
+    queue, draft = moves(call), Draft(call)
+    while queue:
+        first: Move | None = queue[0]
+        assert first is not None
+        if first.source is None:
+            holder = call.peek(first.model, first.new_id)
+            if holder and holder.name != first.name:  # Its own turn is still to come.
+                aside = max(owners.highest(call.reader)[not first.is_user], first.new_id) + 1
+                first = replace(first, name=holder.name, new_id=aside, new_name=holder.name)
+                queue.insert(0, first)
+            first = renumbering.begin(draft, first)
+        if first is None:
+            del queue[0]
+            continue
+        rest = renumbering.advance(draft, first)
+        queue[:1] = [rest] if rest else []
+        break
+    _put(draft, _MOVES, queue)
+    draft.commit()
