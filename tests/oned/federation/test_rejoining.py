@@ -127,6 +127,7 @@ async def test_a_deposed_master_that_all_refuse_comes_back(world):
     await successor.decide(promotion.promote, force=True)
     await successor("federation.expel", 0)
     await master("federation.expel", EAST)
+    await asyncio.sleep(15)  # The third zone hears of the successor first.
     await world.settle(successor, other)
     await asyncio.sleep(15)
     assert (master.status.role, master.federation.report()["is_out"]) == ("master", True)
