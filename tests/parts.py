@@ -364,6 +364,7 @@ SLOW = (
         "MariaDB",
         "S3 server",
     ),
+    _on_kind("kind-federation", _files("tests/e2e", "federation federation_recovery"), "S3 server"),
     _on_kind("kind-release", ("tests/e2e/test_release.py",), "host lab", "registry"),
     _on_kind(
         "kind-ingress",

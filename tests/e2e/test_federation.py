@@ -2,41 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
-
 from tests.e2e import kube, onezones, timeouts
+from tests.e2e.federated import run, wait_until_role, wait_until_shared
 
 pytestmark = timeouts.limit(900)
-
-
-def run(zone: onezones.Zone, *command: str) -> str:
-    return kube.kubectl(
-        "-n", zone.namespace, "exec", zone.leader(), "-c", "oned", "--", *command,
-        seconds=timeouts.CALL,
-    ).strip()  # fmt: skip
-
-
-def wait_until_role(zone: onezones.Zone, zone_id: int, role: str) -> None:
-    wanted = {"zoneID": zone_id, "role": role, "lag": 0, "silenceSeconds": 0}
-    kube.wait_until(
-        f"{zone.name} is a {role}",
-        lambda: zone.get()["status"].get("federation") == wanted,
-        timeouts.SERVER_BACK,
-    )
-
-
-def wait_until_shared(master: onezones.Zone, slave: onezones.Zone, user: str) -> None:
-    """Create a user through the slave, as soon as that reaches its master."""
-
-    def has_user(zone: onezones.Zone) -> bool:
-        return user in run(zone, "oneuser", "list", "--list", "NAME", "--no-header").split()
-
-    def is_shared() -> bool:
-        with contextlib.suppress(kube.CommandFailed):
-            run(slave, "oneuser", "create", user, "secret")
-        return has_user(master) and has_user(slave)
-
-    kube.wait_until(f"both zones have {user}", is_shared, timeouts.SERVER_BACK)
 
 
 def test_two_zones_federate_behind_their_policies(policed: None, namespace: str) -> None:

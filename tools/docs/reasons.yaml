@@ -247,7 +247,7 @@ reasons:
     means: The zone is in its federation.
     do: Nothing.
   OutOfFederation:
-    means: The zone has left, was expelled, or was restored from a backup from before it joined.
+    means: The zone has left, was expelled or replaced by its standby, or was restored from a backup from before it joined.
     do: 'Put a new token into its Secret: see [On Kubernetes](../how-to/federate-zones.md#on-kubernetes). To stand alone, run `onezone federation leave` and remove `spec.federation`.'
   PortClosed:
     means: The zone is in a federation, but its Service and policies lack the federation's port.

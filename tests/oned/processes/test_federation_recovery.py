@@ -10,6 +10,7 @@ import pytest
 
 from lab.history import RELEASES
 from oned.errors import OnedError
+from onezone_operator.zone.codec import parse_report
 from tests.oned.processes.backups import managed
 from tests.oned.processes.federated import Zone, until
 from tests.oned.processes.machines import run
@@ -186,6 +187,7 @@ def lose_the_masters_site(tmp_path, place, zones):
 
     master.up()
     until(lambda: "was replaced" in master.federation().get("error", ""), SECONDS)
+    assert parse_report(master.report()).federation.is_out
     with pytest.raises(OnedError, match="replaced"):
         master.call("user.allocate", "stray", "secret", "")
     add_users(zones, "returned")
@@ -210,6 +212,7 @@ def test_accounts_are_rolled_back_only_on_request(tmp_path, place):
 
     assert "resume --roll-back" in master.restore(backups[0], "--roll-back-accounts")
     until(master.is_waiting, SECONDS)
+    assert "roll the accounts back" in parse_report(master.report()).federation.waiting
     assert "unwanted-east" in slave.users()
     said = master.run("onezone", "federation", "resume", "--roll-back", "--yes")
     assert "unwanted-east" in said

@@ -120,7 +120,7 @@ class Federation:
         if services.phase is not Phase.ACTIVE:  # A standby, for one, calls no other zone.
             return found
         if services.membership.is_replaced:
-            return found | {"error": membership.REPLACED}
+            return found | {"error": membership.REPLACED, "is_replaced": True}
         if self._is_leading and (unaware := self._peers.awareness.unaware()):
             found["unaware_of_key"] = unaware
         found["is_out"] = self._peers.is_out()

@@ -150,7 +150,7 @@ def _parse_federation(data: Any) -> ReportedFederation:
         is_in_step=_typed(data.get("is_in_step", False), bool),
         is_recovering=_typed(data.get("is_recovering", False), bool),
         waiting=_typed(data.get("waiting") or "", str)[:_TEXT_MAX],
-        is_out=_typed(data.get("is_out", False), bool),
+        is_out=any(_typed(data.get(key, False), bool) for key in ("is_out", "is_replaced")),
     )
 
 

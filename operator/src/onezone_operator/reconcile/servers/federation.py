@@ -65,8 +65,8 @@ def _verdict(zone: OneZone, leader: ServerReport) -> Verdict:
         return Verdict("Unknown", "ZoneInactive", "The zone contacts no other until it is active")
     if place is None or place.is_out:
         text = (
-            "The zone is out of its federation. To join again, put a new token from 'onezone"
-            " federation invite' into the Secret of spec.federation.tokenSecretRef"
+            "The zone is out of its federation. Unless a standby has replaced it, put a new token"
+            " from 'onezone federation invite' into the Secret of spec.federation.tokenSecretRef"
         )
         return Verdict("False", "OutOfFederation", text)
     if place.waiting:
