@@ -215,6 +215,30 @@ async def test_adoption_brings_no_right_and_revives_nothing(world):
 
 
 @scenario
+async def test_what_a_zone_has_revoked_while_alone_does_not_return_unnoticed(world):
+    master, zone = await world.federate(2)
+    await add_user(zone, "alice")
+    bob = await add_user(zone, "bob")
+    for token in ("revoked", "kept"):
+        await zone("user.login", "alice", token, 3600, -1, session="alice:secret")
+    await zone("federation.leave")
+    await zone("user.login", "alice", "revoked", 0, -1, session="alice:secret")
+    await zone("user.delete", bob)
+    await add_user(master, "carol")
+    token = await token_for(master)
+    with pytest.raises(Refused, match=r"were deleted here.*\n  user 3 \(bob\)\nTo go on"):
+        await join(zone, token)
+    await join(zone, token, keep=True)
+    await world.settle()
+    await asyncio.sleep(5)
+    for each in world.zones:
+        await each("user.info", -1, session="alice:kept")
+        with pytest.raises(Refused, match="couldn't be authenticated"):
+            await each("user.info", -1, session="alice:revoked")
+    assert zone.status.denials == 0
+
+
+@scenario
 async def test_replacing_leaves_objects_without_an_owner(world):
     master, zone = await diverged(world)
     vm = await add_vm(zone, "bob", "of-bob")

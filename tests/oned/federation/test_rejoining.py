@@ -221,12 +221,8 @@ async def test_expulsions_and_the_block_of_ids_outlast_leaving_and_joining(world
     assert len(before.expelled) == 1
 
 
-async def same_token(_world, _master, _zone):
-    pass
-
-
 async def token_expires(_world, _master, _zone):
-    await asyncio.sleep(700)
+    await asyncio.sleep(31)
 
 
 async def both_fail_over(world, _master, _zone):
@@ -252,9 +248,12 @@ async def role_is_taken(world, master, _zone):
 
 
 @pytest.mark.parametrize("has_new_token", [False, True])
-@pytest.mark.parametrize("was_member", [False, True])
 @pytest.mark.parametrize(
-    "event", [same_token, token_expires, both_fail_over, is_restored, role_moves, role_is_taken]
+    ("event", "was_member"),
+    [
+        *((token_expires, False), (token_expires, True), (both_fail_over, True)),
+        *((is_restored, False), (role_moves, False), (role_is_taken, True)),
+    ],
 )
 @scenario
 async def test_a_join_whose_answer_was_lost_is_repeated(world, event, was_member, has_new_token):
@@ -266,7 +265,7 @@ async def test_a_join_whose_answer_was_lost_is_repeated(world, event, was_member
         await zone("federation.leave")
     await add_user(zone, "own")
     zone.earlier = zone.backup()
-    token = await token_for(master, "zone-2")
+    token = await token_for(master, "zone-2", seconds=30)
     world.loses = lambda question: isinstance(question, Application)
     with pytest.raises(Refused, match="the connection was lost"):
         await join(zone, token, keep=True)

@@ -14,7 +14,7 @@ from oned.model.federation.joining import Accounts, Entry, Inventory, Listing, O
 from oned.model.federation.messages import Fate
 from oned.model.tables import counters, zone_history
 from oned.model.tables.levels import Level
-from oned.resources.federation import imported, inventories, renumbering
+from oned.resources.federation import imported, inventories, partings, renumbering
 from oned.resources.federation.promotion import BLOCK
 from oned.resources.federation.settling import Pending, Plan
 
@@ -27,6 +27,7 @@ LISTED_MAX = 20
 _ONLY_HERE = "Accounts that only this zone has"
 _TAKEN = "Accounts whose ID or name means another account in the master"
 _DELETED = "Accounts that the master has deleted, or never got (they are kept only disabled)"
+_RETURNING = "Accounts that were deleted here (the master's will be back)"
 _DIFFERENT = "Accounts that differ (the master's password and groups will count)"
 _REPLACED = "Objects that the master lacks, or has in another version (they will be replaced)"
 _EXPELLED = "Members that this zone has expelled (they will have to join again)"
@@ -96,7 +97,7 @@ def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
 
 def _is_earlier_copy(call: Call, own: Inventory, overview: Overview) -> bool:
     """Whether the zone has only what the master once had, like a slave that lags."""
-    had = inventories.parting(call)
+    had = partings.read(call)
     if had is None or had.branch is None or overview.branch is None:
         return False
     is_unchanged = had.digest in ("", inventories.digest(own))
@@ -150,6 +151,7 @@ class _Kind:
                 fate = Fate.RELEASE if not keeps else Fate.DISABLE if is_deleted else Fate.ADOPT
                 queue = unused if it.oid > self._last_id and not is_known else others
                 queue.append(Pending(is_user, it.oid, it.name, mark, fate))
+        found[_RETURNING] += [_named(self._model, it) for it in self._deleted_here()]
         # Those that can keep their IDs come first, since new IDs lie above all of them. The
         # objects of deleted accounts must be out of the way before others move.
         return [*unused, *self._former_owners(), *others, *amended]
@@ -178,6 +180,16 @@ class _Kind:
         block = self._call.membership.block if self._call.membership.epoch is None else 0
         was_made_alone = 0 < block <= own.oid // BLOCK
         return not was_made_alone or self._last_id // BLOCK == own.oid // BLOCK
+
+    def _deleted_here(self) -> list[Entry]:
+        """Return the master's accounts that this zone has had, and deleted while it stood alone."""
+        if self._call.membership.epoch or not self._is_kin:
+            return []
+        had, present = partings.read(self._call), {it.oid for it in self._own.entries}
+        last = had.last_ids[self._model is Group] if had and had.last_ids else self._own.last_id
+        own = {self._mark(it) for it in self._own.entries}
+        absent = (it for it in self._by_id.values() if it.oid not in present and it.mark not in own)
+        return [it for it in absent if it.oid <= last]
 
     def _mark(self, own: Entry) -> str:
         """Signed, so that no user of the master can claim an account's objects with it."""

@@ -7,22 +7,17 @@ from collections.abc import Iterator
 from typing import TypeVar
 
 import msgspec
-from msgspec import Struct
 
 from oned.model.access.callers import USERS_GROUP
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
 from oned.model.calls.slices import OBJECT, QUERY, Steps
-from oned.model.federation import log
 from oned.model.federation.joining import Entry, Inventory, Listing
-from oned.model.federation.log import Branch
 from oned.model.pools.objects import PoolObject
-from oned.model.tables import attributes, counters, rows
+from oned.model.tables import counters, rows
 from oned.model.tables.entry import Reader
-from oned.model.tables.levels import Level
 from oned.resources.accounts.acls import FIRST_RULES
 from oned.resources.accounts.vdcs.grants import GRANTS
 from oned.resources.accounts.vdcs.model import DEFAULT, Vdc
@@ -33,10 +28,7 @@ T = TypeVar("T", bound=PoolObject)
 ADOPTED = "ADOPTED"
 """The attribute of an adopted account that has its mark."""
 
-PARTING = "ONED_FEDERATION_PARTING"
-"""Its row in ``system_attributes``."""
-
-LAST_OF_FIRST: dict[type[PoolObject], int] = {
+_LAST_OF_FIRST: dict[type[PoolObject], int] = {
     User: 1,
     Group: USERS_GROUP,
     Vdc: DEFAULT,
@@ -44,20 +36,6 @@ LAST_OF_FIRST: dict[type[PoolObject], int] = {
     App: -1,
 }
 """Every zone begins with the objects up to these IDs. The master's replace them."""
-
-
-class Parting(Struct, frozen=True, kw_only=True):
-    """What a zone had when it left.
-
-    Attributes:
-        branch: None if the rows were not those of the record ``sequence``.
-        digest: of its inventory.
-    """
-
-    federation: str
-    branch: Branch | None
-    sequence: int
-    digest: str
 
 
 def take(call: Call) -> Inventory:
@@ -90,9 +68,14 @@ def _take(call: Call) -> Steps[Inventory]:
 
 
 def _own(reader: Reader, model: type[T]) -> Iterator[T]:
+    return objects_after(reader, model, _LAST_OF_FIRST[model])
+
+
+def objects_after(reader: Reader, model: type[T], last: int) -> Iterator[T]:
+    """Load the objects with higher IDs, one at a time."""
     table = model.KIND.table
     later = rows.loose(table, f"SELECT oid FROM {table} WHERE oid > ? ORDER BY oid")  # noqa: S608
-    for (oid,) in reader.rows(*later(LAST_OF_FIRST[model])):
+    for (oid,) in reader.rows(*later(last)):
         if found := model.load(reader, int(oid or 0)):
             yield found
 
@@ -104,12 +87,12 @@ def _described(found: PoolObject) -> str:
 def _listing(reader: Reader, model: type[User | Group]) -> Steps[Listing]:
     last_id, entries = counters.last_oid(reader, model.KIND.table), []
     for found in _own(reader, model):
-        entries.append(entry(found))
+        entries.append(_entry(found))
         yield OBJECT
     return Listing(tuple(entries), last_id)
 
 
-def entry(found: User | Group) -> Entry:
+def _entry(found: User | Group) -> Entry:
     mark = found.template.get(ADOPTED)[:64]
     if isinstance(found, Group):
         return Entry(found.oid, found.name, mark)
@@ -127,21 +110,3 @@ def _hash(*values: object) -> str:
 
 def digest(inventory: Inventory) -> str:
     return _hash(inventory.groups.entries, inventory.users.entries, inventory.others)
-
-
-def parting(call: Call) -> Parting | None:
-    """Return what the zone had when it left, or has as a member. A member's has no digest."""
-    if (epoch := call.membership.epoch) is None:
-        stored = attributes.read(call.reader, PARTING)
-        return msgspec.json.decode(stored, type=Parting) if stored else None
-    copy, head = log.replica(call.reader), log.head(call.reader)
-    branch = copy.branch if head and copy.scan is None else None
-    sequence = head.sequence if head else 0
-    return Parting(federation=epoch.federation, branch=branch, sequence=sequence, digest="")
-
-
-def note_parting(draft: Draft) -> None:
-    """Store what a zone has as it leaves, so that a later join knows whether it changed that."""
-    if draft.call.has(Level.FITNESS) and (now := parting(draft.call)):
-        now = msgspec.structs.replace(now, digest=digest(take(draft.call)))
-        draft.put(attributes.ROWS, attributes.Attribute(PARTING, msgspec.json.encode(now).decode()))

@@ -14,7 +14,7 @@ from oned.model.pools import objects
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Statement
 from oned.model.zones import LOCAL_ZONE, Zone
-from oned.resources.federation import comparison, imported, inventories, roles, settling, welcoming
+from oned.resources.federation import comparison, imported, partings, roles, settling, welcoming
 from oned.resources.federation.settling import Plan
 
 TEMPLATE_BYTES_MAX = 8192
@@ -32,7 +32,7 @@ def check_joinable(call: Call) -> None:
 
 def claim(call: Call) -> FormerSlave:
     """Return what this zone tells the master about itself."""
-    zone, parting = call.view(Zone, call.zone_id), inventories.parting(call)
+    zone, parting = call.view(Zone, call.zone_id), partings.read(call)
     text = zone.template.to_text()
     if len(text.encode()) > TEMPLATE_BYTES_MAX:
         raise action_error(
@@ -85,7 +85,7 @@ def join(
     roles.store(draft, new)
     roles.forget_members(draft)
     settling.replace_plan(draft, plan)
-    draft.delete(attributes.ROWS, inventories.PARTING)
+    partings.end(draft)
     draft.put(attributes.ROWS, Replica(scan=Scan(), is_partial=True).row())
     for (sequence,) in call.reader.rows(*_RECORDS()):
         draft.clear(log.LOG, sequence)

@@ -30,7 +30,7 @@ from oned.model.pools import names, objects
 from oned.model.tables import attributes
 from oned.model.tables.entry import Statement
 from oned.model.zones import Zone
-from oned.resources.federation import expulsions, inventories, settling
+from oned.resources.federation import expulsions, partings, settling
 from oned.resources.federation.promotion import next_block, require_slave
 from oned.resources.markets.federation import adopt_orders
 
@@ -195,7 +195,7 @@ def leave(call: Call) -> None:
         expelled=own.expelled,
     )
     settling.replace_plan(draft, None)
-    inventories.note_parting(draft)
+    partings.store(draft)
     draft.put(attributes.ROWS, alone.row())
     draft.delete(attributes.ROWS, log.REPLICA)
     forget_members(draft)
