@@ -10,6 +10,7 @@ from oned.model.federation import membership, successions
 from oned.model.federation.membership import INVITATIONS, MEMBERS
 from oned.model.pools.encryption import AttributeCipher
 from oned.resources.federation import certificates, expulsions, promotion, welcoming
+from tests.oned.federation.rejoining import rejoin
 from tests.oned.federation.scenarios import ALICE, add_user, scenario
 from tests.oned.federation.world import Refused
 
@@ -107,7 +108,7 @@ async def test_a_master_on_an_empty_disk_follows_a_slaves_newer_key(world):
 
 @pytest.mark.parametrize("number", [0, 1], ids=["master", "slave"])
 @scenario
-async def test_a_copy_with_a_retired_key_is_told_so_and_writes_nothing_shared(world, number):
+async def test_a_copy_with_a_retired_key_writes_nothing_shared_until_it_rejoins(world, number):
     zones = await world.federate(2)
     zone, other, backup = zones[number], zones[1 - number], zones[number].backup()
     await zone("federation.replacekey")
@@ -125,6 +126,11 @@ async def test_a_copy_with_a_retired_key_is_told_so_and_writes_nothing_shared(wo
         with pytest.raises(Refused, match="was replaced"):
             await zone(*call)
     assert zone.certificate not in trusted(other)
+
+    await other("federation.promote", True)
+    oid = zone.services.zone_id
+    assert await rejoin(world, zone, other, str(await zone.read("NAME", "zone.info", oid))) == oid
+    await expect_agreement(world)
 
 
 @scenario

@@ -8,6 +8,7 @@ from lxml import etree
 from oned.model.pools.encryption import AttributeCipher
 from oned.resources.federation import keys
 from oned.resources.zone import one_key
+from tests.oned.federation.rejoining import VM, join, token_for
 from tests.oned.federation.scenarios import ALICE, MARKET, add_user, scenario
 from tests.oned.federation.world import Refused
 
@@ -79,16 +80,30 @@ async def test_a_backup_from_before_opens_with_both_keys(world):
     await world.settle()
 
 
+@pytest.mark.parametrize("number", [0, 1], ids=["master", "slave"])
 @scenario
-async def test_a_lost_key_is_named_with_the_way_back(world):
-    _, slave = await world.federate(2)
-    put_key(slave)
-    slave.fail_over()
+async def test_a_zone_that_lost_its_key_is_told_the_way_back(world, number):
+    zones = await world.federate(2)
+    zone, other = zones[number], zones[1 - number]
+    market, vm = await zone("market.allocate", MARKET), await zone("vm.allocate", VM, True)
+    await world.settle()
+    world.isolate(zone)  # A real link needs the key.
+    put_key(zone)
+    zone.fail_over()
     with pytest.raises(Refused, match="adopt-key --lost', and join again with a new token"):
-        await slave("federation.replacekey")
-    await adopt(slave, "", is_lost=True)
+        await zone("federation.replacekey")
+    await adopt(zone, "", is_lost=True)
     with pytest.raises(Refused, match="lost with its former one_key: join again with a new token"):
-        await slave("federation.replacekey")
+        await zone("federation.replacekey")
+    await other("federation.promote", True)
+    oid = zone.services.zone_id
+    token = await token_for(other, str(await zone.read("NAME", "zone.info", oid)))
+    world.cut.clear()
+    assert await join(zone, token) == oid
+    await world.settle()
+    assert await zone.read(SECRET, "market.info", market, True) == "hidden"
+    assert await zone.read("NAME", "vm.info", vm) == "kept"
+    await zone("federation.replacekey")
 
 
 @scenario

@@ -66,3 +66,18 @@ def test_both_keys_are_replaced_in_a_running_master_and_a_restarted_slave(zones)
     assert AttributeCipher(new).open(*slave.texts(SECRET, "user.info", 0)) == "changed"
     for zone in zones:
         until(lambda zone=zone: not zone.texts("IMPAIRMENT/NAME", "zone.raftstatus"))
+
+
+def test_a_slave_that_has_lost_its_one_key_joins_again(zones):
+    master, slave = zones
+    slave.call("user.update", 0, "SSH_PRIVATE_KEY=shared", 1)
+    slave.down()
+    put_new_key(slave)
+    slave.up()
+    until(lambda: "If it is lost, run 'onezone adopt-key --lost'" in status(slave, "ERROR"))
+    slave.run("onezone", "adopt-key", "--lost")
+    until(lambda: "lost with its former one_key: join again" in status(slave, "ERROR"))
+    master.run("onezone", "federation", "expel", "east")
+    token = master.run("onezone", "federation", "invite", "east").strip()
+    assert "Zone 100 is a slave" in slave.run("onezone", "federation", "join", token)
+    assert slave.texts(SECRET, "user.info", 0, True) == ["shared"]
