@@ -114,7 +114,8 @@ class Forwarding:
                 raise
         if isinstance(response, Warned) and _LATE in response.warnings and self._may_deny():
             with suppress(Failure, ProposalError):
-                await changes.carry_out(local, arguments, authenticate(), authenticate)
+                unnamed = replace(local, name="deny")  # The master's record runs the hooks.
+                await changes.carry_out(unnamed, arguments, authenticate(), authenticate)
                 return bytes(memoryview(response))
         return response
 
