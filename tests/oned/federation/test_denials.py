@@ -12,6 +12,7 @@ from oned.model.federation.messages import Deny, Forward, Pull
 from oned.model.tables.entry import Change
 from oned.resources.accounts import revocations
 from oned.resources.federation import denials, promotion, roles
+from tests.oned.federation.rejoining import rejoin
 from tests.oned.federation.scenarios import ALICE, add_token, add_user, log_in, scenario, works
 from tests.oned.federation.world import Refused
 
@@ -245,6 +246,21 @@ async def test_a_zone_that_has_left_keeps_its_denials(world):
     await slave("user.enable", 2, True)
     sessions = (ALICE, await add_token(slave), token, login)
     assert [await works(slave, it) for it in sessions] == [True, True, False, False]
+
+
+@pytest.mark.parametrize("is_expelled", [False, True])
+@scenario
+async def test_a_zone_delivers_its_denials_when_it_rejoins(world, is_expelled):
+    master, slave, token = await cut_off(world)
+    await slave("user.enable", 2, False)
+    if not is_expelled:
+        await slave("federation.leave")
+        await asyncio.sleep(10)
+    await master("federation.expel", 100)
+    world.cut.clear()
+    assert await where_it_works(world, token) == [0]
+    await rejoin(world, slave, master)
+    assert await where_it_works(world, ALICE) == []
 
 
 @scenario

@@ -112,6 +112,8 @@ class Forwarding:
                 if is_missing or failure.kind is FailureKind.UNKNOWN:
                     raise failure from None
                 raise
+        if response is None and not self._services.membership.writes_shared and self._may_deny():
+            return await changes.carry_out(local, arguments, authenticate(), authenticate)
         if isinstance(response, Warned) and _LATE in response.warnings and self._may_deny():
             with suppress(Failure, ProposalError):
                 unnamed = replace(local, name="deny")  # The master's record runs the hooks.
