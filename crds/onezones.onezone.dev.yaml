@@ -447,6 +447,17 @@ spec:
                           type: string
                 default:
                   enabled: true
+              trustedProxies:
+                description: Networks of the HTTP proxies, such as the ingress controller's pods, whose
+                  X-Forwarded-For names the client. Whoever connects from there can claim any address.
+                  A change restarts the servers one by one.
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+                items:
+                  format: cidr
+                  maxLength: 43
+                  type: string
               ldap:
                 description: Logins with the passwords and groups of an LDAP directory.
                 required:

@@ -6,8 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from oned.config import parse_config
 from onezone_operator.reconcile import plan
 from onezone_operator.reconcile.steps import ApplyObjects, Nothing, RegisterMember
+from onezone_operator.resources.configuration import build_oned_conf
 from onezone_operator.resources.console import build_console, console_url
 from onezone_operator.resources.pod import build_pod_template
 from tests.operator.support.facts import NOW, build_observed, build_reports, build_zone
@@ -121,3 +123,10 @@ def test_traefik_finds_its_service_annotations_on_the_service():
     service, _ = build_console(build_zone(console={"ingress": ingress}))
     found = service["metadata"]["annotations"]
     assert {key: value for key, value in found.items() if key.startswith("traefik")} == transport
+
+
+def test_servers_trust_the_listed_proxies_and_by_default_none():
+    assert "TRUSTED_PROXIES" not in build_oned_conf(build_zone())
+    networks = ["10.244.8.0/24", "2001:db8::/64"]
+    config = parse_config(build_oned_conf(build_zone(trustedProxies=networks)))
+    assert [str(each) for each in config.trusted_proxies] == networks

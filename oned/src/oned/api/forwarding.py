@@ -19,6 +19,7 @@ from xml.parsers.expat import ExpatError
 import aiohttp
 
 from oned.api.attempts import Attempt, Connector
+from oned.api.clients import CLIENT_HEADER
 from oned.model.calls import replies
 from oned.model.calls.failures import Code, Failure, FailureKind, lost, transient
 from oned.model.calls.values import with_warnings
@@ -156,6 +157,7 @@ class Forwarder:
         linearizable: bool = False,
         is_slow: bool = False,
         is_replaced: Callable[[], bool] = lambda: False,
+        client: str = "",
     ) -> bytes:
         """Send a call to ``endpoint``, and return the response unchanged.
 
@@ -167,6 +169,7 @@ class Forwarder:
             linearizable: whether the caller requires a linearizable read.
             is_slow: whether it is one of ``SLOW_METHODS``.
             is_replaced: whether another server has become the leader: see ``attempts``.
+            client: the result of ``Clients.vouch``.
 
         Raises:
             Unsent: the leader was replaced while the call waited for a connection.
@@ -175,6 +178,8 @@ class Forwarder:
         headers = {"Content-Type": "text/xml", HOPS_HEADER: str(hops + 1)}
         if linearizable:
             headers[CONSISTENCY_HEADER] = LINEARIZABLE
+        if client:
+            headers[CLIENT_HEADER] = client
         attempt = Attempt(is_replaced)
         try:
             # aiohttp retries only idempotent HTTP methods, so it never repeats a POST.

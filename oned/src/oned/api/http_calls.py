@@ -77,6 +77,7 @@ class HttpCalls:
         self.body_max = min(limits.message_size, BODY_MAX)
         self.is_stopping = False
         self._database, self._turns = services.database, services.turns
+        self._clients = services.clients
         self._rejected = services.metrics.reject
         self._dispatcher = dispatcher
         self._bodies = Bodies(self.body_max, limits.timeout_seconds, self._check_long_call)
@@ -94,7 +95,7 @@ class HttpCalls:
         task = request.task
         # The task keeps running if the client disconnects.
         self._in_progress.add(task)
-        address = request.remote or ""
+        address = self._clients.address(request)
         work = Work(self._turns.account(address), address=address)
         try:
             response = await self._turns.run(work, self._answer(request, work))
@@ -110,7 +111,8 @@ class HttpCalls:
         assert task is not None
         self._in_progress.add(task)
         self.set_busy(connection.handler, is_busy=True)
-        work = Work(turns.account(connection.address), address=connection.address)
+        address = self._clients.behind(connection.address, connection.forwarded_for)
+        work = Work(turns.account(address), address=address)
         try:
             answer = await turns.run(work, self._dispatcher.answer(Envelope(body, work)))
             if not isinstance(answer, bytes):

@@ -75,7 +75,7 @@ class DirectoryLogins:
         account = entry and directory_users.map_groups(services.database.reader, name, entry)
         if account and not directory_users.is_current(services.database.reader, account):
             try:
-                await self._synchronize(session, account, may_forward=not for_follower)
+                await self._synchronize(session, address, account, may_forward=not for_follower)
             except Failure:  # Without the master, a slave lets users in with the rights they had.
                 may_write, reader = services.membership.writes_shared, services.database.reader
                 if may_write or not directory_users.has_only_gained(reader, account):
@@ -85,7 +85,8 @@ class DirectoryLogins:
 
     async def answer_follower(self, request: web.BaseRequest) -> web.Response:
         """Bring a session's account up to date. The response is empty, or gives the reason."""
-        session, address = await read_short(request, _BODY_MAX), request.remote or ""
+        session = await read_short(request, _BODY_MAX)
+        address = self._services.clients.address(request)
         try:
             await self.prepare(session, address, for_follower=True)
             caller = self._services.caller(session, address)  # This counts a wrong password.
@@ -97,7 +98,9 @@ class DirectoryLogins:
             return _failed(failures.UNAUTHENTICATED, FailureKind.REFUSED)
         return web.Response(text="")
 
-    async def _synchronize(self, session: str, account: Account, *, may_forward: bool) -> None:
+    async def _synchronize(
+        self, session: str, address: str, account: Account, *, may_forward: bool
+    ) -> None:
         database = self._services.database
         if database.leads():
             method, arguments = directory_users.SYNCHRONIZE, [msgspec.json.encode(account).decode()]
@@ -107,7 +110,9 @@ class DirectoryLogins:
                 raise transient(failures.NO_LEADER) from None
             return
         if may_forward:
-            if reason := await self._leader.post(PATH, session.encode(), _NO_USER, is_slow=True):
+            if reason := await self._leader.post(
+                PATH, session.encode(), _NO_USER, address=address, is_slow=True
+            ):
                 code, text = Code.INTERNAL, reason.decode()
                 raise Failure(
                     code,

@@ -17,7 +17,7 @@ _WAIT_SECONDS = 1.0
 class Leader:
     def __init__(self, services: Services, forwarder: Forwarder) -> None:
         self._database, self._now = services.database, services.sources.now
-        self._forwarder = forwarder
+        self._forwarder, self._clients = forwarder, services.clients
 
     async def endpoint(self, wait: float) -> str | None:
         """Wait up to ``wait`` seconds for another server to lead, and return its endpoint."""
@@ -34,8 +34,10 @@ class Leader:
             # The database has no event for this; it happens once per leadership transfer.
             await asyncio.sleep(_POLL_SECONDS)
 
-    async def post(self, path: str, body: bytes, uid: int, *, is_slow: bool = False) -> bytes:
-        """Send a request on one of a user's connections, and return the response.
+    async def post(
+        self, path: str, body: bytes, uid: int, *, address: str = "", is_slow: bool = False
+    ) -> bytes:
+        """Send a client's request on one of its user's connections, and return the response.
 
         Raises:
             Failure: there is no leader, or it does not answer.
@@ -44,7 +46,7 @@ class Leader:
             if (endpoint := await self.endpoint(_WAIT_SECONDS)) is None:
                 raise transient(NO_LEADER)
             return await self.forward(
-                endpoint, body, path=path, hops=0, writes=True, is_slow=is_slow
+                endpoint, body, path=path, hops=0, writes=True, is_slow=is_slow, address=address
             )
 
     async def forward(
@@ -57,6 +59,7 @@ class Leader:
         writes: bool,
         linearizable: bool = False,
         is_slow: bool = False,
+        address: str = "",
     ) -> bytes:
         """Like ``Forwarder.forward``, but do not wait for a dead leader once it is replaced.
 
@@ -72,6 +75,7 @@ class Leader:
                 linearizable=linearizable,
                 is_slow=is_slow,
                 is_replaced=lambda: self._successor(to) is not None,
+                client=self._clients.vouch(address),
             )
 
         try:

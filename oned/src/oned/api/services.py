@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
+from oned.api.clients import Clients
 from oned.api.freshness import Freshness
 from oned.api.logins.authenticator import Authenticator
 from oned.api.logins.tickets import Tickets
@@ -43,6 +44,7 @@ class Services(TransactionServices):
         )
         self.logs_calls = config.log.debug_level >= _CALLS_DEBUG_LEVEL
         self.freshness = Freshness(database, sources.now)
+        self.clients = Clients(config.trusted_proxies, self.vault)
         self.tickets = Tickets(self.vault, sources)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,

@@ -31,7 +31,7 @@ BODY_SECONDS = 0.05
 _REQUEST_LINE = b"POST %b HTTP/1.1" % PATH.encode()
 _HEADER = re.compile(
     rb"(?:host: [a-z0-9.:\[\]-]+|content-length: [0-9]{1,6}|connection: (?:keep-alive|close)"
-    rb"|(?:accept|accept-encoding|content-type|user-agent): [!-~][ -~]*)"
+    rb"|(?:accept|accept-encoding|content-type|user-agent|x-forwarded-for): [!-~][ -~]*)"
 )
 _FAILED = b"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 
@@ -39,15 +39,22 @@ _log = structlog.get_logger()
 
 
 @lru_cache(maxsize=256)
-def read_head(text: bytes) -> tuple[int, bool] | None:
-    """Return the body's length and whether the connection stays open; None if it is not simple."""
+def read_head(text: bytes) -> tuple[int, bool, str] | None:
+    """Return the body's length, whether the connection stays open, and ``X-Forwarded-For``.
+
+    Return None if the request is not simple.
+    """
     first, *lines = text.split(b"\r\n")
     if first != _REQUEST_LINE or not all(_HEADER.fullmatch(line.lower()) for line in lines):
         return None
     headers = dict(line.lower().split(b": ", 1) for line in lines)
     if len(headers) < len(lines) or not headers.keys() >= {b"host", b"content-length"}:
         return None
-    return int(headers[b"content-length"]), headers.get(b"connection") != b"close"
+    stays_open, forwarded_for = (
+        headers.get(b"connection") != b"close",
+        headers.get(b"x-forwarded-for", b""),
+    )
+    return int(headers[b"content-length"]), stays_open, forwarded_for.decode()
 
 
 class SimpleConnection(asyncio.Protocol):
@@ -62,7 +69,8 @@ class SimpleConnection(asyncio.Protocol):
         idle_seconds: it is closed after so long without a request.
 
     Attributes:
-        address: the client's.
+        address: of the connection's other end.
+        forwarded_for: the current request's ``X-Forwarded-For``.
         stays_open: if not, the connection is closed after the current response.
     """
 
@@ -76,7 +84,7 @@ class SimpleConnection(asyncio.Protocol):
         idle_seconds: float,
     ) -> None:
         self.handler = handler
-        self.address = ""
+        self.address = self.forwarded_for = ""
         self.stays_open = True
         self._answer, self._connections = answer, connections
         self._body_max, self._idle_seconds = body_max, idle_seconds
@@ -142,7 +150,7 @@ class SimpleConnection(asyncio.Protocol):
             self._pass_on()
             return
         start = end + 4
-        length, self.stays_open = found
+        length, self.stays_open, self.forwarded_for = found
         if len(unread) < start + length:
             self._resume_reading()
             self._body_timer = self._body_timer or self._loop.call_later(

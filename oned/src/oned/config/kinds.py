@@ -257,6 +257,24 @@ class HostPorts:
         return " ".join(value)
 
 
+class Networks:
+    """Up to ``MOST`` IP addresses or prefixes, separated by commas or blanks."""
+
+    MOST: ClassVar[int] = 64
+
+    def parse(self, text: str) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...]:
+        words = text.replace(",", " ").split()
+        try:
+            if len(words) <= self.MOST:
+                return tuple(ipaddress.ip_network(word, strict=False) for word in words)
+        except ValueError:
+            pass
+        raise ValueError(f"up to {self.MOST} IP addresses or prefixes, for example 192.0.2.0/28")
+
+    def format(self, value: tuple[object, ...]) -> str:
+        return " ".join(map(str, value))
+
+
 def is_host(text: str) -> bool:
     """Whether ``text`` is an IP address or can be a host name."""
     try:

@@ -49,7 +49,7 @@ class Logins:
         """Identify the user of a request by its cookie, or by ``session``. Raises ``Refusal``."""
         session = request.cookies.get(COOKIE, "") if session is None else session
         with suppress(LoggedOut):
-            return Viewer(self._api, session, request.remote or "")
+            return Viewer(self._api, session, self._services.clients.address(request))
         if Ticket.parse(session):
             await catch_up(self._api)  # The user or the password may be new.
             # A server that cannot check tickets must not tell a page that its login has ended.
@@ -57,12 +57,12 @@ class Logins:
                 raise Refusal(503, "This server has no copy of the zone's database yet")
             if self._services.vault.cipher() is None:
                 raise Refusal(503, NO_KEY)
-        return Viewer(self._api, session, request.remote or "")
+        return Viewer(self._api, session, self._services.clients.address(request))
 
     async def log_in(self, request: web.BaseRequest) -> web.Response:
         """Check a password or login token as the API does, with its limit on guesses."""
         given = await guards.read_json(request, _Credentials)
-        address, turns = request.remote or "", self._services.turns
+        address, turns = self._services.clients.address(request), self._services.turns
         holder = await turns.run(Work(turns.account(address)), self._check(given, address))
         ticket = self._services.tickets.issue(holder, self._services.config.console.session_seconds)
         _log.info("console login", uid=ticket.uid, address=address)

@@ -40,6 +40,7 @@ _OWNED = {
     "RAFT/XMLRPC_TIMEOUT_MS": "use spec.raft.rpcTimeoutMs",
     "RETENTION": "use spec.retention",
     "STANDBY": "use spec.standby",
+    "TRUSTED_PROXIES": "use spec.trustedProxies",
 }
 
 _GUARDED = (

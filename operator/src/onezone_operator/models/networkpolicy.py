@@ -16,7 +16,7 @@ _Value = Annotated[
 ]
 _Key = Annotated[str, Field(min_length=1, max_length=317)]
 _Port = Annotated[int, Field(ge=1, le=65535)]
-_Network = Annotated[str, Field(max_length=43, json_schema_extra={"format": "cidr"})]
+Cidr = Annotated[str, Field(max_length=43, json_schema_extra={"format": "cidr"})]
 
 
 class LabelRequirement(Model):
@@ -61,11 +61,11 @@ class LabelSelector(Model):
 class IpBlock(Model):
     """Addresses, of the cluster or outside of it."""
 
-    cidr: _Network
+    cidr: Cidr
     """The network, 192.0.2.0/24 or 2001:db8::/64."""
 
     except_: Annotated[
-        list[_Network],
+        list[Cidr],
         Field(alias="except", max_length=32, json_schema_extra=ATOMIC),
     ] = Field(default_factory=list)
     """Subnets that are excluded."""

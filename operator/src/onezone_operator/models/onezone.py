@@ -13,7 +13,14 @@ from pydantic import ConfigDict, Field
 from onezone_operator import naming
 from onezone_operator.models.archive import Archive
 from onezone_operator.models.backups import BackupSchedule, RestoreSource
-from onezone_operator.models.base import ConfigValue, Model, SecretReference, map_list, rules
+from onezone_operator.models.base import (
+    ATOMIC,
+    ConfigValue,
+    Model,
+    SecretReference,
+    map_list,
+    rules,
+)
 from onezone_operator.models.bootstrap import Bootstrap, ImportSource
 from onezone_operator.models.companions import CompanionSpec, FireEdgeSpec
 from onezone_operator.models.console import Console
@@ -21,7 +28,7 @@ from onezone_operator.models.endpoint import Endpoint
 from onezone_operator.models.federation import Federation
 from onezone_operator.models.hooks import Events, Hooks
 from onezone_operator.models.ldap import Ldap
-from onezone_operator.models.networkpolicy import NetworkPolicy
+from onezone_operator.models.networkpolicy import Cidr, NetworkPolicy
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.pods import Pods
@@ -102,6 +109,13 @@ class OneZoneSpec(Model):
 
     console: Console = Field(default_factory=Console)
     """The web console."""
+
+    trusted_proxies: Annotated[list[Cidr], Field(max_length=64, json_schema_extra=ATOMIC)] = Field(
+        default_factory=list
+    )
+    """Networks of the HTTP proxies, such as the ingress controller's pods, whose X-Forwarded-For
+    names the client. Whoever connects from there can claim any address. A change restarts the
+    servers one by one."""
 
     ldap: Ldap | None = None
     """Logins with the passwords and groups of an LDAP directory."""

@@ -91,6 +91,7 @@ PEER = [ LISTEN_ADDRESS = "{address}", PORT = {naming.PEER_PORT}, DIRECTORY = "/
 ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_api_tls(zone)}\
 {_onegate(zone)}\
+{_proxies(zone)}\
 {_retention(zone)}\
 {render_archive(zone)}\
 {render_standby(zone)}\
@@ -112,6 +113,11 @@ def _advertised(zone: OneZone) -> str:
 def _onegate(zone: OneZone) -> str:
     gate = zone.spec.one_gate
     return f'ONEGATE_ENDPOINT = "{gate.endpoint}"\n' if gate else ""
+
+
+def _proxies(zone: OneZone) -> str:
+    networks = " ".join(zone.spec.trusted_proxies)
+    return f'TRUSTED_PROXIES = "{networks}"\n' if networks else ""
 
 
 def _retention(zone: OneZone) -> str:

@@ -59,7 +59,9 @@ class Backups:
             raise Refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
         # Without a leader this gives up: a backup of stale tables is better than none.
         await self._services.freshness.catch_up()
-        caller = await authenticate(self._services, session_of(request), request.remote or "")
+        caller = await authenticate(
+            self._services, session_of(request), self._services.clients.address(request)
+        )
         if not caller.is_admin or caller.restricted:
             raise Refusal(403, "Only oneadmin, or a user of its group, may take a backup")
         if self._lock.locked():

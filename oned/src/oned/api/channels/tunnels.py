@@ -97,7 +97,9 @@ class Tunnels:
         if await self._services.freshness.catch_up() is not Tables.CURRENT:
             raise Refusal(503, failures.NO_LEADER)
         caller, destination = await self._authorize(request, wanted)
-        log = _log.bind(uid=caller.uid, address=request.remote, **wanted._asdict())
+        log = _log.bind(
+            uid=caller.uid, address=self._services.clients.address(request), **wanted._asdict()
+        )
         with self._slot(caller):
             async with self._services.streams.open(
                 destination.target, "tunnel", destination.request
@@ -122,7 +124,9 @@ class Tunnels:
         self, request: web.BaseRequest, wanted: Wanted
     ) -> tuple[Caller, Destination]:
         services = self._services
-        caller = await authenticate(services, session_of(request), request.remote or "")
+        caller = await authenticate(
+            services, session_of(request), services.clients.address(request)
+        )
         try:
             return caller, resolve(services.call("tunnel", caller, Current(services)), wanted)
         except failures.Failure as failure:

@@ -56,7 +56,9 @@ class Uploads:
             raise Refusal(405, _USAGE, {"Allow": "GET, PUT"})
         services = self._services
         tables = await services.freshness.catch_up()
-        caller = await authenticate(services, session_of(request), request.remote or "")
+        caller = await authenticate(
+            services, session_of(request), services.clients.address(request)
+        )
         try:
             if services.zone_disabled:
                 raise Refusal.of(failures.zone_disabled())

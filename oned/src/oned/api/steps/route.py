@@ -76,6 +76,7 @@ class Routing:
             writes=method.writes,
             linearizable=envelope.linearizable,
             is_slow=method.name in SLOW_METHODS,
+            address=envelope.work.address,
         )
 
 

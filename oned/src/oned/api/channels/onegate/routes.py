@@ -58,7 +58,7 @@ class Routes:
                 await self._update(request, vm, owner)
                 return Reply(200)
             return (
-                await self._forward(request, owner)
+                await self._forward(request, owner, work.address)
                 if may_forward
                 else Reply(503, failures.NO_LEADER)
             )
@@ -135,10 +135,10 @@ class Routes:
             method, [vm.oid, text, APPEND], owner, lambda: self._authenticate(request)[1]
         )
 
-    async def _forward(self, request: Request, owner: Caller) -> Reply:
+    async def _forward(self, request: Request, owner: Caller, address: str) -> Reply:
         try:
             answer = await self._dispatcher.leader.post(
-                PATH, msgspec.json.encode(request), owner.uid
+                PATH, msgspec.json.encode(request), owner.uid, address=address
             )
         except Failure as failure:
             return Reply(503, failure.text)

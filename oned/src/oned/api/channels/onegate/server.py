@@ -87,8 +87,8 @@ class OneGate:
         return web.Response(status=reply.status, text=reply.text, content_type="application/json")
 
     async def _answer(self, http: web.BaseRequest, request: Request, *, may_forward: bool) -> Reply:
-        turns = self._services.turns
-        work = Work(turns.account(http.remote), address=http.remote or "")
+        turns, address = self._services.turns, self._services.clients.address(http)
+        work = Work(turns.account(address), address=address)
         return await turns.run(work, self._routes.answer(request, work, may_forward=may_forward))
 
 
