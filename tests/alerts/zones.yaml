@@ -574,6 +574,83 @@ tests:
       - expr: ALERTS{alertname="OneZoneArchiveGap", alertstate="firing"}
         eval_time: 65m
         exp_samples: []
+  - name: "OneZoneStandbyNotFollowing fires for an archive that cannot be applied"
+    interval: 1m
+    input_series:
+      - series: 'oned_standby_failing{namespace="n", pod="z-0", zone="z"}'
+        values: '1x10'
+      - series: 'oned_standby_lag_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '10x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneStandbyNotFollowing fires for an archive that no longer advances"
+    interval: 1m
+    input_series:
+      - series: 'oned_standby_failing{namespace="n", pod="z-0", zone="z"}'
+        values: '0x15'
+      - series: 'oned_standby_lag_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '10+60x15'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneStandbyNotFollowing does not fire for a standby that has started again after two minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_standby_failing{namespace="n", pod="z-0", zone="z"}'
+        values: '1 1 1 0x10'
+      - series: 'oned_standby_lag_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '10 70 130 10x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneStandbyNotFollowing", alertstate="firing"}
+        eval_time: 8m
+        exp_samples: []
+  - name: "OneZoneInactive fires for a zone that stays inactive"
+    interval: 1m
+    input_series:
+      - series: 'oned_zone_inactive{namespace="n", pod="z-0", zone="z"}'
+        values: '1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneInactive", alertstate="firing"}
+        eval_time: 18m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneInactive", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneInactive does not fire for a zone that is activated after five minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_zone_inactive{namespace="n", pod="z-0", zone="z"}'
+        values: '1x5 0x15'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneInactive", alertstate="firing"}
+        eval_time: 18m
+        exp_samples: []
+  - name: "OneZoneTakeoverReported fires for a word that stands"
+    interval: 1m
+    input_series:
+      - series: 'oned_zone_takeover_reported{namespace="n", pod="z-0", zone="z"}'
+        values: '1x5'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneTakeoverReported", alertstate="firing"}
+        eval_time: 3m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneTakeoverReported", alertstate="firing", namespace="n", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneTakeoverReported does not fire for a word that is confirmed at once"
+    interval: 1m
+    input_series:
+      - series: 'oned_zone_takeover_reported{namespace="n", pod="z-0", zone="z"}'
+        values: '1 0x5'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneTakeoverReported", alertstate="firing"}
+        eval_time: 3m
+        exp_samples: []
   - name: "OneZoneFederationLagging fires for a slave without contact"
     interval: 1m
     input_series:

@@ -220,6 +220,33 @@ groups:
           summary: The archive of zone {{ $labels.namespace }}/{{ $labels.zone }} has a gap
           description: A period that ended {{ $value | humanizeDuration }} ago cannot be restored.
           runbook_url: docs/runbooks/OneZoneArchiveGap.md
+      - alert: OneZoneStandbyNotFollowing
+        expr: max by (namespace, zone) (oned_standby_failing) > 0 or max by (namespace, zone) (oned_standby_lag_seconds) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} is a standby that does not follow its primary
+          description: A promotion would lose the primary's recent changes. onezone show has the lag and the reason.
+          runbook_url: docs/runbooks/OneZoneStandbyNotFollowing.md
+      - alert: OneZoneInactive
+        expr: max by (namespace, zone) (oned_zone_inactive) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} is not active, and is no standby
+          description: It starts, monitors and restarts no VM. onezone show has the reason.
+          runbook_url: docs/runbooks/OneZoneInactive.md
+      - alert: OneZoneTakeoverReported
+        expr: max by (namespace, zone) (oned_zone_takeover_reported) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has a host which says that another zone has taken over
+          description: It fences no host and restarts no VM. onezone show names the host.
+          runbook_url: docs/runbooks/OneZoneTakeoverReported.md
       - alert: OneZoneFederationLagging
         expr: max by (namespace, zone) (oned_federation_silence_seconds) > 60 or max by (namespace, zone) (oned_federation_lag_changes) > 1000
         for: 5m

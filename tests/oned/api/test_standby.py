@@ -8,15 +8,13 @@ import pyone
 import pytest
 from msgspec.structs import replace
 
-from oned.agent.protocol import SUCCEEDED
 from oned.config.archive import ArchiveSettings
 from oned.controller import activator
-from oned.controller.drivers.interface import TokenRejected
 from oned.model import activation, standby
 from oned.model.activation import Phase
 from oned.model.calls.failures import Failure
 from oned.model.standby import Standby
-from oned.model.tables import attributes, counters, levels, recognition
+from oned.model.tables import attributes, counters, levels, recognition, zone_history
 from oned.model.tables.entry import Change
 from oned.resources.zone.restores import copies
 from oned.resources.zone.standby.following import Archived, apply_archived
@@ -170,19 +168,40 @@ async def test_no_write_follows_a_handover(archive, server, database, one):
     await write(8)
 
 
+async def test_a_part_of_a_backup_is_never_promoted(apply, archive, database, typed):
+    database.apply(Change(attributes.put(*replace(START, index=standby.PARTIAL).row())))
+    assert "only a part" in (await typed("onezone", "promote", 0, "--force"))[2]
+    assert activation.phase(database) is Phase.INACTIVE
+
+
 @pytest.mark.parametrize(
-    ("refusal", "phase"),
+    ("primary", "lag", "said"),
     [
-        (f"{SUCCEEDED}, history a.b at http://second/RPC2", Phase.INACTIVE),
-        ("The host obeys the leader of term 3, not of term 2", Phase.ACTIVE),
+        ({"applied": 1, "archive_seconds": 10}, 12, "ready to take over"),
+        ({"applied": 2, "archive_seconds": 10}, 0, "has entry 2, and its archive still ends at 1"),
+        ({"applied": 2, "archive_seconds": 30}, 25, "ready to take over"),
+        ({"applied": 2, "archive_seconds": 30}, 45, "has entry 2"),
+        ({"applied": 1, "archive_seconds": 10}, 61, "has not archived for 61 s"),
+        ({}, 61, "has not archived for 61 s"),
+        (None, 600, "ready to take over"),
     ],
 )
-async def test_a_host_tells_the_old_zone_who_has_taken_over(server, database, refusal, phase):
-    async def connect(host, _token):
-        raise TokenRejected(f"{host}: {refusal}")
+async def test_a_drill_fails_if_a_live_primary_no_longer_archives(
+    apply, server, database, typed, *, primary, lag, said
+):
+    history = zone_history.read(database)
+    database.apply(Change(attributes.put(*replace(START, history=f"solo-0-{history}.2").row())))
 
-    driver = activator.AskingFirst(SimpleNamespace(connect=connect), None, server.changes)
-    with pytest.raises(TokenRejected):
-        await driver.connect("node1", None)
-    assert activation.phase(database) is phase
-    assert ("at http://second/RPC2" in activation.advice(database)) == (phase is Phase.INACTIVE)
+    async def probe(_endpoint):
+        return None if primary is None else {"history": history, "has_leader": True, **primary}
+
+    async def ask(_target, query, _uid):
+        if query["query"] != standby.ARCHIVE_QUERY:
+            return await activator.survey(activator.no_shell, query, probe)
+        return {"outcome": "done", "details": {"error": "", "is_behind": False, "lag_seconds": lag}}
+
+    server.changes.ask = ask
+    code, *output = await typed("onezone", "promote", 0, "--drill")
+    assert (code == 0) == (said == "ready to take over")
+    assert said in "".join(output)
+    assert f"Its lag is {lag} s" in output[0]

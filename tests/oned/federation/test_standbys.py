@@ -113,6 +113,7 @@ async def test_the_promoted_standby_takes_its_primarys_place(world, number, mode
     await (site.hand_over() if mode == "planned" else site.follow())
     for notes in await site.notes("drill"), await site.promote(mode):
         assert f"the federation's {primary.status.role} {oid}" in notes
+        assert "replaces the zone's federation key" in notes
         assert "the federation's password, which is not the standby's" in notes
     await world.settle()
     assert await endpoints(world, oid) == {ENDPOINT}

@@ -51,7 +51,11 @@ class Site(LocalZone):
     def metrics(self):
         with urllib.request.urlopen(f"{self.leader()['admin_endpoint']}/metrics") as answer:
             lines = answer.read().decode().splitlines()
-        return {it.split()[0]: float(it.split()[1]) for it in lines if it.startswith("oned_stand")}
+        return {
+            it.split()[0]: float(it.split()[1])
+            for it in lines
+            if it.startswith(("oned_stand", "oned_zone_i"))
+        }
 
 
 class Sites:
@@ -61,8 +65,8 @@ class Sites:
         self.archive.mkdir()
         self.own_archive.mkdir()
 
-    def primary(self, interval=1, servers=1):
-        settings = f'ARCHIVE=[LOCATION="{self.archive}",INTERVAL={interval}]'
+    def primary(self, interval=1, servers=1, more=""):
+        settings = f'ARCHIVE=[LOCATION="{self.archive}",INTERVAL={interval}{more}]'
         site = self._up(Site(self._folder / "primary", settings, servers))
         until(lambda: list(self.archive.glob("*/base/*.bck")), "a base")
         return site

@@ -111,7 +111,7 @@ def test_a_handover_flushes_the_archive_and_can_be_cancelled(sites):
     assert standby.report()["activation"] == "inactive"
 
 
-def test_a_standby_stops_at_a_new_history_and_survives_an_unreadable_archive(sites):
+def test_a_standby_survives_an_unreadable_archive_and_starts_again_in_a_new_history(sites):
     primary = sites.primary()
     standby = sites.standby()
     away = sites.archive.rename(sites.archive.with_name("away"))
@@ -125,6 +125,39 @@ def test_a_standby_stops_at_a_new_history_and_survives_an_unreadable_archive(sit
     primary.run("onedb", "prepare", ONED_REBUILD=json.dumps({"id": "a", "server": "server-0"}))
     primary.up()
     until(lambda: "continues as history" in standby.report()["standby"]["error"], "it notices")
+    primary.one.document.allocate("NAME=rebuilt", 7)
+    until(lambda: len(standby.documents()) == 2, "it starts again")
+    until(lambda: not standby.metrics()["oned_standby_failing"], "it follows")
+    primary.run("onezone", "handover", 0)
+    assert [it.metrics()["oned_zone_inactive"] for it in (primary, standby)] == [1, 0]
+    assert "nothing is lost" in standby.run("onezone", "promote", 0)
+
+
+def test_a_drill_finds_a_stale_standby_and_three_servers_start_again_after_a_gap(sites):
+    primary = sites.primary(more=",BASE_INTERVAL=5")
+    standby = sites.standby(servers=3)
+    standby.down()
+    for key in primary.directory.glob("one_key"):
+        shutil.copy(key, standby.directory)
+    (history,) = sites.archive.iterdir()
+    for number in range(40):  # more than fits into one entry
+        primary.one.document.allocate(f"NAME=d{number} TEXT={'x' * 50_000}", 7)
+    applied = primary.report()["applied"]
+    until(lambda: list(history.glob(f"base/{applied:012}-*")), "a newer base")
+    for segment in history.glob("log/*"):
+        segment.unlink(missing_ok=True)
+    standby.up()
+    until(standby.documents, "it starts again")
+    standby.kill(standby.leader())
+    standby.up()
+    primary.one.document.allocate("NAME=later", 7)
+    until(lambda: len(standby.documents()) == 41, "it follows again")
+    assert "stale" not in standby.run("onezone", "promote", 0, "--drill")
+
     primary.down()
-    assert "standby lacks" in standby.run("onezone", "promote", 0, "--disaster", code=255)
-    assert "is active" in standby.run("onezone", "promote", 0, "--force")
+    config = primary.directory / "server-0/oned.conf"
+    config.write_text(config.read_text().replace(str(sites.archive), str(sites.own_archive)))
+    primary.up()
+    primary.one.document.allocate("NAME=unseen", 7)
+    said = standby.run("onezone", "promote", 0, "--drill", code=255)
+    assert ("The standby is stale" in said, "Its lag is" in said) == (True, True)

@@ -148,3 +148,22 @@ def test_a_standby_of_this_release_follows_its_primary_through_the_upgrade(
         restart(primary, PRESENT)
         federated.until(lambda: standby.report()["level"]["zone"] == LATEST)
         follows("after")
+
+
+def test_a_standby_that_stopped_at_a_federation_continues_once_upgraded(
+    tmp_path, former, monkeypatch
+):
+    with ExitStack() as stack:
+        sites = Sites(tmp_path, stack)
+        with monkeypatch.context() as patch:
+            patch.setenv("PYTHONPATH", former)
+            primary, standby = sites.primary(), sites.standby()
+        primary.run("onezone", "federation", "invite", "east")
+        primary.one.document.allocate("NAME=federated", 7)
+        federated.until(lambda: "has entered a federation" in standby.report()["standby"]["error"])
+        restart(standby, PRESENT)
+        federated.until(standby.documents)
+        federated.until(lambda: "is not the standby's" in standby.report()["standby"]["warning"])
+        primary.one.document.allocate("NAME=later", 7)
+        federated.until(lambda: len(standby.documents()) == 2)
+        assert standby.report()["standby"]["error"] == ""

@@ -36,6 +36,8 @@ def find(zone: dict[str, Any], now: int) -> list[Problem]:
     for server in zone["servers"]:
         found += [*_of_server(server), *_of_certificates(server, now)]
     found += _of_fitness(zone["concerns"])
+    if text := zone.get("takeover"):
+        found.append(_critical("OneZoneTakeoverReported", f"{text}."))
     if count := zone["hosts"]["error"]:
         hosts = "1 host is" if count == 1 else f"{count} hosts are"
         found.append(_warning("OneZoneHostDown", f"{hosts} out of service."))

@@ -14,11 +14,10 @@ import structlog
 from oned.agent.protocol import SUCCEEDED, Query, Result, Token
 from oned.controller.drivers.interface import Connection, Driver, TokenRejected, Unreachable
 from oned.errors import OnedError
-from oned.model import activation
+from oned.model import activation, takeover
 from oned.model.activation import Phase
-from oned.model.pools import xml
 from oned.resources.zone.activation import batches
-from oned.resources.zone.restores import copies, original
+from oned.resources.zone.restores import copies, original, takeovers
 from oned.transactions.changes import Changes
 
 Shell: TypeAlias = Callable[[str, str], Awaitable[str]]
@@ -30,7 +29,8 @@ Probe: TypeAlias = Callable[[str], Awaitable[original.Answer | None]]
 SURVEY_SECONDS = 25
 """Shorter than the timeout of the command line. It grows with TIMEOUTS/SSH."""
 
-_TEXT_MAX = 400
+CONFIRM_SECONDS = 5.0
+"""Between two requests to the zone that a host says has taken over."""
 
 _log = structlog.get_logger()
 
@@ -75,11 +75,21 @@ async def settle_copy(changes: Changes) -> None:
         _log.warning("the zone is inactive", advice=advice)
 
 
+async def confirm_takeover(changes: Changes) -> None:
+    """Ask the successor that a host has named, for as long as its word stands."""
+    database = changes.services.database
+    if advice := takeover.advice(database.reader):
+        _log.error("a host says that another zone has taken over", advice=advice)
+    while takeover.is_reported(database.reader):
+        await changes.decide(takeovers.ask_successor)
+        await asyncio.sleep(CONFIRM_SECONDS)
+
+
 class AskingFirst:
     """A ``Driver`` for a copied zone, which first asks each host whether the original controls it.
 
-    Otherwise the copy would take over a host that merely answered the survey late. It also makes
-    any zone inactive if a host says that a restored zone or a standby has taken its place.
+    Otherwise the copy would take over a host that merely answered the survey late. In any zone, it
+    also notes a host's word that a restored zone or a standby has taken its place.
     """
 
     def __init__(self, driver: Driver, shell: Shell, changes: Changes) -> None:
@@ -92,13 +102,19 @@ class AskingFirst:
         if self._changes.read(copies.is_unasked, host):
             await self._ask(host)
         try:
-            return await self._driver.connect(host, token)
+            connection = await self._driver.connect(host, token)
         except TokenRejected as error:
             _, found, successor = str(error).partition(SUCCEEDED)
             if found:
-                sign = f"host {host} {activation.SUCCESSOR}{successor[:_TEXT_MAX]}"
-                await self._changes.decide(copies.note_answer, host, [xml.printable(sign)])
+                await self._changes.decide(takeovers.note_refusal, host, successor)
             raise
+        try:
+            if self._changes.read(takeovers.has_refused, host):
+                await self._changes.decide(takeovers.withdraw, host)
+        except BaseException:
+            connection.close()
+            raise
+        return connection
 
     async def _ask(self, host: str) -> None:
         factor = self._changes.services.config.timeouts.factor("ssh")

@@ -35,6 +35,7 @@ from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
 from oned.errors import NotLeader
+from oned.model import takeover
 from oned.model.activation import SURVEY, Phase
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.federation import membership
@@ -303,6 +304,8 @@ class Controller:
                     self._leadership.role_changed()
                 elif change.key == LEVEL:
                     self._leadership.checker.level_changed()
+                elif change.key == takeover.NAME:
+                    self._confirm_takeover()
         elif self._term is not None:
             # The zone's level may have been raised, or the zone activated.
             self._tasks.start("begin", self._begin)
@@ -343,6 +346,11 @@ class Controller:
             host_probe=self._host_probe,
         )
         self._tasks.start("load", self._leadership.load)
+        self._confirm_takeover()
+
+    def _confirm_takeover(self) -> None:
+        if takeover.is_reported(self._services.database.reader):
+            self._tasks.start("takeover", partial(activator.confirm_takeover, self._changes))
 
     def _end(self) -> None:
         if self._leadership is not None:

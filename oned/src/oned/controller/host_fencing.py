@@ -15,6 +15,7 @@ from oned.controller.evacuator import Evacuator
 from oned.controller.host_probe import HostProbe
 from oned.controller.tasks import Tasks
 from oned.fitness.hosts.reach import Objection
+from oned.model import takeover
 from oned.model.tables.orders import SSH, OpenOrder
 from oned.resources.hosts.fences import BLOCK, POWER_OFF, Fence, Phase
 from oned.resources.hosts.model import OFFLINE, Host
@@ -127,7 +128,12 @@ class HostFencer:
     async def wait_until_allowed(self, row: OpenOrder) -> None:
         """Hold back an order that fences a host, which may be a former leader's or a repetition."""
         if row.order["work"]["action"] in (POWER_OFF, BLOCK):
-            while not self.is_loaded or self._objection(row.oid):  # noqa: ASYNC110
+            database = self._changes.services.database
+            while (  # noqa: ASYNC110
+                not self.is_loaded
+                or takeover.is_reported(database.reader)
+                or self._objection(row.oid)
+            ):
                 await asyncio.sleep(PAUSE_SECONDS[0])
 
     def summary(self) -> Summary:

@@ -20,6 +20,9 @@ HANDOVER = "ONED_HANDOVER"
 ENDPOINT = "ONED_STANDBY_ENDPOINT"
 """The row with the ENDPOINT that a promoted standby has yet to give its federation."""
 
+PARTIAL = -1
+"""The index of a standby that has only a part of the base from which it starts again."""
+
 ARCHIVE_QUERY = "archive"
 """The query with which a decision has this server read or write the archive at once."""
 
@@ -60,6 +63,10 @@ class Standby(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def place(self) -> tuple[str, int, int, int]:
         return self.history, self.index, self.term, self.crc
+
+    @property
+    def is_partial(self) -> bool:
+        return self.index == PARTIAL
 
     @property
     def knows_primary(self) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from oned import __version__
-from oned.model import activation
+from oned.model import activation, takeover
 from oned.node.corruption import CorruptionCheck
 from oned.node.levels import Levels
 from oned.node.membership import Membership
@@ -122,5 +122,6 @@ class Report:
             "level": self._levels.report(serves=serves),
             "activation": activation.phase(self._replica.store).value if serves else None,
             "activation_advice": activation.advice(self._replica.store) if serves else "",
+            "takeover": takeover.advice(self._replica.store) if serves else "",
             "members": self._membership.report(now),
         }

@@ -212,11 +212,13 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         certificates=api_certificates,
         keys=stored_settings.key_files(config, environment),
     )
-    api.add_route(original_probe.PATH, partial(original_probe.answer, node))
+    api.add_route(original_probe.PATH, partial(original_probe.answer, node, archive=config.archive))
     follow_activation()
     cloud = cloud_assembly.build(node, api, config, environment, metrics)
     follower = standby.Follower(node, api.changes, archiver)
-    standby.Metrics(metrics.registry, follower.report)
+    standby.Metrics(
+        metrics.registry, follower.report, lambda: node.reader if node.leads() else None
+    )
     feed = Feed(lambda tables: setattr(store, "followed", tables))
     feed.subscribe(cloud.changed, controller.FOLLOWED)
     feed.subscribe(follow_activation, [attributes.TABLE])

@@ -14,6 +14,7 @@ import msgspec
 from aiohttp import web
 from yarl import URL
 
+from oned.config.archive import ArchiveSettings
 from oned.errors import StorageError
 from oned.model import activation
 from oned.node import Node
@@ -31,14 +32,20 @@ _AGAIN_SECONDS = 0.5
 _BYTES_MAX = 64 * 1024
 
 
-async def answer(node: Node, _request: web.BaseRequest) -> web.Response:
+async def answer(
+    node: Node, _request: web.BaseRequest, *, archive: ArchiveSettings | None = None
+) -> web.Response:
     """Serve ``PATH`` on the API port."""
     is_usable = node.database != "foreign" and not node.is_removed
     with suppress(StorageError):
         is_usable = is_usable and activation.inactive_copy(node.store) is None
     has_leader = node.core.is_leading or node.core.leader_id != NO_SERVER
     history = node.lineage.history if is_usable else ""
-    return web.json_response(Answer(history=history, has_leader=has_leader))
+    found = Answer(history=history, has_leader=has_leader)
+    if is_usable:  # for a standby's drill
+        found["applied"] = node.core.applied
+        found["archive_seconds"] = archive.interval_seconds if archive else 0
+    return web.json_response(found)
 
 
 async def ask(endpoint: str) -> Answer | None:

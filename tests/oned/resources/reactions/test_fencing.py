@@ -18,6 +18,7 @@ from oned.resources.reactions.fencing import phases
 from oned.resources.reactions.fencing.silence import Silence
 from oned.resources.vms.ha import autostart
 from oned.resources.vms.scheduler import rescheduling
+from oned.resources.zone.restores import takeovers
 from tests.oned.resources.support.decisions import ONEADMIN, Known
 from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, Zone, parse
 
@@ -251,6 +252,22 @@ def test_autostart(zone, text, action, work):
     assert zone.known.decide(autostart.candidates, A, "second") == [0]
     zone.known.decide(autostart.start, 0, A)
     assert zone.run() == work
+
+
+def test_a_hosts_word_of_a_takeover_stops_fencing_and_restarts(zone):
+    zone.deploy()
+    zone.known.decide(takeovers.note_refusal, "kvm-c", "")
+    with pytest.raises(Failure, match="another zone has taken over"):
+        zone.known.decide(autostart.start, 0, A)
+    zone.lose()
+    zone.advance()
+    assert (zone.phase(), zone.sent()) == (None, {})
+    zone.declare()
+    with pytest.raises(Failure, match="another zone has taken over"):
+        zone.evacuate()
+    zone.known.decide(takeovers.withdraw, "kvm-c")
+    zone.evacuate()
+    assert (zone.run(), zone.where()) == ("take-over@b boot@b", ("RUNNING", "b"))
 
 
 def test_headroom_counts_whole_vms(zone):

@@ -51,6 +51,7 @@ class ZoneView(ServerView):
             "hosts": self._hosts.counts(),
             "activation": services.phase.value,
             "activation_advice": own["activation_advice"],
+            "takeover": own.get("takeover", ""),
             "is_disabled": services.zone_disabled,
             "id": services.zone_id,
         }

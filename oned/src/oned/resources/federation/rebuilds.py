@@ -27,7 +27,7 @@ ADMIN_PLACE: Place = _USERS, (ONEADMIN,)
 def noted(reader: Reader, endpoint: str | None) -> list[Statement]:
     """Return what a federated zone stores beside a rebuild that has yet to change ``reader``."""
     own, found = membership.read(reader), list[Statement]()
-    if own.epoch is None:
+    if own.epoch is None or standby.read(reader):  # whose promotion has the shared values
         return found
     if endpoint is not None:
         found += attributes.put(*attributes.Attribute(standby.ENDPOINT, endpoint))

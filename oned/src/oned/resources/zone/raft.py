@@ -5,7 +5,7 @@ Servers replicate on the peer port, so OpenNebula's replication methods only ret
 
 from __future__ import annotations
 
-from oned.model import activation
+from oned.model import activation, takeover
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, unauthorized
@@ -71,6 +71,7 @@ def _status(call: Call) -> str:
         fed_index=federation.sequence(call.reader),
         zone_id=call.zone_id,
         standby_lag=call.reader.observed.standby(),
+        takeover_advice=takeover.advice(call.reader),
     )
 
 
@@ -83,6 +84,7 @@ def status_xml(
     fed_index: int = -1,
     zone_id: int = LOCAL_ZONE,
     standby_lag: str = "",
+    takeover_advice: str = "",
 ) -> str:
     """The answer of ``raftstatus``; a solo server reports neither an ID nor a log."""
     solo = status.role is Role.SOLO
@@ -107,4 +109,6 @@ def status_xml(
         inner += f"<ACTIVATION_ADVICE>{xml.escape(advice)}</ACTIVATION_ADVICE>"
     if standby_lag:
         inner += f"<STANDBY>{xml.escape(standby_lag)}</STANDBY>"
+    if takeover_advice:
+        inner += f"<TAKEOVER>{xml.escape(takeover_advice)}</TAKEOVER>"
     return f"<RAFT>{inner}</RAFT>"

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, cast
 
 import structlog
 
@@ -20,18 +21,23 @@ from oned.model.tables.orders import Target
 from oned.node import Node
 from oned.resources.zone.standby import following, succession
 from oned.resources.zone.standby.following import Archived
-from oned.resources.zone.standby.methods import ArchiveState
+from oned.resources.zone.standby.queries import ArchiveState, Awaited
 from oned.server.archiver import Archiver
-from oned.server.archiver.archiver import ROUND_SECONDS, TICK_SECONDS
+from oned.server.archiver.archiver import ROUND_SECONDS, TICK_SECONDS, UPKEEP_SECONDS
 from oned.server.archiver.process import Worker
 from oned.storage.archive import timestamps
 from oned.storage.archive.catalog import Point
-from oned.storage.archive.worker import Read
+from oned.storage.archive.worker import Read, StartAgain
 from oned.transactions.changes import Changes
 from oned.transactions.services import Followed
 
 CATCH_UP_SECONDS = 15.0
 """How long a promotion waits for the archive. With the survey of hosts, clients wait longer."""
+
+SILENT_INTERVALS, SILENT_SECONDS_MAX = 6, 60
+"""A standby leaves its primary's history once a later one has gone on for so long without it."""
+
+_WAITING = "It starts again once the archive has a newer backup"
 
 _log = structlog.get_logger()
 
@@ -78,7 +84,7 @@ class Follower:
         until_us = timestamps.latest((self._until_us, position.time_us), now)
         return {
             "history": position.history,
-            "index": position.index,
+            "index": max(position.index, 0),
             "until": timestamps.show(until_us),
             "lag_seconds": round(max(now - until_us, 0) / timestamps.SECOND, 3),
             "handed_over": standby.has_handover(self._node.reader),
@@ -102,8 +108,21 @@ class Follower:
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
         if query["query"] != standby.ARCHIVE_QUERY:
             return await self._ask_host(target, query, uid)
-        state = self._flush() if self._stored.value is None else await self._catch_up()
-        return Result(outcome="done", details=dict(state))
+        if self._stored.value is None:
+            return Result(outcome="done", details=dict(self._flush()))
+        awaited = cast("Awaited", query)
+        deadline = time.monotonic() + awaited.get("seconds", 0)
+        state = await self._catch_up()
+        while self._lacks(awaited.get("index", 0)) and time.monotonic() < deadline:
+            await asyncio.sleep(TICK_SECONDS)
+            state = await self._catch_up()
+        lag = (self.report() or {}).get("lag_seconds", 0)
+        return Result(outcome="done", details={**state, "lag_seconds": lag})
+
+    def _lacks(self, index: int) -> bool:
+        """Whether waiting may bring this entry."""
+        position = self._position()
+        return position is not None and position.index < index and not self._error
 
     def _flush(self) -> ArchiveState:
         self._archiver.flush()
@@ -140,16 +159,24 @@ class Follower:
 
     async def _round(self, position: Standby) -> bool:
         """Apply one batch. Return whether the next should follow at once."""
-        after = Point(position.index, position.term, position.crc)
         try:
-            job = Read(position.history, after, position.time_us)
-            reply = await self._worker.do(job, ROUND_SECONDS)
+            if position.is_partial:
+                return await self._start_again(position, "it has only a part of a backup")
+            after = Point(position.index, position.term, position.crc)
+            reply = await self._worker.do(
+                Read(position.history, after, position.time_us), ROUND_SECONDS
+            )
             batch = reply.batch
             if not reply.error:  # otherwise, what was last known about the archive still holds
                 self._is_behind = batch.is_behind or bool(batch.entries)
                 await self.apply(position, batch.entries)
                 self._is_behind = batch.is_behind
                 self._until_us = batch.until_us or self._until_us
+            if batch.needs_base:
+                return bool(batch.entries) or await self._start_again(position, batch.error)
+            if not (reply.error or batch.is_behind) and (now := self._lacking_shared_values()):
+                reason = "an earlier release has dropped the federation's password of oneadmin"
+                return await self._start_again(now, reason, takes_any=True)
             self._note(reply.error or batch.error)
         except (OnedError, Failure) as error:
             self._note(error.text if isinstance(error, Failure) else str(error))
@@ -159,6 +186,30 @@ class Follower:
         else:
             return batch.is_behind and bool(batch.entries) and not self._error
         return False
+
+    def _lacking_shared_values(self) -> Standby | None:
+        """Return the position if a promotion could not give the federation its values back."""
+        position, is_federated = self._position(), self._changes.services.membership.epoch
+        return position if position and is_federated and not position.knows_primary else None
+
+    async def _start_again(self, after: Standby, reason: str, *, takes_any: bool = False) -> bool:
+        """Take one step to a base of the archive. Return whether there was one."""
+        assert self._settings is not None
+        self._is_behind = True
+        if not self._error:
+            self._note(reason)
+        silence = min(SILENT_INTERVALS * self._settings.interval_seconds, SILENT_SECONDS_MAX)
+        job = StartAgain(after, silence * timestamps.SECOND, takes_any)
+        reply = await self._worker.do(job, UPKEEP_SECONDS)
+        if not (batch := reply.batch).entries:
+            outlook = f"It cannot start again: {reply.error}" if reply.error else _WAITING
+            self._note(f"{reason}. {outlook}")
+            return False
+        await self._changes.decide(following.apply_archived, after, batch.entries, batch.history)
+        if (index := batch.entries[0].at) != standby.PARTIAL:
+            _log.warning("the standby has started again", history=batch.history, index=index)
+            await self._worker.close()  # which frees the space of the base
+        return True
 
     async def apply(self, position: Standby, entries: Sequence[Archived]) -> None:
         """Commit the entries that follow ``position``, as far as this zone can apply them."""

@@ -33,12 +33,16 @@ class Batch:
         until_us: with them, the standby has every change that was acknowledged until this time.
         is_behind: the archive has more.
         error: why the standby cannot have more.
+        needs_base: only a later base can end that error: see ``restarting``.
+        history: the one that the standby follows with these entries, if they come from a base.
     """
 
     entries: tuple[Archived, ...] = ()
     until_us: int = 0
     is_behind: bool = False
     error: str = ""
+    needs_base: bool = False
+    history: str = ""
 
 
 class Tail:
@@ -70,7 +74,8 @@ class Tail:
             entries = self._next(Route(self._history, run, Base(after, 0, ""))) if run else ()
         except StorageError as error:
             self._history = None
-            return Batch(is_behind=True, error=str(error))
+            is_damaged = not isinstance(error, NewerRelease)
+            return Batch(is_behind=True, error=str(error), needs_base=is_damaged)
         if run and self._end.at < run.end.at:
             return Batch(entries, max((it.time_us for it in entries), default=0), is_behind=True)
         now = timestamps.now()
@@ -79,9 +84,11 @@ class Tail:
             reason = f"the archive has a gap between entries {self._end.at} and {last.after + 1}"
         elif later := self._successor(name, until_us):
             reason = f"the primary was restored or rebuilt, and continues as history {later}"
-        else:
+        elif self._history.runs:
             return Batch(entries, until_us)
-        return Batch(entries, until_us, is_behind=True, error=f"{reason}. Create the standby again")
+        else:
+            raise StorageError(f"{self._archive.location} has no history {name}")
+        return Batch(entries, until_us, is_behind=True, error=reason, needs_base=True)
 
     def _list(self, name: Name, after: Point) -> History:
         """List from the position's segment on. A week's log has 60,000 files."""
@@ -90,10 +97,7 @@ class Tail:
             history = self._archive.log_from(name, max(starts))
             if len(history.runs) == 1 and _run_at(history, after):
                 return history
-        history = self._archive.history(name)
-        if not history.runs:
-            raise StorageError(f"{self._archive.location} has no history {name}")
-        return history
+        return self._archive.history(name)
 
     def _next(self, route: Route) -> tuple[Archived, ...]:
         if not self._unread:

@@ -17,9 +17,11 @@ import msgspec
 
 from oned.config.archive import ArchiveSettings
 from oned.errors import StorageError
+from oned.model.standby import Standby
 from oned.storage.archive import timestamps, upkeep
 from oned.storage.archive.appending import Appender, Progress
 from oned.storage.archive.catalog import Name, Point
+from oned.storage.archive.restarting import Restart
 from oned.storage.archive.tailing import Batch, Tail
 from oned.storage.export import NICE
 
@@ -62,7 +64,19 @@ class Read(_Job, tag=True):
     time_us: int
 
 
-Job: TypeAlias = Append | KeepUp | Read
+class StartAgain(_Job, tag=True):
+    """See ``Restart.next``."""
+
+    after: Standby
+    silence_us: int
+    takes_any: bool
+
+    @property
+    def history(self) -> str:
+        return self.after.history
+
+
+Job: TypeAlias = Append | KeepUp | Read | StartAgain
 
 
 class Reply(msgspec.Struct):
@@ -79,7 +93,7 @@ def main() -> None:
         return
     setup = msgspec.json.decode(first, type=Setup)
     database, scratch, appender = Path(setup.database), Path(setup.scratch), None
-    tail = None
+    tail = restart = None
     jobs: msgspec.json.Decoder[Job] = msgspec.json.Decoder(Job)
     for job in map(jobs.decode, sys.stdin.buffer):
         reply = Reply()
@@ -93,6 +107,9 @@ def main() -> None:
             elif isinstance(job, Read):
                 tail = tail or Tail(setup.settings.location, scratch)
                 reply.batch = tail.read(name, job.after, job.time_us)
+            elif isinstance(job, StartAgain):
+                restart = restart or Restart(setup.settings.location, database, scratch)
+                reply.batch = restart.next(name, job.after, job.silence_us, takes_any=job.takes_any)
             else:
                 os.nice(NICE)
                 upkeep.keep_up(database, setup.settings, name, scratch, may_delete=job.may_delete)

@@ -83,6 +83,12 @@ PROGRAM = Program(
             optional=True,
         ),
         Section(
+            "",
+            rows="TAKEOVER",
+            columns=(Column("TAKEOVER", "", 13, text("."), left=True, adjusts=True),),
+            optional=True,
+        ),
+        Section(
             "ZONE SERVERS",
             rows=_SERVERS,
             columns=(

@@ -49,7 +49,8 @@ def activate(
 
     An imported zone first checks over SSH that OpenNebula is stopped on its front-ends and hosts. A
     restored one checks that its original is. After that there is no way back. In an active zone,
-    it repeats the adoptions that have failed.
+    it overrules a host's word that another zone has taken over, or else repeats the adoptions that
+    have failed.
     """
     zone, options = session.identify(ZONE, zoneid), Template()
     for name, values in (("FRONT_ENDS", front_ends), ("SKIP", skip)):

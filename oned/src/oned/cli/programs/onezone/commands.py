@@ -129,6 +129,8 @@ def _add_server_status(session: Session, shown: Sequence[_Element]) -> None:
             _add(zone, "ACTIVATION", phase)
         if lag := status.get("STANDBY") or zone.findtext("SERVER_POOL/SERVER/STANDBY"):
             _add(zone, "STANDBY", lag)
+        if word := status.get("TAKEOVER"):
+            _add(zone, "TAKEOVER", word)
 
 
 def _add_fitness(zone: _Element, fitness: Overview) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
+from oned.model import takeover
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables.orders import OpenOrder
@@ -45,7 +46,9 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
     host, fence = Host.load(call.reader, host_id), fences.load(call.reader, host_id)
     if host is None or not call.has(FENCES.level):
         return
-    may_fence = contact.may_fence and host.state != OFFLINE
+    may_fence = (
+        contact.may_fence and host.state != OFFLINE and not takeover.is_reported(call.reader)
+    )
     if may_fence and (fence is None or fence.is_returning) and _is_worth_fencing(call, host):
         fence = fence or Fence(host_id, host.name, call.now)
         fence.is_returning, fence.since = False, call.now

@@ -29,7 +29,7 @@ def start(call: Call, oid: int, host_id: int) -> None:
     """Boot a VM's guest if its settings ask for that, now or after its open operation.
 
     Raises:
-        Failure: it was powered off, and would exceed a quota.
+        Failure: it was powered off, and would exceed a quota; or another zone may run it.
     """
     vm, draft = call.load(Vm, oid), Draft(call)
     if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
@@ -37,6 +37,7 @@ def start(call: Call, oid: int, host_id: int) -> None:
     default = "NO" if policy.of(call, vm) == policy.NONE else "YES"
     if (mode := AUTOSTART.read(vm.template.get("AUTOSTART"), default)) == "NO":
         return
+    policy.check_no_takeover(call)
     cause = f"host {vm.current_history.hostname} has rebooted"
     with (
         draft,

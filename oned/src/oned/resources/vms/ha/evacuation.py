@@ -6,6 +6,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.pools import xml
+from oned.model.takeover import is_reported
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms import affinity, lifecycle
@@ -34,7 +35,7 @@ def settle(call: Call, oid: int) -> None:
     vm, draft = call.load(Vm, oid), Draft(call)
     run = store.load(draft, vm)
     lost = [each for each in run.placements if policy.is_fenced(call, vm, each.host_id)]
-    if not lost:
+    if not lost or is_reported(call.reader):
         return
     cause = f"host {lost[0].hostname} is fenced"
     if retired := [each for each in lost if each.role == Role.RETIRED]:
@@ -66,6 +67,7 @@ def is_due(call: Call, oid: int) -> bool:
     run = store.load(Draft(call), vm)
     if not policy.needs_host(run) or run.spans_hosts or not has_fenced_home(call, vm):
         return False
+    policy.check_no_takeover(call)
     _check_portable(run)
     return True
 

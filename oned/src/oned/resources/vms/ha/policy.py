@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from oned.config.kinds import HA_POLICY
+from oned.model import takeover
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
@@ -93,3 +95,9 @@ def would_move(call: Call, vm: Vm, host: Host) -> bool:
     run = store.load(Draft(call), vm)
     is_there = any(each.host_id == host.oid for each in run.active)
     return is_there and needs_host(run) and (not obstacle(run) or may_recreate(run))
+
+
+def check_no_takeover(call: Call) -> None:
+    """Raise ``Failure`` while another zone may be running the VMs. Its owner reads the text."""
+    if takeover.is_reported(call.reader):
+        raise action_error("a host says that another zone has taken over")

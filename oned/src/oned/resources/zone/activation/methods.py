@@ -7,7 +7,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from oned.config.kinds import is_host
-from oned.model import activation
+from oned.model import activation, takeover
 from oned.model.access.permissions import Right
 from oned.model.activation import Copy, Import, Phase
 from oned.model.calls.call import Call
@@ -25,7 +25,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import adopt
 from oned.resources.zone.activation import survey
 from oned.resources.zone.activation.survey import Verdict
-from oned.resources.zone.restores import copies
+from oned.resources.zone.restores import copies, takeovers
 from oned.template import Template, types
 from oned.template.schema import Schema
 
@@ -81,6 +81,8 @@ def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
     checks.review(call, _OPTIONS, given)
     if copy := activation.inactive_copy(call.reader):
         return _take_hosts(call, copy, given, check_only=check_only)
+    if word := takeover.read(call.reader):
+        return _overrule(call, word, check_only=check_only)
     state = activation.read(call.reader)
     if not call.has(Level.OPERATIONS):  # too old to be an import
         return _answer(Phase.ACTIVE, Verdict())
@@ -97,6 +99,15 @@ def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
 def _require_admin(call: Call) -> None:
     if not call.caller.is_admin:  # It names machines that the zone's key logs in to.
         raise unauthorized(call.caller.uid, "Only the group oneadmin may activate a zone")
+
+
+def _overrule(call: Call, word: takeover.Word, *, check_only: bool) -> str:
+    _require_admin(call)
+    if check_only:
+        return _answer(Phase.ACTIVE, Verdict([], [takeover.advice(call.reader)]))
+    takeovers.withdraw(call, word.host)
+    note = f"The zone fences hosts and restarts VMs again, until {word.host} repeats its refusal"
+    return _answer(Phase.ACTIVE, Verdict([], [note]))
 
 
 def _take_hosts(call: Call, copy: Copy, given: Template, *, check_only: bool) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from oned.model import activation, standby
+from oned.model import activation, standby, takeover
 from oned.model.activation import Copy, Phase
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -36,7 +36,7 @@ def marked(reader: Reader, *, inactive: bool = False) -> tuple[Statement, ...]:
     copy = replace(before, endpoints=tuple(dict.fromkeys(endpoints)))
     if inactive:
         copy = replace(copy, phase=Phase.INACTIVE, reason=KEPT_INACTIVE)
-    return attributes.put(*copy.row())
+    return (*attributes.put(*copy.row()), attributes.delete(takeover.NAME))
 
 
 def endpoints_of(zone: Zone) -> tuple[str, ...]:
@@ -98,6 +98,7 @@ def note_answer(call: Call, host: str, signs: list[str]) -> None:
 def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
     """Make a copy active. The ``unasked`` hosts are asked before their first connection."""
     draft.delete(attributes.ROWS, standby.HANDOVER)
+    draft.delete(attributes.ROWS, takeover.NAME)
     draft.put(attributes.ROWS, replace(copy, phase=Phase.ACTIVE, reason="").row())
     for host in original.hosts(draft.call):
         if host in unasked:
@@ -107,6 +108,7 @@ def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
 
 
 def _keep_inactive(draft: Draft, copy: Copy, signs: list[str]) -> None:
+    draft.delete(attributes.ROWS, takeover.NAME)
     draft.put(attributes.ROWS, replace(copy, phase=Phase.INACTIVE, reason=summary(signs)).row())
 
 

@@ -1,10 +1,8 @@
 """Looks for signs that the original of a copied zone is alive, and changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import TypedDict, cast
+from typing import NotRequired, TypedDict, cast
 
 from oned.agent.protocol import Query
 from oned.model.activation import SURVEY
@@ -46,18 +44,26 @@ class Answer(TypedDict):
     Attributes:
         history: empty without usable data, and in an inactive copy such as the one that asks. None
             if the server does not report it.
+        applied: its last entry. Earlier releases report neither this nor the next.
+        archive_seconds: its ARCHIVE/INTERVAL.
     """
 
     history: str | None
     has_leader: bool
+    applied: NotRequired[int]
+    archive_seconds: NotRequired[int]
 
 
 @dataclass
 class Findings:
-    """``signs`` show that the original is alive; the ``unasked`` hosts gave no answer."""
+    """``signs`` show that the original is alive; the ``unasked`` hosts gave no answer.
+
+    ``answers`` are those of all servers that were asked.
+    """
 
     signs: list[str] = field(default_factory=list)
     unasked: list[str] = field(default_factory=list)
+    answers: list[Answer] = field(default_factory=list)
 
 
 def hosts(call: Call) -> list[str]:
@@ -68,14 +74,22 @@ def hosts(call: Call) -> list[str]:
     return sorted(names.union(*(it.bridges for it in stores if not it.is_dummy)))
 
 
+def ask(
+    call: Call, scripts: dict[str, str], endpoints: Sequence[str]
+) -> tuple[dict[str, str], dict[str, Answer]]:
+    """Return the output of the script on each host, and the answer at each endpoint, if any."""
+    query = {"query": SURVEY, "scripts": scripts, "endpoints": list(endpoints)}
+    details = call.reader.ask(Target(SSH, ""), cast("Query", query))["details"]
+    return details["outputs"], details["servers"]
+
+
 def search(call: Call, endpoints: Sequence[str]) -> Findings:
     """Ask the original's servers and all hosts at once."""
     scripts = dict.fromkeys(hosts(call), SCRIPT)
-    query = {"query": SURVEY, "scripts": scripts, "endpoints": list(endpoints)}
-    details = call.reader.ask(Target(SSH, ""), cast("Query", query))["details"]
-    found = Findings(_signs_of_servers(call, endpoints, details["servers"]))
+    outputs, servers = ask(call, scripts, endpoints)
+    found = Findings(_signs_of_servers(call, endpoints, servers), answers=[*servers.values()])
     for host in scripts:
-        signs = signs_of_host(host, details["outputs"].get(host, ""))
+        signs = signs_of_host(host, outputs.get(host, ""))
         if signs is None:
             found.unasked.append(host)
         else:
@@ -110,5 +124,5 @@ def _signs_of_servers(
     return [
         xml.printable(f"a server of the original answers at {url}")
         for url, answer in answers.items()
-        if is_original(url, **answer)
+        if is_original(url, answer["history"], answer["has_leader"])
     ]

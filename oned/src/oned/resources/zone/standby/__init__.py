@@ -2,6 +2,8 @@
 
 following   turns the primary's entries into changes of the standby
 methods     ``one.zone.handover`` on the primary, and ``one.zone.promote`` on the standby
+queries     what these ask their server about the archive
+staleness   compares a standby with its primary, for a drill
 succession  what a promotion does in a federation
 """
 

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from oned.constants import LEVEL
 from oned.fitness.clocks import is_future
-from oned.model import activation, standby
+from oned.model import activation, standby, takeover
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
@@ -34,9 +34,11 @@ from oned.resources.zone.restores import copies
 _OWN_ATTRIBUTES = (
     activation.COPY,
     standby.NAME,
+    standby.ENDPOINT,
     recognition.ATTRIBUTE,
     levels.HELD.name,
     kept_leader.NAME,
+    takeover.NAME,
 )
 
 
@@ -67,8 +69,10 @@ def advanced(after: Standby, entries: Sequence[Archived]) -> Standby:
     return replace(after, index=last.at, term=last.term, crc=last.crc, time_us=time_us)
 
 
-def apply_archived(call: Call, after: Standby, entries: Sequence[Archived]) -> None:
-    """Apply the entries that follow the position ``after``.
+def apply_archived(
+    call: Call, after: Standby, entries: Sequence[Archived], history: str = ""
+) -> None:
+    """Apply the entries that follow the position ``after``, or that lead to another ``history``.
 
     Raises:
         Failure: the zone is no longer at that position, or cannot apply one of the entries.
@@ -77,6 +81,7 @@ def apply_archived(call: Call, after: Standby, entries: Sequence[Archived]) -> N
     if position is None or position.place != after.place:
         raise action_error(f"the standby is no longer at entry {after.index} of its primary")
     call.replicates = True
+    position = replace(position, history=history or position.history)
     replay = _Replay(Draft(call), advanced(position, entries))
     statements = [it for each in entries for it in replay.adapted(each.statements)]
     replay.draft.put(attributes.ROWS, replay.position.row())
@@ -94,8 +99,8 @@ class _Replay:
         """Return what the standby runs for one entry of the primary."""
         for statement in statements:  # A join gives the zone's row another ID in the same entry.
             if _row_of(statement) == (attributes.TABLE, membership.NAME):
-                for body in set(statement.parameters) - {membership.NAME}:
-                    self._zone_id = msgspec.json.decode(str(body), type=Membership).zone_id
+                body = next((it for it in statement.parameters if it != membership.NAME), "{}")
+                self._zone_id = msgspec.json.decode(str(body), type=Membership).zone_id
         return list(filter(None, map(self._adapt, statements)))
 
     def _adapt(self, statement: Statement) -> Statement | None:

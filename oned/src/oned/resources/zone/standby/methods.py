@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from enum import StrEnum
-from typing import TypedDict, cast
 
 from msgspec.structs import replace
 
-from oned.agent.protocol import Query
 from oned.model import activation, standby
 from oned.model.access.permissions import Right
 from oned.model.activation import Copy, Phase
@@ -21,12 +19,12 @@ from oned.model.pools import xml
 from oned.model.standby import Standby
 from oned.model.tables import attributes, zone_history
 from oned.model.tables.levels import Level
-from oned.model.tables.orders import SSH, Target
 from oned.model.zones import Zone
 from oned.resources.federation import keys
 from oned.resources.zone.restores import copies, original, precautions
 from oned.resources.zone.restores.future import Future
-from oned.resources.zone.standby import succession
+from oned.resources.zone.standby import staleness, succession
+from oned.resources.zone.standby.queries import ArchiveState, ask_archive
 
 LISTED_MAX = 20
 """The most hosts or VMs that a line of an answer names."""
@@ -41,18 +39,6 @@ class Mode(StrEnum):
     """Whatever the primary and the archive say."""
     DRILL = "drill"
     """Change nothing, and report what a promotion after a disaster would find."""
-
-
-class ArchiveState(TypedDict):
-    """The answer to ``standby.ARCHIVE_QUERY``.
-
-    Attributes:
-        error: why the archive cannot be read or written; empty if it can.
-        is_behind: a standby lacks entries of the archive, or the archive those of a primary.
-    """
-
-    error: str
-    is_behind: bool
 
 
 def register(registry: Registry) -> None:
@@ -83,18 +69,10 @@ def _own_zone(call: Call, oid: int) -> Zone:
     return zone
 
 
-def _ask_archive(call: Call) -> ArchiveState:
-    query = cast("Query", {"query": standby.ARCHIVE_QUERY})
-    result = call.reader.ask(Target(SSH, ""), query)
-    if result["outcome"] != "done":
-        return ArchiveState(error=result.get("message", "no answer"), is_behind=False)
-    return cast("ArchiveState", result["details"])
-
-
 def _hand_over(call: Call, oid: int) -> int:
     zone = _own_zone(call, oid)
     if standby.has_handed_over(call.reader):
-        archive = _ask_archive(call)
+        archive = ask_archive(call)
         if archive["error"]:
             raise action_error(
                 f"Writes are stopped, but the archive lacks the last ones: {archive['error']}."
@@ -105,7 +83,7 @@ def _hand_over(call: Call, oid: int) -> int:
     call.require(Level.SAFEGUARDS, "A handover")
     if call.config.archive is None:
         raise action_error("Nothing was changed: a standby needs ARCHIVE in this zone's oned.conf")
-    if error := _ask_archive(call)["error"]:
+    if error := ask_archive(call)["error"]:
         raise action_error(f"Nothing was changed: the archive cannot be written: {error}")
     draft = Draft(call)
     draft.put(attributes.ROWS, Copy(phase=Phase.INACTIVE, reason="it has handed over").row())
@@ -127,10 +105,15 @@ def _promote(call: Call, oid: int, given: str) -> str:
         if is_active and standby.was_promoted(call.reader) and mode is not Mode.DRILL:
             return _answer(["It was promoted earlier"])
         raise action_error("Nothing was changed: this zone is not a standby")
-    archive = _ask_archive(call)
+    archive = ask_archive(call)
     position, copy = standby.read(call.reader), activation.inactive_copy(call.reader)
     assert position is not None
     assert copy is not None
+    if position.is_partial:
+        raise action_error(
+            "Nothing was changed: this standby is starting again from a backup, and has only a part"
+            " of it. Wait for the rest, or restore a backup: see 'onezone show'"
+        )
     if mode is Mode.DRILL:
         return _drill(call, position, copy, archive)
     is_complete = standby.has_handover(call.reader) and not archive["is_behind"]
@@ -154,8 +137,7 @@ def _promote(call: Call, oid: int, given: str) -> str:
     is_planned = is_complete and not archive["error"] and mode is Mode.PLANNED
     nested = call.again()
     first = Draft(nested)
-    if reason := keys.replace(first):
-        notes.append(f"Keep the primary down: other zones still accept its key, because {reason}")
+    notes += _replace_key(first)
     if is_planned:
         first.commit()
         notes.append("The primary has handed over: nothing is lost")
@@ -163,6 +145,13 @@ def _promote(call: Call, oid: int, given: str) -> str:
         notes += _precautions(precautions.take(first, Future()))
     draft.commit(*nested.changes, *succession.take_place(draft, position))
     return _answer([*notes, *succession.notes(call, position, is_planned=is_planned)])
+
+
+def _replace_key(draft: Draft) -> list[str]:
+    if reason := keys.replace(draft):
+        return [f"Keep the primary down: other zones still accept its key, because {reason}"]
+    note = "A promotion replaces the zone's federation key, so the other zones refuse the primary"
+    return [note] if draft.call.membership.epoch else []
 
 
 def _require_entries(oid: int, mode: Mode, archive: ArchiveState, *, is_complete: bool) -> None:
@@ -181,14 +170,18 @@ def _require_entries(oid: int, mode: Mode, archive: ArchiveState, *, is_complete
 
 def _drill(call: Call, position: Standby, copy: Copy, archive: ArchiveState) -> str:
     found = original.search(call, copy.endpoints)
-    problems = [*filter(None, [archive["error"]]), *_key_problems(call)]
+    lag, stale = staleness.measure(call, found, archive)
+    problems = [*filter(None, [archive["error"] or stale]), *_key_problems(call)]
     if archive["is_behind"] and not archive["error"]:
         problems.append("The standby is still catching up")
     if found.unasked:
         problems.append(f"These hosts cannot be reached over SSH: {_listed(found.unasked)}")
     alive = f"The primary is alive: {copies.summary(found.signs)}" if found.signs else ""
-    notes = [_position(call, position), alive or "There is no sign of the primary"]
-    notes += _precautions(precautions.take(Draft(call.again()), Future()))
+    notes = [_position(call, position), f"Its lag is {lag} s"]
+    notes += [alive or "There is no sign of the primary"]
+    trial = Draft(call.again())
+    notes += _replace_key(trial)
+    notes += _precautions(precautions.take(trial, Future()))
     notes += succession.notes(call, position, is_planned=False)
     return _answer(notes, problems)
 

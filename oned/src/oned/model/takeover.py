@@ -1,0 +1,51 @@
+"""One host's word that another zone has taken over, until it is confirmed or cleared.
+
+The host may be wrong, so the zone stays active. It may be right, so the zone neither fences a host
+nor restarts a VM: its successor may be running them.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from oned.model.federation import membership
+from oned.model.tables import attributes
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+
+NAME = "ONED_TAKEOVER"
+
+LEVEL = Level.FITNESS
+"""Below this zone level, a leader may not know the row. There, the word makes the zone inactive."""
+
+
+class Word(msgspec.Struct, frozen=True):
+    """A host's refusal. ``text`` names the host, and what it says about the successor."""
+
+    host: str
+    text: str
+    history: str = ""
+    endpoint: str = ""
+
+    def row(self) -> attributes.Attribute:
+        return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
+
+
+def read(reader: Reader) -> Word | None:
+    body = attributes.read(reader, NAME)
+    return None if body is None else msgspec.json.decode(body, type=Word)
+
+
+def is_reported(reader: Reader) -> bool:
+    return attributes.read(reader, NAME) is not None
+
+
+def advice(reader: Reader) -> str:
+    """Say what a host has reported, and what ends that; empty if none has."""
+    if (word := read(reader)) is None:
+        return ""
+    return (
+        f"This zone fences no host and restarts no VM: {word.text}. If that is true, stop this"
+        " zone. If not, remove ~oneadmin/journal/token.json on that host, or set it offline and"
+        f" run 'onezone activate {membership.zone_id(reader)}'"
+    )

@@ -1,0 +1,37 @@
+"""What a decision asks its server about the archive: ``standby.ARCHIVE_QUERY``."""
+
+from typing import NotRequired, TypedDict, Unpack, cast
+
+from oned.agent.protocol import Query
+from oned.model import standby
+from oned.model.calls.call import Call
+from oned.model.tables.orders import SSH, Target
+
+
+class Awaited(TypedDict, total=False):
+    """A standby first waits so many ``seconds`` for its primary's entry ``index``."""
+
+    index: int
+    seconds: int
+
+
+class ArchiveState(TypedDict):
+    """The answer.
+
+    Attributes:
+        error: why the archive cannot be read or written; empty if it can.
+        is_behind: a standby lacks entries of the archive, or the archive those of a primary.
+        lag_seconds: of a standby.
+    """
+
+    error: str
+    is_behind: bool
+    lag_seconds: NotRequired[float]
+
+
+def ask_archive(call: Call, **awaited: Unpack[Awaited]) -> ArchiveState:
+    query = cast("Query", {"query": standby.ARCHIVE_QUERY, **awaited})
+    result = call.reader.ask(Target(SSH, ""), query)
+    if result["outcome"] != "done":
+        return ArchiveState(error=result.get("message", "no answer"), is_behind=False)
+    return cast("ArchiveState", result["details"])

@@ -1,0 +1,214 @@
+"""Brings a standby to a base of its primary's archive, when the log does not lead there.
+
+The base is fetched and verified beside the standby's database. The rows that differ then pass
+through the standby's own log, like the primary's entries. If that takes several entries, the
+standby is partial in between, and a new leader compares again.
+"""
+
+# ruff: noqa: S608  # names of tables and columns are constants
+
+from __future__ import annotations
+
+import secrets
+import shutil
+import time
+from collections.abc import Generator, Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import TypeAlias
+
+from oned.agent.backoff import Backoff
+from oned.errors import StorageError
+from oned.model import standby, zones
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import users
+from oned.model.federation import membership
+from oned.model.standby import PARTIAL, Standby
+from oned.model.tables import attributes, levels
+from oned.model.tables.entry import Reader, Row, Statement
+from oned.resources.zone.standby.following import Archived
+from oned.storage import tables
+from oned.storage.archive import replay, targets
+from oned.storage.archive.catalog import Name, Point
+from oned.storage.archive.files import Archive
+from oned.storage.archive.tailing import Batch
+from oned.storage.archive.targets import Route, Target
+from oned.storage.inspection import Frozen, frozen, read_only
+from oned.storage.store import Store
+
+BATCH_CHARACTERS = 512 * 1024
+"""An entry of the standby ends with the row that exceeds this."""
+
+RETRY_SECONDS = (5.0, 3600.0)
+"""The first and the longest pause before a base that has failed is fetched again."""
+
+_Keys: TypeAlias = dict[str, tuple[set[Row], set[Row]]]
+"""For each table, the keys of the rows to delete, and of those to insert."""
+
+
+class Restart:
+    """Keeps the verified base, and the differences, between the batches of one attempt."""
+
+    def __init__(self, location: str, database: Path, scratch: Path) -> None:
+        self._archive, self._database = Archive(location), database
+        self._folder = scratch / "restart"
+        self._copy = self._folder / "one.db"
+        self._batches: Generator[Batch, None, None] | None = None
+        self._sent: tuple[Standby, Batch] | None = None
+        self._failed: tuple[object, str] | None = None
+        self._pause = self._retry_at = 0.0
+
+    def next(self, name: Name, after: Standby, silence_us: int, *, takes_any: bool) -> Batch:
+        """Return the entry that follows ``after``; none while the archive has no base for it.
+
+        Args:
+            name: of the history that the standby follows.
+            after: its position.
+            silence_us: another history must have gone on for so long after this one's end.
+            takes_any: a base need not be newer than the position.
+
+        Raises:
+            StorageError: the base is unusable. The standby's database is not concerned.
+        """
+        if self._sent and self._batches:
+            before, batch = self._sent
+            if after.place == before.place:  # It was not committed.
+                return batch
+            if after.is_partial and after.place == (batch.history, *batch.entries[0][:3]):
+                return self._send(after)
+        self.discard()
+        if (route := self._route(name, after, silence_us, takes_any=takes_any)) is None:
+            return Batch()
+        attempt = route.history.name, route.base
+        if self._failed and self._failed[0] == attempt and time.monotonic() < self._retry_at:
+            raise StorageError(self._failed[1])
+        try:
+            at_least = after.index if route.history.name == name else 0
+            self._batches = self._differences(route, self._fetch(route, at_least), after)
+            return self._send(after)
+        except (StorageError, OSError) as error:
+            self._failed = attempt, str(error)
+            self._pause = Backoff(*RETRY_SECONDS).after(self._pause)
+            self._retry_at = time.monotonic() + self._pause
+            self.discard()
+            raise
+
+    def discard(self) -> None:
+        """Free the disk space of the base."""
+        if self._batches is not None:
+            self._batches.close()
+        self._batches = self._sent = None
+        shutil.rmtree(self._folder, ignore_errors=True)
+
+    def _send(self, after: Standby) -> Batch:
+        assert self._batches is not None
+        self._sent = None
+        self._sent = after, next(self._batches)
+        return self._sent[1]
+
+    def _route(
+        self, name: Name, after: Standby, silence_us: int, *, takes_any: bool
+    ) -> Route | None:
+        own = self._archive.history(name)
+        if own.windows:
+            route = targets.choose([own], Target())
+            if takes_any or route.base.end.at > after.index:
+                return route
+        others = (it for it in self._archive.names() if it != name and it.origin == name.origin)
+        ended_us = max(own.until_us, after.time_us)
+        later = [
+            history
+            for history in map(self._archive.history, others)
+            if history.windows and history.windows[0].since_us > ended_us
+            # A copy may write to the archive between two uploads of a primary that is alive.
+            if history.until_us > ended_us + silence_us
+        ]
+        return targets.choose(later, Target()) if later else None
+
+    def _fetch(self, route: Route, at_least: int) -> Point:
+        """Build the copy from the base, and from the log up to entry ``at_least``."""
+        self._folder.mkdir()
+        base = self._archive.fetch(route.history.name, route.base, self._folder)
+        with closing(Store(self._copy)) as store:
+            store.install(base)
+            base.unlink(missing_ok=True)
+            if at_least > route.base.end.at:
+                replay.replay(self._archive, route, Target(index=at_least), store, self._folder)
+            if store.state.applied < at_least:
+                raise StorageError(f"no base leads to entry {at_least}")
+            return Point(*store.last())
+
+    def _differences(
+        self, route: Route, end: Point, after: Standby
+    ) -> Generator[Batch, None, None]:
+        with frozen(self._copy) as copy:
+            statements, keys = self._compare(copy, after)
+            last = _take_last(keys, membership.zone_id(copy))
+            history, size = str(route.history.name), 0
+            # The mark tells the positions of this attempt from those of another leader's.
+            count, mark = after.term + 1, secrets.randbits(31)
+            for statement in _statements(copy, keys):
+                if size > BATCH_CHARACTERS:
+                    entry = Archived(PARTIAL, count, mark, 0, tuple(statements))
+                    yield Batch((entry,), is_behind=True, history=history)
+                    statements, size, count = [], 0, count + 1
+                statements.append(statement)
+                size += len(statement.sql) + sum(len(str(it)) for it in statement.parameters)
+            entry = Archived(*end, route.base.time_us, (*statements, *_statements(copy, last)))
+        yield Batch((entry,), is_behind=True, history=history)
+
+    def _compare(self, copy: Reader, after: Standby) -> tuple[list[Statement], _Keys]:
+        """Return what must come first, and the keys of the rows that differ."""
+        with read_only(self._database) as connection:
+            connection.execute("ATTACH ? AS base", (f"file:{self._copy}?mode=ro",))
+            connection.execute("BEGIN")
+            own = Frozen(connection)
+            if (position := standby.read(own)) is None or position.place != after.place:
+                raise StorageError(f"the standby is no longer at entry {after.index}")
+            if (level := levels.of(copy)) < levels.of(own):
+                raise StorageError(
+                    f"the primary went back to zone level {level}. Create the standby again"
+                )
+            # Servers that do not support the level refuse this, before any row has changed.
+            first = [*levels.reached(level)] if level > levels.of(own) else []
+            return first, {
+                table: (_only_in(own, table, "main", "base"), _only_in(own, table, "base", "main"))
+                for table in tables.REPLICATED
+            }
+
+
+def _take_last(keys: _Keys, zone_id: int) -> _Keys:
+    """Move the standby's identity to the last entry, so that it is never incomplete.
+
+    Its zone and oneadmin are written even if they are equal: that notes the primary's values.
+    """
+    last = {table: keys.pop(table) for table in (attributes.TABLE, zones.KIND.table)}
+    for each in last[zones.KIND.table]:
+        each.add((zone_id,))
+    for each in keys[users.KIND.table]:
+        each.discard((ONEADMIN,))
+    return last | {users.KIND.table: ({(ONEADMIN,)}, {(ONEADMIN,)})}
+
+
+def _key(table: str) -> tuple[str, ...]:
+    return tables.REPLICATED[table][: tables.KEY_WIDTHS.get(table, 1)]
+
+
+def _only_in(reader: Reader, table: str, one: str, other: str) -> set[Row]:
+    same = " AND ".join(f"b.{column} IS a.{column}" for column in tables.REPLICATED[table])
+    select = f"SELECT {', '.join(_key(table))} FROM {one}.{table} a"
+    return {
+        *reader.rows(f"{select} WHERE NOT EXISTS (SELECT 1 FROM {other}.{table} b WHERE {same})")
+    }
+
+
+def _statements(copy: Reader, keys: _Keys) -> Iterator[Statement]:
+    """Delete before inserting, since rows may have exchanged unique values."""
+    for table, (deleted, inserted) in keys.items():
+        columns, marks = ", ".join(names := tables.REPLICATED[table]), ", ".join("?" * len(names))
+        where = " AND ".join(f"{column} = ?" for column in _key(table))
+        for key in sorted(deleted):
+            yield Statement(f"DELETE FROM {table} WHERE {where}", key)
+        for key in sorted(inserted):
+            (row,) = copy.rows(f"SELECT {columns} FROM {table} WHERE {where}", key)
+            yield Statement(f"INSERT INTO {table} ({columns}) VALUES ({marks})", row)

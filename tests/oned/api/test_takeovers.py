@@ -1,0 +1,108 @@
+"""What a zone does when a host says that another zone has taken over."""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from oned.agent.protocol import SUCCEEDED
+from oned.controller import activator
+from oned.controller.drivers.interface import TokenRejected
+from oned.model import activation, takeover
+from oned.model.activation import Phase
+from oned.model.tables import levels
+from oned.model.tables.entry import Change
+from oned.resources.zone.restores import takeovers
+
+A, B = "127.0.0.2", "127.0.0.3"
+URL = "http://127.0.0.1:1/RPC2"
+REFUSAL = f"{SUCCEEDED}, history a.b at {URL}"
+
+
+@pytest.fixture
+def connect(server):
+    """Connect to a host that refuses the zone with a text, or else accepts it."""
+
+    async def run(host, refusal=""):
+        async def answer(_host, _token):
+            if refusal:
+                raise TokenRejected(f"{host}: {refusal}")
+
+        driver = activator.AskingFirst(SimpleNamespace(connect=answer), None, server.changes)
+        (found,) = await asyncio.gather(driver.connect(host, None), return_exceptions=True)
+        assert isinstance(found, TokenRejected) if refusal else found is None
+
+    return run
+
+
+@pytest.fixture
+async def hosts(one):
+    for name in A, B:
+        await one("host.allocate", name, "kvm", "kvm", -1)
+
+
+def state(database):
+    return activation.phase(database), takeover.is_reported(database)
+
+
+async def test_the_only_host_makes_the_zone_inactive(connect, database, one):
+    await one("host.allocate", A, "kvm", "kvm", -1)
+    await connect(A, REFUSAL)
+    assert state(database) == (Phase.INACTIVE, False)
+    assert f"at {URL}" in activation.advice(database)
+
+
+@pytest.mark.usefixtures("hosts")
+async def test_one_of_several_hosts_needs_a_second(connect, database, typed):
+    await connect(A, "The host obeys the leader of term 3, not of term 2")
+    assert state(database) == (Phase.ACTIVE, False)
+    await connect(A, REFUSAL)
+    applied = database.applied
+    await connect(A, REFUSAL)
+    await connect(B)
+    assert (state(database), database.applied) == ((Phase.ACTIVE, True), applied)
+    assert f"restarts no VM: host {A} obeys" in (await typed("onezone", "show", 0))[1]
+    await connect(B, REFUSAL)
+    assert state(database) == (Phase.INACTIVE, False)
+
+
+@pytest.mark.usefixtures("hosts")
+async def test_a_zone_with_older_servers_becomes_inactive_at_once(connect, database):
+    database.apply(Change(levels.reached(takeover.LEVEL - 1)))
+    await connect(A, REFUSAL)
+    assert state(database) == (Phase.INACTIVE, False)
+
+
+@pytest.mark.usefixtures("hosts")
+@pytest.mark.parametrize(
+    ("url", "answer", "is_confirmed"),
+    [
+        (URL, {"history": "a.b"}, True),
+        (URL, {"history": "a.c"}, False),
+        (URL, {"history": ""}, False),
+        (URL, None, False),
+        ("an unknown address", {"history": "a.b"}, False),
+        ("file:///none", {"history": "a.b"}, False),
+    ],
+)
+async def test_the_successor_confirms_it(connect, server, database, *, url, answer, is_confirmed):
+    async def probe(endpoint):
+        assert endpoint == URL
+        return answer
+
+    server.changes.ask = lambda _target, query, _uid: activator.survey(None, query, probe)
+    await connect(A, f"{SUCCEEDED}, history a.b at {url}")
+    await server.changes.decide(takeovers.ask_successor)
+    assert state(database) == ((Phase.INACTIVE, False) if is_confirmed else (Phase.ACTIVE, True))
+
+
+@pytest.mark.usefixtures("hosts")
+async def test_the_host_or_an_administrator_clears_a_wrong_word(connect, database, typed):
+    await connect(A, REFUSAL)
+    await connect(A)
+    assert state(database) == (Phase.ACTIVE, False)
+    await connect(A, REFUSAL)
+    assert f"host {A} obeys" in (await typed("onezone", "activate", 0, "--check"))[1]
+    assert state(database) == (Phase.ACTIVE, True)
+    assert "restarts VMs again" in (await typed("onezone", "activate", 0))[1]
+    assert state(database) == (Phase.ACTIVE, False)
