@@ -130,6 +130,41 @@ def test_zones_of_both_releases_federate(tmp_path, former, upgraded):
         share_users("upgraded")
 
 
+def test_a_zone_that_left_under_the_last_release_comes_back(tmp_path, former):
+    master, slave = (federated.Zone(tmp_path / role, 1) for role in ("master", "slave"))
+
+    def join(*options, code=0):
+        token = master.run("onezone", "federation", "invite", "east").strip()
+        auth = ("--master-auth", master.directory / "one_auth")
+        return slave.run("onezone", "federation", "join", token, *auth, *options, code=code)
+
+    def upgrade(zone):
+        restart(zone, PRESENT)
+        federated.until(lambda: zone.call("zone.level") == LATEST)
+
+    with ExitStack() as stack:
+        for zone in (master, slave):
+            MixedZone(zone.directory, 1).start_missing(former)
+            stack.callback(zone.down)
+        join()
+        slave.call("federation.leave")
+        federated.until(lambda: master.texts("ZONE/ID", "federation.status") == ["0"])
+        bob = slave.call("user.allocate", "bob", "secret", "")
+        assert master.call("user.allocate", "eve", "secret", "") == bob
+        vm = slave.call("vm.allocate", "NAME=kept CPU=1 MEMORY=64", True)
+        slave.call("vm.chown", vm, bob, 1)
+
+        upgrade(slave)
+        assert "Upgrade the master" in join("--keep-accounts", code=255)
+        upgrade(master)
+        assert "user 2 (bob): the master has user 2 (eve)" in join(code=255)
+        assert "Zone 100 is a slave" in join("--keep-accounts")
+        assert slave.users() == master.users() == ["bob", "eve", "oneadmin", "serveradmin"]
+        assert slave.texts("UID", "vm.info", vm) == master.texts(
+            "USER[NAME='bob']/ID", "userpool.info"
+        )
+
+
 def test_a_standby_of_this_release_follows_its_primary_through_the_upgrade(
     tmp_path, former, monkeypatch
 ):
