@@ -6,12 +6,13 @@ from types import SimpleNamespace
 import pytest
 
 from oned.agent.protocol import SUCCEEDED
-from oned.controller import activator
-from oned.controller.drivers.interface import TokenRejected
+from oned.controller import Controller, activator
+from oned.controller.drivers.interface import TokenRejected, Unreachable
 from oned.model import activation, takeover
 from oned.model.activation import Phase
 from oned.model.tables import levels
 from oned.model.tables.entry import Change
+from oned.model.tables.orders import SSH
 from oned.resources.zone.restores import takeovers
 
 A, B = "127.0.0.2", "127.0.0.3"
@@ -106,3 +107,30 @@ async def test_the_host_or_an_administrator_clears_a_wrong_word(connect, databas
     assert state(database) == (Phase.ACTIVE, True)
     assert "restarts VMs again" in (await typed("onezone", "activate", 0))[1]
     assert state(database) == (Phase.ACTIVE, False)
+
+
+@pytest.mark.usefixtures("hosts")
+async def test_a_new_leader_keeps_asking_the_successor(connect, server, database, monkeypatch):
+    answers, is_settled = [{"history": "a.b"}, None, None], asyncio.Event()
+
+    async def probe(_endpoint):
+        return answers.pop()
+
+    async def no_login(_host, _token):
+        raise Unreachable("no route")
+
+    def apply(change, apply_now=database.apply):
+        apply_now(change)
+        if not takeover.is_reported(database):
+            is_settled.set()
+
+    monkeypatch.setattr(activator, "CONFIRM_SECONDS", 0)
+    await connect(A, REFUSAL)
+    database.apply = apply
+    leader = Controller(server.changes, {SSH: SimpleNamespace(connect=no_login)}, probe=probe)
+    leader.leading(database.term)
+    try:
+        await asyncio.wait_for(is_settled.wait(), 30)
+    finally:
+        await leader.close()
+    assert (state(database), answers) == ((Phase.INACTIVE, False), [])

@@ -18,6 +18,7 @@ from oned.resources.zone.restores import copies
 from oned.resources.zone.standby import following
 from oned.storage.bootstrap import forced_bootstrap_change
 from tests.oned.api.conftest import member
+from tests.oned.federation.rejoining import rejoin
 from tests.oned.federation.scenarios import add_user, scenario
 from tests.oned.federation.world import ONEADMIN, Refused
 
@@ -145,6 +146,21 @@ async def test_it_follows_a_join_a_new_role_and_a_departure(world, batch):
     await site.hand_over()
     assert "federation" not in await site.promote("planned")
     assert (await site.own(), site.zone.names()[2:]) == ((100, ENDPOINT, "7"), ["shared"])
+
+
+@scenario
+async def test_it_follows_a_zone_that_is_expelled_and_joins_again(world):
+    master, primary, _ = await federation(world)
+    site = Site(world, primary)
+    await master("federation.expel", 100)
+    await add_user(master, "meanwhile")
+    await rejoin(world, primary, master)
+    await world.settle()
+    await site.hand_over()
+    assert await site.own() == (100, ENDPOINT, "7")
+    await site.promote("planned")
+    await world.settle()
+    assert (await endpoints(world, 100), site.zone.names()[2:]) == ({ENDPOINT}, ["meanwhile"])
 
 
 @pytest.mark.parametrize("number", [0, 1], ids=["master", "slave"])

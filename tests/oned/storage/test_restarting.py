@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
+from oned.clock_and_rng import SYSTEM
 from oned.config import Config
 from oned.config.archive import StandbySettings
 from oned.errors import StorageError
@@ -180,7 +180,7 @@ def test_a_damaged_base_changes_nothing_and_is_not_fetched_at_once_again(pair, m
             pair.step()
         base.write_bytes(content)
     assert pair.rows(pair.standby) == before
-    monkeypatch.setattr(restarting, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + 6))
+    monkeypatch.setattr(restarting, "SYSTEM", replace(SYSTEM, now=lambda: SYSTEM.now() + 6))
     assert not pair.step()
     pair.check_equal()
 

@@ -9,15 +9,14 @@ standby is partial in between, and a new leader compares again.
 
 from __future__ import annotations
 
-import secrets
 import shutil
-import time
 from collections.abc import Generator, Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import TypeAlias
 
 from oned.agent.backoff import Backoff
+from oned.clock_and_rng import SYSTEM
 from oned.errors import StorageError
 from oned.model import standby, zones
 from oned.model.access.callers import ONEADMIN
@@ -80,7 +79,7 @@ class Restart:
         if (route := self._route(name, after, silence_us, takes_any=takes_any)) is None:
             return Batch()
         attempt = route.history.name, route.base
-        if self._failed and self._failed[0] == attempt and time.monotonic() < self._retry_at:
+        if self._failed and self._failed[0] == attempt and SYSTEM.now() < self._retry_at:
             raise StorageError(self._failed[1])
         try:
             at_least = after.index if route.history.name == name else 0
@@ -89,7 +88,7 @@ class Restart:
         except (StorageError, OSError) as error:
             self._failed = attempt, str(error)
             self._pause = Backoff(*RETRY_SECONDS).after(self._pause)
-            self._retry_at = time.monotonic() + self._pause
+            self._retry_at = SYSTEM.now() + self._pause
             self.discard()
             raise
 
@@ -146,7 +145,7 @@ class Restart:
             last = _take_last(keys, membership.zone_id(copy))
             history, size = str(route.history.name), 0
             # The mark tells the positions of this attempt from those of another leader's.
-            count, mark = after.term + 1, secrets.randbits(31)
+            count, mark = after.term + 1, int(SYSTEM.token(4), 16)
             for statement in _statements(copy, keys):
                 if size > BATCH_CHARACTERS:
                     entry = Archived(PARTIAL, count, mark, 0, tuple(statements))
