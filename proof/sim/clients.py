@@ -50,9 +50,9 @@ class SimCaller:
 
 
 class Crowd:
-    """The running clients of a world."""
+    """The running clients of a world. Their numbers begin above ``after``."""
 
-    def __init__(self, world: World, session: str) -> None:
+    def __init__(self, world: World, session: str, after: int = 0) -> None:
         self.records = Records()
         self.caller = SimCaller(world, session)
         self._world = world
@@ -60,7 +60,7 @@ class Crowd:
         self._tasks: list[asyncio.Task[None]] = []
         self._keys: dict[str, Keys] = {}
         self._asked: list[asyncio.Task[Any]] = []
-        self._count = self._begun = 0
+        self._count, self._begun = after, 0
 
     def client(self) -> Client:
         """One more client, which does nothing by itself."""

@@ -1,4 +1,4 @@
-"""Federation: shared rows converge, an ID is used once, and a lost write is reported."""
+"""Federation: shared rows converge, a lost write is reported, and what was revoked stays so."""
 
 from __future__ import annotations
 
@@ -7,6 +7,10 @@ from proof.mutants.mutant import FEDERATION, Edit, Mutant
 _FORWARDING = "oned.federation.forwarding"
 _COPYING, _PROMOTION, _SERVING, _STATUS = (
     f"oned.resources.federation.{name}" for name in ("copying", "promotion", "serving", "status")
+)
+_SURVEYOR = "oned.federation.recovery"
+_DENIALS, _FINDINGS, _RECOVERY = (
+    f"oned.resources.federation.{name}" for name in ("denials", "findings", "recovery")
 )
 
 
@@ -55,7 +59,7 @@ MUTANTS = (
     _mutant(
         "two-masters-share-a-block",
         "Two zones that are promoted at once give out different IDs.",
-        *(_PROMOTION, "block += (member.slot - block) % ZONES_MAX", "pass"),
+        *(_PROMOTION, "block += (slot - block) % ZONES_MAX", "pass"),
     ),
     _mutant(
         "lost-reply-is-a-failure",
@@ -71,6 +75,60 @@ MUTANTS = (
         "lost-writes-not-reported",
         "An acknowledged shared write survives, or is reported.",
         *(_COPYING, "if branch := copy.branch:", "if not (branch := copy.branch or 1):"),
+    ),
+    _mutant(
+        "restored-master-takes-no-rows",
+        "A restored master takes the newer rows of its slaves.",
+        *(_SURVEYOR, "elif found.rows or found.newest != found.own:", "elif False:"),
+    ),
+    _mutant(
+        "silent-slave-not-awaited",
+        "A restored master waits for an administrator while a slave is silent.",
+        *(_FINDINGS, "if zone not in state.without", "if False"),
+    ),
+    _mutant(
+        "restored-master-merges-no-expulsions",
+        "A restored master learns of the expulsions that its slaves know.",
+        _RECOVERY,
+        "expulsions.learn(call, [*heard, *map(membership.digest, certificates)])",
+        "pass",
+    ),
+    _mutant(
+        "restore-ignores-former-expulsions",
+        "A restore keeps the expulsions that the replaced database knows.",
+        *(
+            _PROMOTION,
+            "keys.carried(own, later.own), digests)",
+            "keys.carried(own, later.own), ())",
+        ),
+    ),
+    _mutant(
+        "snapshot-hands-over-objects",
+        "No object passes to another account that has its owner's ID.",
+        *(_COPYING, "owners.check(call.reader, wanted)", "pass"),
+    ),
+    _mutant(
+        "denial-dropped-before-its-effect",
+        "What a cut-off slave has revoked stays revoked.",
+        *(_DENIALS, "if user is None or not each.is_due(user):", "if True:"),
+    ),
+    _mutant(
+        "standby-keeps-its-primarys-key",
+        "Other zones refuse the zone that a standby has replaced.",
+        *("oned.resources.zone.standby.methods", "keys.replace(first)", '""'),
+    ),
+    Mutant(
+        "enabling-revives-tokens",
+        "Enabling a user revives none of their tokens.",
+        (
+            Edit("oned.model.accounts.denials", "in (ACCOUNT, ALL_TOKENS, ", "in (ALL_TOKENS, "),
+            Edit(
+                "oned.resources.accounts.revocations",
+                "if user.admits(it) == before.admits(it) or",
+                "if True or",
+            ),
+        ),
+        runs=FEDERATION,
     ),
     Mutant(
         "snapshot-ignores-unique-names",

@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any
 
 from proof.sim import faults
+from proof.sim.federation import recoveries
 from proof.sim.federation.trial import FederationTrial
-from proof.sim.federation.world import ZoneWorld
 from proof.sim.trial import Stop
 
 _OF_A_ZONE = (
@@ -19,15 +19,7 @@ _OF_A_ZONE = (
 
 
 def _in_a_zone(kind: str, trial: FederationTrial, chance: random.Random) -> Stop | None:
-    return faults.KINDS[kind](chance.choice(trial.trials), chance)
-
-
-def _slave(trial: FederationTrial, chance: random.Random) -> ZoneWorld:
-    return chance.choice([it for it in trial.zones if it.membership.is_slave] or trial.zones)
-
-
-def _master(trial: FederationTrial, chance: random.Random) -> ZoneWorld:
-    return chance.choice([it for it in trial.zones if not it.membership.is_slave] or trial.zones)
+    return faults.KINDS[kind](trial.trials[chance.choice(trial.sites.alive)], chance)
 
 
 def _zone_down(trial: FederationTrial, chance: random.Random) -> Stop:
@@ -53,18 +45,18 @@ def _two_zones_cut(trial: FederationTrial, chance: random.Random) -> Stop:
 
 
 def _bad_link(what: str, trial: FederationTrial, _chance: random.Random) -> Stop:
-    setattr(trial.world.route, what, 0.25)
-    return partial(setattr, trial.world.route, what, 0.0)
+    setattr(trial.sites.route, what, 0.25)
+    return partial(setattr, trial.sites.route, what, 0.0)
 
 
 def _promote(trial: FederationTrial, chance: random.Random, *, force: bool) -> None:
-    trial.promote(_slave(trial, chance), force=force)
+    trial.promote(trial.a_slave(chance), force=force)
 
 
 def _handover_disturbed(trial: FederationTrial, chance: random.Random) -> Stop:
     """Kill a leader or cut a zone off while the role moves. Sometimes a slave then takes it."""
-    successor = _slave(trial, chance)
-    victim = chance.choice((successor, _master(trial, chance)))
+    successor = trial.a_slave(chance)
+    victim = chance.choice((successor, trial.a_master(chance)))
     trial.promote(successor, force=False)
     stops: list[Stop] = []
 
@@ -87,7 +79,7 @@ def _handover_disturbed(trial: FederationTrial, chance: random.Random) -> Stop:
 def _master_replaced(trial: FederationTrial, chance: random.Random) -> Stop:
     """The master is cut off and goes on writing, while a slave takes its role."""
     trial.world.later(chance.random(), partial(_promote, trial, chance, force=True))
-    return faults.cut_off(trial, chance, trial.cut_off(_master(trial, chance)))
+    return faults.cut_off(trial, chance, trial.cut_off(trial.a_master(chance)))
 
 
 def _three_masters(trial: FederationTrial, chance: random.Random) -> Stop:
@@ -108,4 +100,5 @@ KINDS: dict[str, Callable[[Any, random.Random], Stop | None]] = {
     "handover-disturbed": _handover_disturbed,
     "master-replaced": _master_replaced,
     "three-masters": _three_masters,
+    **recoveries.KINDS,
 }

@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
+from itertools import permutations
 
 from oned.model.federation import log
 from oned.model.federation.log import Record
@@ -14,7 +15,9 @@ from oned.model.tables.entry import Row
 from oned.resources.federation import status
 from oned.resources.federation.status import LostWrite
 from proof.linearizability import Outcome
-from proof.sim.federation.world import ZoneWorld
+from proof.sim.federation.history import History, Step
+from proof.sim.federation.rights import Accounts, Certificates, Owners, certificate_of, logins
+from proof.sim.federation.world import Sites, ZoneWorld
 
 NAMES = {"user_pool": "name", "group_pool": "name", "acl": "userset || '/' || resource"}
 """The tables that clients change, and what identifies an object for all its life."""
@@ -27,8 +30,13 @@ _SHARED = (
 )
 """Written out here, and not taken from the source that is judged."""
 
-EVENTS = JOIN, SNAPSHOT, HANDOVER, TAKEOVER, DEPOSED, LOST = (
-    *("joins", "snapshots", "handovers", "takeovers", "deposed masters", "reported losses"),
+JOIN, SNAPSHOT, HANDOVER, TAKEOVER = "joins", "snapshots", "handovers", "takeovers"
+DEPOSED, LOST, REVOKED, RECOVERY = "deposed masters", "reported losses", "revocations", "recoveries"
+RESUMED, ROLLED_BACK, REJOINED, CHOWNED = "resumes", "rollbacks", "rejoins", "chowns"
+SUCCEEDED = "promoted standbys"
+EVENTS = (
+    *(JOIN, SNAPSHOT, HANDOVER, TAKEOVER, DEPOSED, LOST, REVOKED, RECOVERY),
+    *(RESUMED, ROLLED_BACK, REJOINED, CHOWNED, SUCCEEDED),
 )
 
 
@@ -39,6 +47,7 @@ class Write:
     Attributes:
         mark: a text that only this write puts into its row; empty if it deletes the row.
         oid: -1 while a creation is not acknowledged.
+        is_local: the zone may have stood alone, so that no other one gets the write.
     """
 
     method: str
@@ -46,6 +55,7 @@ class Write:
     mark: str
     oid: int
     outcome: Outcome = Outcome.UNKNOWN
+    is_local: bool = False
 
     def is_in(self, row: Row | None) -> bool:
         return self.mark in str(row) if self.mark else row is None
@@ -60,76 +70,138 @@ class Judge:
 
     Attributes:
         events: what the run has reached: one of ``EVENTS`` for each time.
-        was_forced: an administrator has asked for a forced promotion.
+        may_lose: an administrator has forced a promotion, or has restored or joined a zone again.
+        joined_at: the first entry after which a zone had a certificate.
     """
 
-    def __init__(self, zones: Sequence[ZoneWorld]) -> None:
-        self._zones = zones
+    def __init__(self, sites: Sites) -> None:
+        self._sites = sites
         self.writes: list[Write] = []
         self.events: list[str] = []
-        self.was_forced = False
-        self._records: dict[str, Record] = {}
+        self.may_lose = False
+        self.joined_at: dict[ZoneWorld, int] = {}
+        self.history, self.accounts = History(), Accounts()
+        self.certificates, self.owners = Certificates(), Owners()
+        sites.route.on_trust = self.certificates.accepted
         self._rows_at: dict[str, list[list[Row]]] = {}
-        self._names: dict[tuple[str, object], object] = {}
-        self._seen = {zone: (Membership(), False) for zone in zones}
-        for zone in zones:
-            zone.rules.ledger.on_commit = partial(self._committed, zone)
+        self._names: dict[tuple[str, object], tuple[object, Step]] = {}
+        self._seen: dict[ZoneWorld, tuple[Membership, bool]] = {}
 
-    def _committed(self, zone: ZoneWorld, _data: bytes) -> None:
-        own, tables = zone.membership, zone.tables
-        is_copying = log.replica(tables).scan is not None
-        self._count(zone, own, is_copying=is_copying)
-        if own.epoch is None or (head := log.head(tables)) is None:
+    def watch(self, zone: ZoneWorld) -> None:
+        self._seen[zone] = zone.membership, False
+        zone.rules.ledger.on_commit = partial(self._committed, zone)
+        self._committed(zone, b"first")
+
+    def _committed(self, zone: ZoneWorld, data: bytes) -> None:
+        if not data:
             return
-        if head.hash not in self._records:
-            (self._records[head.hash],) = log.between(tables, head.sequence, head.sequence)
-            if own.is_slave:
-                zone.rules.broken("only a master writes", f"{zone.prefix}: {head}")
-            self._check_ids(zone)
-        if not is_copying:
-            self._compare(zone, head)
+        own, way = zone.membership, self.history.ways[zone]
+        is_copying = log.replica(zone.tables).scan is not None
+        before, _ = self._seen[zone]
+        if own.credentials:
+            self.joined_at.setdefault(zone, zone.rules.ledger.last_committed)
+        if before.credentials and _has_left_or_joined(before, own):
+            way.is_behind = way.was_out = self.may_lose = True
+            self.certificates.forget(zone)
+        self._count(zone, own, is_copying=is_copying)
+        is_settled = bool(own.epoch) and not (is_copying or own.recovery) and zone.is_active
+        new = self.history.follow(zone, is_settled=is_settled)
+        if new:
+            self._check_ids(zone, new)
+        if own.epoch and not is_copying and way.step:
+            self._compare(zone, way.step.record)
+        if self.accounts.check(zone, may_go_back=way.is_behind):
+            self.events.append(REVOKED)
+        self.certificates.check(zone, may_go_back=way.is_behind)
+        self.certificates.check_recovery(zone, self.members)
+        self.owners.check(zone)
+        way.is_behind &= not is_settled
 
     def _count(self, zone: ZoneWorld, own: Membership, *, is_copying: bool) -> None:
         (before, was_copying), self._seen[zone] = self._seen[zone], (own, is_copying)
+        if not zone.is_active:
+            return
         if was_copying and not is_copying and own.is_slave:
-            self._note(zone, SNAPSHOT)
-        if own.epoch is None or own.epoch == before.epoch:
+            self.note(zone, SNAPSHOT)
+        if own.epoch is None or (before.epoch and own.epoch.rank == before.epoch.rank):
             return
         if before.epoch is None:
             if own.is_slave:
-                self._note(zone, JOIN)
+                self.note(zone, JOIN)
+        elif own.role is Role.MASTER and before.recovery:
+            self.note(zone, RECOVERY)
         elif own.role is Role.MASTER:
-            self._note(zone, HANDOVER if own.epoch.handed_over_at else TAKEOVER)
+            self.note(zone, HANDOVER if own.epoch.handed_over_at else TAKEOVER)
         elif before.role is Role.MASTER and own.epoch.branch != before.epoch.branch:
-            self._note(zone, DEPOSED)
+            self.note(zone, DEPOSED)
 
-    def _note(self, zone: ZoneWorld, event: str) -> None:
+    def note(self, zone: ZoneWorld, event: str) -> None:
         self.events.append(event)
-        zone.note(f"zone {zone.prefix} counts for {event}: {position(zone)}")
+        zone.note(f"zone {zone} counts for {event}: {position(zone)}")
 
-    def _check_ids(self, zone: ZoneWorld) -> None:
+    def _check_ids(self, zone: ZoneWorld, step: Step) -> None:
         for table, name in NAMES.items():
             for oid, found in zone.tables.rows(f"SELECT oid, {name} FROM {table}"):
-                if (first := self._names.setdefault((table, oid), found)) != found:
+                first, since = self._names.setdefault((table, oid), (found, step))
+                if first != found and not _may_reuse_ids(step, since):
                     zone.rules.broken("an ID is used once", f"{table} {oid}: {first} and {found}")
 
-    def _compare(self, zone: ZoneWorld, head: log.Position) -> None:
+    def _compare(self, zone: ZoneWorld, head: Record) -> None:
         rows = [zone.tables.rows(f"{query} ORDER BY 1, 2") for query in _SHARED]
         expected = self._rows_at.setdefault(head.hash, rows)
         for query, ours, theirs in zip(_SHARED, rows, expected, strict=True):
             if differing := sorted(set(ours) ^ set(theirs)):
                 zone.rules.broken(
                     "equal shared rows at equal position",
-                    f"{zone.prefix} at {head.sequence}, {query}: {differing}",
+                    f"{zone} at {head.sequence}, {query}: {differing}",
                 )
+
+    def members(self) -> list[ZoneWorld]:
+        """The zones that have neither left nor been expelled.
+
+        A zone that is expelled itself expels nobody. If two expel each other, the newer epoch wins.
+        """
+        revoked = self.certificates.revoked
+        zones = [it for it in self._sites.zones if it.branch]
+        against = {it: {by for by in zones if certificate_of(it) in revoked[by]} for it in zones}
+        kept: list[ZoneWorld] = []
+        for zone in sorted(zones, key=lambda it: (not against[it], rank(it)), reverse=True):
+            if not any(it in against[zone] or zone in against[it] for it in (*kept, zone)):
+                kept.append(zone)
+        return kept
+
+    def is_stranded(self, zone: ZoneWorld, master: ZoneWorld) -> bool:
+        """Whether one of the two has missed the other's join, because it went back in time.
+
+        Or they have both moved, and no zone is left at an address that they know.
+        """
+        if all(it.has_moved for it in self.members()):
+            return position(zone) != position(master)
+        trusted = self.certificates.trusted
+        are_known = (
+            certificate_of(zone) in trusted[master] and certificate_of(master) in trusted[zone]
+        )
+        return self.may_lose and not are_known
+
+    def differing_rights(self, zones: Sequence[ZoneWorld]) -> str:
+        """Name a certificate or a login that one of these zones refuses, and another accepts."""
+        known = self.certificates
+        for one, other in permutations(zones, 2):
+            if found := known.trusted[one] & known.revoked[other] or logins(one) - logins(other):
+                return f"{one} accepts {min(found)}, unlike {other}"
+        for old in set(self.history.replaced) & set(self._sites.alive):
+            is_trusted = any(certificate_of(old) in known.trusted[it] for it in zones)
+            if is_trusted and self._sites.zones[old.place] in zones:
+                return "a zone that a standby has replaced is still trusted"
+        return ""
 
     def at_rest(self) -> None:
         """Check the clients' writes, once all zones are at the same position."""
-        master = self._zones[0]
-        reported = [it for zone in self._zones for it in status.lost_writes(zone.tables)]
-        if reported and not self.was_forced:
-            master.rules.broken("only a forced promotion loses writes", str(reported[0]))
-        committed = b"".join(data for zone in self._zones for data in zone.rules.ledger.data)
+        master, broken = self._sites.zones[0], self._sites.worlds[0].rules.broken
+        reported = [it for zone in self._sites.zones for it in status.lost_writes(zone.tables)]
+        if reported and not self.may_lose:
+            broken("only an administrator loses writes", str(reported[0]))
+        committed = b"".join(data for zone in self._sites.worlds for data in zone.rules.ledger.data)
         deleted = {
             (it.table, it.oid)
             for it in self.writes
@@ -137,22 +209,45 @@ class Judge:
         }
         for write in self.writes:
             if write.outcome is Outcome.FAILED and write.mark and write.mark.encode() in committed:
-                master.rules.broken("outcomes are honest", f"failed, but done: {write}")
-            if write.outcome is not Outcome.OK or write.is_shown_by(master):
+                broken("outcomes are honest", f"failed, but done: {write}")
+            if write.outcome is not Outcome.OK or write.is_local or write.is_shown_by(master):
                 continue
             if write.mark and (write.table, write.oid) in deleted:
                 continue
-            record = self._record_of(write)
-            if record is None or not any(_covers(it, record, write) for it in reported):
-                master.rules.broken("a lost write is reported", f"{write} in {record}")
-            self.events.append(LOST)
+            if (step := self._step_of(write)) is None:
+                broken("a lost write is reported", f"{write} is in no record")
+            elif any(_covers(it, step.record, write) for it in reported):
+                self.events.append(LOST)
+            elif any(self._has_stayed(it) for it in step.holders):
+                broken("a lost write is reported", f"{write} in {step.record}")
 
-    def _record_of(self, write: Write) -> Record | None:
-        for record in self._records.values():
-            for each in record.rows:
+    def _has_stayed(self, zone: ZoneWorld) -> bool:
+        return zone in self._sites.zones and not self.history.ways[zone].was_out
+
+    def _step_of(self, write: Write) -> Step | None:
+        for step in self.history.steps.values():
+            for each in step.record.rows:
                 if (each.table, each.key) == (write.table, (write.oid,)) and write.is_in(each.row):
-                    return record
+                    return step
         return None
+
+
+def _has_left_or_joined(before: Membership, after: Membership) -> bool:
+    if not (before.epoch and after.epoch and after.credentials):
+        return bool(before.epoch) != bool(after.epoch)
+    is_signed = any(it.certificate == after.credentials.certificate for it in after.successions)
+    return after.credentials != before.credentials and not is_signed
+
+
+def _may_reuse_ids(one: Step, other: Step) -> bool:
+    """Whether a zone has written on one of two branches that knew nothing of its own later IDs."""
+    writers = {it.writer for it in set(one.back_to()) ^ set(other.back_to())}
+    return any(it.has_forgotten for it in writers)
+
+
+def rank(zone: ZoneWorld) -> tuple[int, ...]:
+    epoch = zone.membership.epoch
+    return epoch.rank if epoch else ()
 
 
 def _covers(lost: LostWrite, record: Record, write: Write) -> bool:
@@ -165,5 +260,5 @@ def _covers(lost: LostWrite, record: Record, write: Write) -> bool:
 def position(zone: ZoneWorld) -> tuple[object, ...]:
     """Its epoch and master, its last record, and how far its snapshot is."""
     epoch = zone.membership.epoch
-    known = epoch and (epoch.rank, epoch.branch)
+    known = epoch and (epoch.rank, epoch.branch, epoch.level)
     return known, log.head(zone.tables), log.replica(zone.tables).scan

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
@@ -16,6 +16,7 @@ from oned.api.dispatcher import Dispatcher
 from oned.errors import ProposalError
 from oned.federation import Federation, joins
 from oned.federation.port.client import CONNECT_SECONDS
+from oned.model.activation import Phase
 from oned.model.calls.effects import JoinFederation
 from oned.model.calls.failures import Failure, action_error
 from oned.model.federation import membership
@@ -23,6 +24,7 @@ from oned.model.federation.joining import Answer, Inquiry, Overview, Question, R
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import Admission, LinkError, Reply, Request, Untrusted
 from oned.model.federation.successions import Successions
+from oned.resources.federation import certificates, settings
 from proof.sim.machine import Machine
 from proof.sim.network import Socket
 from proof.sim.transport import LAST, MORE
@@ -39,11 +41,13 @@ class Route:
         ports: of the servers that lead, or still believe so, by name.
         loss: the probability that a request or reply is lost, with its connection.
         lateness: the probability that one is late.
+        on_trust: is told of each certificate that a server accepts.
     """
 
-    ports: dict[str, Port]
+    ports: dict[str, Port] = field(default_factory=dict)
     loss: float = 0.0
     lateness: float = 0.0
+    on_trust: Callable[[Machine, str], None] = lambda _server, _certificate: None
 
 
 class Port:
@@ -52,15 +56,25 @@ class Port:
     def __init__(self, machine: Machine, dispatcher: Dispatcher, route: Route) -> None:
         self._machine, self._changes, self._route = machine, dispatcher.changes, route
         self._chance = machine.world.chance("link")
-        self.federation = Federation(self._changes, partial(_Link, self))
+        self.federation = Federation(self._changes, partial(_Link, self), settings.addresses)
         self._changes.effects.join = self._join
+
+    @property
+    def certificate(self) -> str:
+        """The one that it shows; empty if it does not listen."""
+        services = self._changes.services
+        own = services.membership
+        listens = own.epoch and not own.is_replaced and services.phase is Phase.ACTIVE
+        return own.credentials.certificate if listens and own.credentials else ""
 
     async def call(self, zone: MemberZone, request: Request) -> Reply:
         own = self._changes.services.membership.credentials
         assert own is not None
         sent = _decode(msgspec.msgpack.encode(request), Request)
         body = await self._exchange(
-            zone.addresses.split(), lambda far: far._handle(own.certificate, zone.certificate, sent)
+            zone.addresses.split(),
+            lambda far: far._handle(own.certificate, sent),
+            certificates.fingerprint(zone.certificate),
         )
         reply: Reply = _decode(body, Reply)
         return reply
@@ -80,14 +94,10 @@ class Port:
         except (Failure, ProposalError) as error:
             raise LinkError(str(error), may_have_run=False) from None
 
-    async def _handle(self, certificate: str, expected: str, request: Request) -> Reply:
-        own = self._changes.services.membership
-        if own.is_replaced:
-            raise LinkError("no leader listens there", may_have_run=False)
-        if own.credentials is None or own.credentials.certificate != expected:
-            raise Untrusted("it has a foreign certificate")
+    async def _handle(self, certificate: str, request: Request) -> Reply:
         for zone in membership.members(self._changes.services.database.reader):
             if zone.certificate == certificate:
+                self._route.on_trust(self._machine, certificate)
                 return await self.federation.handle(zone.zone_id, request)
         raise Untrusted("this zone is not a member")
 
@@ -98,7 +108,9 @@ class Port:
             raise action_error(str(error)) from None
 
     async def _ask(self, token: Token, question: Question) -> Answer:
-        body = await self._exchange(token.addresses, lambda far: far._admit(question))
+        body = await self._exchange(
+            token.addresses, lambda far: far._admit(question), token.fingerprint
+        )
         kind = Overview | Referral if isinstance(question, Inquiry) else Admission
         answer: Answer = _decode(body, kind)
         return answer
@@ -110,22 +122,27 @@ class Port:
             raise LinkError(str(error), may_have_run=False) from None
 
     async def _exchange(
-        self, addresses: Sequence[str], ask: Callable[[Port], Awaitable[object]]
+        self,
+        addresses: Sequence[str],
+        ask: Callable[[Port], Awaitable[object]],
+        fingerprint: str = "",
     ) -> bytes:
-        """Have ``ask`` run in a server that listens at one of the addresses."""
+        """Have ``ask`` run in a server at one of the addresses, which has this certificate."""
         ports = self._route.ports
 
         async def serve(far: Machine, socket: Socket) -> None:
             port = ports.get(far.name)
             if (await socket.receive()).type is aiohttp.WSMsgType.BINARY and await self._arrives():
-                answer = await _answer(port, ask)
+                answer = await _answer(port, ask, fingerprint)
                 if await self._arrives():
                     return await socket.send_bytes(answer)
             return await socket.close()
 
-        listening = [it for it in addresses if it.partition(":")[0] in ports]
+        shown = {it: _fingerprint(ports.get(it.partition(":")[0])) for it in addresses}
+        listening = [it for it in addresses if shown[it]]
+        wanted = [it for it in listening if shown[it] == fingerprint]
         try:
-            address = self._chance.choice(listening or addresses)
+            address = self._chance.choice(wanted or listening or addresses)
             socket = await self._machine.open(address, serve, CONNECT_SECONDS)
         except OSError as error:
             raise LinkError(str(error), may_have_run=False) from None
@@ -161,9 +178,17 @@ class _Link:
         return await self.port.introduce(self.zone, known)
 
 
-async def _answer(port: Port | None, ask: Callable[[Port], Awaitable[object]]) -> bytes:
-    if port is None:
+def _fingerprint(port: Port | None) -> str:
+    return certificates.fingerprint(port.certificate) if port and port.certificate else ""
+
+
+async def _answer(
+    port: Port | None, ask: Callable[[Port], Awaitable[object]], fingerprint: str
+) -> bytes:
+    if port is None or not port.certificate:
         return LAST + msgspec.msgpack.encode(("no leader listens there", False, False))
+    if fingerprint not in ("", _fingerprint(port)):
+        return LAST + msgspec.msgpack.encode(("it has a foreign certificate", False, True))
     try:
         return MORE + msgspec.msgpack.encode(await ask(port))
     except LinkError as error:

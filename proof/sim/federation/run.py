@@ -1,10 +1,11 @@
-"""One seed with three zones: joins, shared and local writes, promotions and faults."""
+"""One seed with three zones: joins, shared and local writes, promotions, restores and faults."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from oned.model.federation import log
 from oned.resources.federation import copying, serving
@@ -46,41 +47,46 @@ def simulate(
         lambda trial: _live(trial, kept),
         verbose=verbose,
     )
-    local = [call for each in trial.trials for call in each.crowd.records.all()]
+    local = [call for each in trial.trials.values() for call in each.crowd.records.all()]
     return replace(
         result,
         servers=sum(len(zone.machines) for zone in trial.zones),
-        entries=sum(zone.rules.ledger.last_committed for zone in trial.zones),
+        entries=sum(zone.rules.ledger.last_committed for zone in trial.trials),
         calls=Counter([it.outcome for it in local] + [it.outcome for it in trial.rules.writes]),
         scenarios=tuple(trial.rules.events),
     )
 
 
 def _live(trial: FederationTrial, kept: Sequence[Fault]) -> None:
-    world = trial.world
+    world, administrator = trial.world, trial.administrator
     _, second, third = trial.zones
-    for each in trial.trials:
-        faults.set_clocks(each)
-    trial.crowd.begin(trial.join(second, 0.0))
+    trial.crowd.begin(administrator.join_first(second, 0.0))
     trial.wait(CONVERGE_SECONDS, lambda: trial.crowd.done, "a zone joins")
-    trial.crowd.begin(trial.join(third, JOIN_SECONDS * world.chance("joins").random() ** 2))
+    delay = JOIN_SECONDS * world.chance("joins").random() ** 2
+    trial.crowd.begin(administrator.join_first(third, delay))
     end = world.agenda.now + HOSTILE_SECONDS
-    for zone, each in zip(trial.zones, trial.trials, strict=True):
-        trial.crowd.begin(trial.person(f"person in {zone.prefix}").work(end, zone))
-        each.crowd.start(("allocation",))
+    for zone in trial.zones:
+        trial.crowd.begin(trial.person(f"person in {zone}").work(end, zone.place))
+        trial.crowd.beside(partial(administrator.look_after, zone.place))
+        trial.trials[zone].crowd.start(("allocation",))
     trial.suffer(kept, KINDS, HOSTILE_SECONDS)
     world.run(1.0)  # Faults have parts that begin later.
-    world.route.loss = world.route.lateness = 0.0
-    for each in trial.trials:
-        each.heal()
-        each.crowd.stop()
-    for each in trial.trials:
-        each.settle()
-    trial.agree()
+    trial.sites.route.loss = trial.sites.route.lateness = 0.0
+    for zone in trial.sites.alive:
+        trial.trials[zone].heal()
+        trial.trials[zone].crowd.stop()
+    trial.wait(CONVERGE_SECONDS, lambda: trial.crowd.done, "a call is answered")
+    for zone in trial.zones:
+        trial.trials[zone].settle()
+    trial.agree(all_zones=False)
+    trial.agree(all_zones=True)
+    for zone in trial.sites.alive:
+        if zone not in trial.zones:
+            trial.shut_down(zone)
     _work_in_a_partition(trial)
-    trial.agree()
-    for each in trial.trials:
-        each.judge()
+    trial.agree(all_zones=True)
+    for zone in trial.zones:
+        trial.trials[zone].judge()
     trial.rules.at_rest()
 
 
@@ -89,13 +95,13 @@ def _work_in_a_partition(trial: FederationTrial) -> None:
     world = trial.world
     world.note("all zones are cut off")
     world.network.refuse(trial.cut_off(*trial.zones))
-    restarted = world.chance("partition").choice(trial.trials)
+    restarted = trial.trials[world.chance("partition").choice(trial.zones)]
     leader = restarted.leader()
     leader.crash(power_lost=True)
     leader.start()
     restarted.converge()
-    for zone, each in zip(trial.zones, trial.trials, strict=True):
-        each.write()
+    for zone in trial.zones:
+        trial.trials[zone].write()
         trial.crowd.begin(_write_shared(trial, zone))
     trial.wait(ANSWERED_SECONDS, lambda: trial.crowd.done, "a call is answered")
     world.network.refuse(set())

@@ -1,15 +1,19 @@
-"""Clients that create, change and delete users, groups and ACL rules through any zone."""
+"""Clients that change users, tokens, groups and ACL rules through any zone, and own documents."""
 
 from __future__ import annotations
 
 import asyncio
 import random
+from typing import Any
 
 from oned.federation.forwarding import COPY_SECONDS
 from oned.model.access import acl
 from oned.model.access.acl import ObjectType
-from proof.chaos.clients import Answer, Calls
+from oned.model.access.callers import USERS_GROUP
+from oned.model.accounts.users import NEVER, NO_EGID
+from proof.chaos.clients import DOCUMENT_TYPE, Answer, Calls
 from proof.linearizability import Outcome
+from proof.sim.clients import SimCaller
 from proof.sim.faults import DRIFT
 from proof.sim.federation.judge import Judge, Write
 from proof.sim.federation.world import ZoneWorld
@@ -18,6 +22,7 @@ PAUSE_SECONDS = 0.4
 """The longest that a client rests between two calls."""
 
 _POOLS = {"user_pool": "one.user", "group_pool": "one.group"}
+_PASSWORD = "password"
 _NOBODY = 50_000
 """ACL rules name users from this ID on, whom nobody creates or deletes."""
 
@@ -30,18 +35,21 @@ class Person:
     ) -> None:
         self._world, self._caller, self._judge, self._chance = world, caller, judge, chance
         self._own: list[Write] = []
+        self._tokens: list[tuple[Write, str]] = []
+        self._disabled: list[Write] = []
 
-    async def work(self, until: float, home: ZoneWorld) -> None:
-        chance = self._chance
+    async def work(self, until: float, home: int) -> None:
+        chance, sites = self._chance, self._world.sites
+        actions = (self._change, self._change, self._delete, self._revoke, self._revoke, self._use)
         while self._world.agenda.now < until:
             await asyncio.sleep(PAUSE_SECONDS * chance.random())
-            zone = home if chance.random() < 0.8 else chance.choice(self._world.zones)
-            if not zone.branch:
+            zone = sites.zones[home] if chance.random() < 0.8 else chance.choice(sites.alive)
+            if zone.membership.credentials is None:  # Accounts would keep it from its first join.
                 continue
             if len(self._own) < chance.randint(1, 6):
-                await self.create(zone, chance.choice((*_POOLS, "acl")))
+                await self.create(zone, chance.choice(("user_pool", *_POOLS, "acl")))
             else:
-                await chance.choice((self._change, self._change, self._delete))(zone)
+                await chance.choice(actions)(zone)
 
     async def create(self, zone: ZoneWorld, table: str) -> Write:
         number = len(self._judge.writes)
@@ -51,11 +59,47 @@ class Person:
             await self._write(zone, write, f"{user:x}", f"{ObjectType.VM | acl.ALL:x}", "1")
         else:
             write = Write(f"{_POOLS[table]}.allocate", table, f"name-{number}-", -1)
-            rest: tuple[object, ...] = ("password", "", []) if table == "user_pool" else ()
+            gids = [*(it.oid for it in self._of("group_pool")[: number % 2]), USERS_GROUP]
+            rest: tuple[object, ...] = (_PASSWORD, "", gids) if table == "user_pool" else ()
             await self._write(zone, write, write.mark, *rest)
         if write.outcome is Outcome.OK:
             self._own.append(write)
+            if table == "user_pool":
+                await self._use(zone, write)
         return write
+
+    def _of(self, table: str) -> list[Write]:
+        return [each for each in self._own if each.table == table]
+
+    async def _use(self, zone: ZoneWorld, user: Write | None = None) -> None:
+        """Give a user a token, and a document of their own."""
+        if not (users := [user] if user else self._of("user_pool")):
+            return
+        user, name = self._chance.choice(users), self._world.token(6)
+        self._tokens.append((user, f"token-{name}"))
+        await self._call(zone, "one.user.login", user.mark, f"token-{name}", NEVER, NO_EGID)
+        server = self._chance.choice(list(zone.machines.values()))
+        await SimCaller(self._world, f"{user.mark}:{_PASSWORD}").call(
+            server.endpoint, "one.document.allocate", f"NAME = owned-{name}", DOCUMENT_TYPE
+        )
+
+    async def _revoke(self, zone: ZoneWorld) -> None:
+        """Revoke a token, disable a user, or enable one again."""
+        chance, drawn = self._chance, self._chance.random()
+        if drawn < 0.4 and self._tokens:
+            user, token = self._tokens.pop(chance.randrange(len(self._tokens)))
+            asked: tuple[Any, ...] = ("one.user.login", user.mark, token, 0, NO_EGID)
+        elif drawn > 0.7 and self._disabled:
+            user = self._disabled.pop(0)
+            self._judge.accounts.enabled.add(user.oid)
+            asked = ("one.user.enable", user.oid, True)
+        elif users := self._of("user_pool"):
+            self._disabled.append(user := chance.choice(users))
+            asked = ("one.user.enable", user.oid, False)
+        else:
+            return
+        answer = await self._call(zone, *asked)
+        zone.note(f"through {zone}: {asked} {answer.outcome.name} {answer.text}")
 
     async def _change(self, zone: ZoneWorld) -> None:
         one, other = self._chance.choice(self._own), self._chance.choice(self._own)
@@ -74,17 +118,20 @@ class Person:
 
     async def _write(self, zone: ZoneWorld, write: Write, *arguments: object) -> None:
         self._judge.writes.append(write)
-        began, branch = zone.agenda.now, zone.branch
+        began, before = zone.agenda.now, zone.membership
         answer = await self._call(zone, write.method, *arguments)
         write.outcome = answer.outcome
         if answer.outcome is Outcome.OK and write.oid < 0:
             write.oid = answer.value
-        zone.note(f"through {zone.prefix}: {write} {answer.text}")
+        after = zone.membership
+        is_same = not zone.is_gone and after.credentials == before.credentials
+        write.is_local = not (is_same and before.epoch and after.epoch)
+        zone.note(f"through {zone}: {write} {answer.text}")
         # After that long, a slave answers with a warning that it does not show the change yet.
         is_prompt = zone.agenda.now - began < COPY_SECONDS / (1 + DRIFT)
-        if write.outcome is Outcome.OK and is_prompt and zone.branch == branch:
+        if write.outcome is Outcome.OK and is_prompt and is_same and after.epoch == before.epoch:
             if not write.is_shown_by(zone):
-                self._world.rules.broken("callers see their writes", f"{zone.prefix}: {write}")
+                self._world.rules.broken("callers see their writes", f"{zone}: {write}")
 
     async def _call(self, zone: ZoneWorld, method: str, *arguments: object) -> Answer:
         server = self._chance.choice(list(zone.machines.values()))

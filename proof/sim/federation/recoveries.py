@@ -1,0 +1,166 @@
+"""Zones are restored, leave, are expelled, replace their keys, and give way to their standbys."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from proof.sim import faults
+from proof.sim.federation import judge
+from proof.sim.federation.archive import Archive
+from proof.sim.federation.trial import FederationTrial
+from proof.sim.federation.world import ZoneWorld
+from proof.sim.trial import Stop
+
+
+def _backup(
+    trial: FederationTrial, zone: ZoneWorld, chance: random.Random
+) -> tuple[ZoneWorld, int]:
+    """Choose a point since the zone's first join: often a recent one, or one that was used."""
+    used = [it for it in trial.backups if it[0].place == zone.place]
+    if used and chance.random() < 0.4:
+        return chance.choice(used)
+    first, last = trial.rules.joined_at[zone], zone.rules.ledger.last_committed
+    return zone, last - int((last - first) * chance.random() ** 2)
+
+
+def _restore(
+    trial: FederationTrial, chance: random.Random, zone: ZoneWorld, index: int = 0
+) -> None:
+    if trial.may_copy and zone in trial.zones:
+        trial.restore(
+            *((zone, index) if index else _backup(trial, zone, chance)),
+            has_former=chance.random() < 0.5,
+            rolls_back=chance.random() < 0.2,
+        )
+
+
+def _restore_master(trial: FederationTrial, chance: random.Random) -> None:
+    _restore(trial, chance, trial.a_master(chance))
+
+
+def _restore_slave(trial: FederationTrial, chance: random.Random) -> None:
+    _restore(trial, chance, trial.a_slave(chance))
+
+
+def _restore_in_a_partition(trial: FederationTrial, chance: random.Random) -> Stop:
+    """One slave lags behind, and the restored master may reach only that one."""
+    world, seconds = trial.world, chance.random()
+    world.later(seconds, faults.cut_off(trial, chance, trial.cut_off(trial.a_slave(chance))))
+    world.later(seconds, partial(_restore_master, trial, chance))
+    return faults.cut_off(trial, chance, trial.cut_off(trial.a_slave(chance)))
+
+
+def _restore_twice(trial: FederationTrial, chance: random.Random) -> None:
+    """The second time, the master has an empty disk and no slave, so it gives out IDs again."""
+    master, world = trial.a_master(chance), trial.world
+    backup = master, master.rules.ledger.last_committed
+
+    def restore() -> None:
+        if trial.may_copy:
+            trial.restore(*backup, has_former=False, rolls_back=False)
+
+    def reconnect() -> None:
+        if trial.is_hostile:
+            world.network.refuse(set())
+
+    def restore_alone() -> None:
+        if trial.may_copy:
+            world.network.refuse(trial.cut_off(trial.zones[master.place]))
+            world.later(5.0, reconnect)
+            restore()
+
+    if trial.may_copy:
+        restore()
+        world.later(2.5, restore_alone)
+        trial.spare(7.5)
+
+
+def _leave(trial: FederationTrial, chance: random.Random) -> None:
+    if (zone := trial.a_slave(chance)).membership.is_slave:
+        trial.administer(zone, "federation.leave")
+
+
+def _expel(trial: FederationTrial, chance: random.Random) -> None:
+    trial.administer(trial.a_master(chance), "federation.expel", trial.a_slave(chance).zone_id)
+
+
+def _replace_key(trial: FederationTrial, chance: random.Random) -> None:
+    trial.administer(chance.choice(trial.zones), "federation.replacekey")
+
+
+def _undone_by_restore(trial: FederationTrial, chance: random.Random) -> None:
+    """A zone is restored from a backup that lacks a change of the federation."""
+    zone = trial.a_master(chance) if chance.random() < 0.6 else trial.a_slave(chance)
+    index = zone.rules.ledger.last_committed
+    if trial.is_formed:
+        _any_change(trial, chance)
+        trial.world.later(chance.random(), partial(_restore, trial, chance, zone, index))
+
+
+def _any_change(trial: FederationTrial, chance: random.Random) -> None:
+    def hand_over(trial: FederationTrial, chance: random.Random) -> None:
+        trial.promote(trial.a_slave(chance), force=False)
+
+    chance.choice((_expel, _expel, _leave, _replace_key, hand_over))(trial, chance)
+
+
+def _missed_by_the_next_master(trial: FederationTrial, chance: random.Random) -> Stop:
+    """A slave misses a change of the federation, and is then promoted by force."""
+    slave = trial.a_slave(chance)
+    stop = faults.cut_off(trial, chance, trial.cut_off(slave))
+    _any_change(trial, chance)
+    trial.world.later(chance.random(), partial(trial.promote, slave, force=True))
+    return stop
+
+
+def _standby(mode: str, trial: FederationTrial, chance: random.Random) -> None:
+    primary = trial.a_master(chance) if chance.random() < 0.6 else trial.a_slave(chance)
+    if trial.may_copy and sum(it.place == primary.place for it in trial.sites.alive) == 1:
+        archive = Archive(primary.rules.ledger)
+        standby = trial.add_standby(primary, archive, chance.choice((1, 1, 1, 3)))
+        trial.crowd.begin(_take_over(trial, chance, mode, primary, standby))
+
+
+async def _take_over(
+    trial: FederationTrial, chance: random.Random, mode: str, primary: ZoneWorld, standby: ZoneWorld
+) -> None:
+    """After a disaster the primary may come back. A forced promotion leaves it running."""
+    archive = standby.followed
+    assert archive is not None
+    await asyncio.sleep(1.0 + 2.0 * chance.random())
+    if mode != "planned":
+        archive.stuck_at = archive.end
+        await asyncio.sleep(chance.choice((0.0, 0.5, 2.0)))
+    if mode == "disaster":
+        primary.shut_down()
+    if mode == "planned":
+        await trial.administrator.insist(primary, "zone.handover", primary.zone_id)
+    if standby.is_gone:
+        return
+    trial.rules.history.replace(primary)
+    trial.put_in_place(standby)
+    await trial.administrator.insist(standby, "zone.promote", standby.zone_id, mode)
+    if standby.is_active:
+        trial.rules.note(standby, judge.SUCCEEDED)
+    if mode == "disaster" and chance.random() < 0.7:
+        await asyncio.sleep(3.0 * chance.random())
+        if standby in trial.zones:
+            primary.come_back()
+
+
+KINDS: dict[str, Callable[[Any, random.Random], Stop | None]] = {
+    "restore-master": _restore_master,
+    "restore-slave": _restore_slave,
+    "restore-in-a-partition": _restore_in_a_partition,
+    "restore-twice": _restore_twice,
+    "leave": _leave,
+    "expel": _expel,
+    "replace-key": _replace_key,
+    "undone-by-restore": _undone_by_restore,
+    "missed-by-the-next-master": _missed_by_the_next_master,
+    **{f"standby-{mode}": partial(_standby, mode) for mode in ("planned", "disaster", "force")},
+}
