@@ -307,6 +307,7 @@ def _check_status(world: World) -> None:
         return
     is_restored = zone.spec.bootstrap or zone.spec.standby
     assert conditions.pop("Activated", None) == ("True" if is_restored else None)
+    assert conditions.pop("FederationReady", None) == ("True" if world.place else None)
     assert conditions == {
         "Ready": "True",
         "Quorate": "True",

@@ -174,9 +174,9 @@ def _survey(call: Call) -> Findings:
     if call.membership.recovery is None:
         raise action_error("This zone is not a master that waits after a restore")
     activation.require_active(call.reader)
-    if (found := call.reader.observed.recovery()) is None or log.version(call.reader) != found.own:
+    found = call.reader.observed.recovery()
+    if not isinstance(found, Findings) or log.version(call.reader) != found.own:
         raise transient("The master is asking its slaves, try again", Code.ACTION)
-    assert isinstance(found, Findings)
     return found
 
 

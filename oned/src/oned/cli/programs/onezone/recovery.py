@@ -37,7 +37,7 @@ def resume(session: Session, roll_back: bool, yes: bool) -> None:
     echo("\n".join(_preview(found, roll_back=roll_back)))
     if not (yes or (sys.stdin.isatty() and click.confirm("Go on?", err=True))):
         raise CommandError("Nothing was changed. Confirm on a terminal, or add --yes.")
-    session.call("one.federation.resume", roll_back, found.findtext("MARK"))
+    session.call("one.federation.resume", roll_back, found.findtext("MARK", ""))
     deadline = time.monotonic() + outages.OUTAGE_SECONDS
     while True:
         status = outages.through_outages(lambda: session.document("one.federation.status"))
