@@ -64,8 +64,12 @@ class Logins:
         given = await guards.read_json(request, _Credentials)
         address, turns = self._services.clients.address(request), self._services.turns
         holder = await turns.run(Work(turns.account(address)), self._check(given, address))
+        return self.admit(request, holder)
+
+    def admit(self, request: web.BaseRequest, holder: Holder) -> web.Response:
+        """Answer a POST that has proved who the user is. Every way to log in ends here."""
         ticket = self._services.tickets.issue(holder, self._services.config.console.session_seconds)
-        _log.info("console login", uid=ticket.uid, address=address)
+        _log.info("console login", uid=ticket.uid, address=self._services.clients.address(request))
         response = guards.json_response({"user": holder.user.name})
         response.set_cookie(
             COOKIE,

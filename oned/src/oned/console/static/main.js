@@ -1,8 +1,9 @@
-// The frame around the pages: routing, navigation, the login form, and the state of the connection.
+// The frame around the pages: routing, navigation, and the state of the connection.
 
 import { clearNotices } from "./actions.js";
 import { live, request } from "./connection.js";
 import { h, patch } from "./dom.js";
+import { loginForm } from "./login.js";
 import { PAGES, SECTIONS } from "./routes.js";
 import { callout, heading, icon, link } from "./widgets.js";
 
@@ -14,7 +15,6 @@ const FIRST_DRAW_MS = 200;
 const root = document.getElementById("app");
 let page = null;
 let isScheduled = false;
-let loginError = "";
 let isPatient = true;
 
 function redraw() {
@@ -135,23 +135,7 @@ function banner() {
 
 function entrance() {
   if (live.state !== "logged-out") return h("main.entrance", { "data-key": "waiting" }, h("div", brand(), banner()));
-  const field = (label, attributes) => h("label", label, h("input", { required: true, ...attributes }));
-  return h("main.entrance", { "data-key": "login" },
-    h("form.card", { onsubmit: logIn },
-      brand(),
-      h("h1", "Log in"),
-      field("User", { name: "user", autocomplete: "username", autocapitalize: "none", autofocus: true }),
-      field("Password or login token", { name: "password", type: "password", autocomplete: "current-password" }),
-      h("p.problem", { role: "alert" }, loginError),
-      h("button.primary", "Log in")));
-}
-
-async function logIn(event) {
-  event.preventDefault();
-  const answer = await request("POST", "session", Object.fromEntries(new FormData(event.target)));
-  loginError = answer.error ?? "";
-  if (answer.ok) live.reset("starting");
-  redraw();
+  return h("main.entrance", { "data-key": "login" }, loginForm(brand(), redraw));
 }
 
 // Only a server can delete the cookie, so the page must not pretend to be logged out before that.
