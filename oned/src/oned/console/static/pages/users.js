@@ -4,6 +4,7 @@ import { h } from "../dom.js";
 import { MB, bytes, count, plural } from "../format.js";
 import { by, card, facts, heading, link, mono, muted, state, wholeTable } from "../widgets.js";
 import { addButton, buttonFor, deleteButton, factsCard, listPage, nameColumn } from "./common.js";
+import { tokensCard } from "./credentials.js";
 import { quotaTiles } from "./quotas.js";
 
 const ONEADMIN = 0;
@@ -54,6 +55,7 @@ export const account = {
   render: (page, { main }) => main && [
     heading("Your account", { detail: main.name }, buttonFor(main)("Change password", "user-password")),
     userFacts(page, main),
+    tokensCard(main),
     keysCard(page, main, true),
   ],
 };

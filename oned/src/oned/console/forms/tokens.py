@@ -1,0 +1,51 @@
+"""Login tokens for the API, for users whose password is not enough, or who have none."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.fields import Field, Option, Refused
+from oned.model.accounts.users import NEVER, User
+from oned.resources.accounts.logins import TIME_MAX
+from oned.template import types
+
+_DAY = 86400
+_PERIODS = {
+    _DAY: "1 day",
+    3600: "1 hour",
+    30 * _DAY: "30 days",
+    365 * _DAY: "1 year",
+    NEVER: "No limit",
+}
+_TOKEN = types.Pattern("[0-9a-f]{64}", "64 hexadecimal digits")
+
+
+class NewToken(Form):
+    """The page makes the token up, so it knows it even if the answer is lost."""
+
+    NAME, TITLE = "user-token", "Create token"
+    REHEARSES = False
+
+    def fields(self) -> Iterator[Field]:
+        longest = TIME_MAX.get(self.viewer.call().load(User, self.viewer.uid).driver)
+        options = [
+            Option(str(seconds), label)
+            for seconds, label in _PERIODS.items()
+            if longest is None or 0 < seconds <= longest
+        ]
+        yield Field("VALID_PERIOD", "Valid for", is_required=True, options=options)
+        yield Field("TOKEN", "The token", _TOKEN, is_required=True, control="hidden")
+
+    def call(self) -> ApiCall:
+        if (period := self.number("VALID_PERIOD")) not in _PERIODS:
+            raise Refused("VALID_PERIOD", "Choose one of the periods")
+        return ApiCall("one.user.login", self.viewer.caller.uname, self.values["TOKEN"], period)
+
+
+class DeleteTokens(Form):
+    NAME, TITLE = "user-tokens-delete", "Delete all tokens"
+    WARNING = "Programs that use one of your tokens can no longer log in."
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.user.login", self.viewer.caller.uname, "", 0)
