@@ -8,12 +8,15 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from proof.linearizability import Outcome
 from proof.sim import faults
 from proof.sim.federation import judge
 from proof.sim.federation.archive import Archive
 from proof.sim.federation.trial import FederationTrial
 from proof.sim.federation.world import ZoneWorld
-from proof.sim.trial import Stop
+from proof.sim.trial import RETRY_SECONDS, Stop
+
+_TRIES = 25
 
 
 def _backup(
@@ -55,28 +58,29 @@ def _restore_in_a_partition(trial: FederationTrial, chance: random.Random) -> St
 
 
 def _restore_twice(trial: FederationTrial, chance: random.Random) -> None:
-    """The second time, the master has an empty disk and no slave, so it gives out IDs again."""
-    master, world = trial.a_master(chance), trial.world
-    backup = master, master.rules.ledger.last_committed
-
-    def restore() -> None:
-        if trial.may_copy:
-            trial.restore(*backup, has_former=False, rolls_back=False)
-
-    def reconnect() -> None:
-        if trial.is_hostile:
-            world.network.refuse(set())
-
-    def restore_alone() -> None:
-        if trial.may_copy:
-            world.network.refuse(trial.cut_off(trial.zones[master.place]))
-            world.later(5.0, reconnect)
-            restore()
-
     if trial.may_copy:
-        restore()
-        world.later(2.5, restore_alone)
-        trial.spare(7.5)
+        trial.spare(4.0)
+        trial.crowd.begin(_give_out_an_id_twice(trial, chance))
+
+
+async def _give_out_an_id_twice(trial: FederationTrial, chance: random.Random) -> None:
+    """The master is restored twice from one backup, the second time without any later copy."""
+    master, network = trial.a_master(chance), trial.world.network
+    index, person = master.rules.ledger.last_committed, trial.person("restored twice")
+    for is_alone in (False, True):
+        if not trial.may_copy:
+            return
+        trial.restore(master, index, has_former=False, rolls_back=False)
+        if is_alone:
+            network.refuse(trial.cut_off(trial.zones[master.place]))
+        for _ in range(_TRIES):
+            await asyncio.sleep(RETRY_SECONDS)
+            zone = trial.zones[master.place] if is_alone else trial.a_slave(chance)
+            if (
+                await person.create(zone, "user_pool")
+            ).outcome is Outcome.OK or not trial.is_hostile:
+                break
+    network.refuse(set())
 
 
 def _leave(trial: FederationTrial, chance: random.Random) -> None:

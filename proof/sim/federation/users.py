@@ -79,9 +79,10 @@ class Person:
         self._tokens.append((user, f"token-{name}"))
         await self._call(zone, "one.user.login", user.mark, f"token-{name}", NEVER, NO_EGID)
         server = self._chance.choice(list(zone.machines.values()))
-        await SimCaller(self._world, f"{user.mark}:{_PASSWORD}").call(
+        answer = await SimCaller(self._world, f"{user.mark}:{_PASSWORD}").call(
             server.endpoint, "one.document.allocate", f"NAME = owned-{name}", DOCUMENT_TYPE
         )
+        zone.note(f"through {zone}: owned-{name} of {user.mark} {answer.text or answer.value}")
 
     async def _revoke(self, zone: ZoneWorld) -> None:
         """Revoke a token, disable a user, or enable one again."""
