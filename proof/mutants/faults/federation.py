@@ -107,15 +107,19 @@ MUTANTS = (
         "No object passes to another account that has its owner's ID.",
         *(_COPYING, "owners.check(call.reader, wanted)", "pass"),
     ),
-    _mutant(
-        "denial-dropped-before-its-effect",
+    Mutant(
+        "denial-dropped-unsent",
         "What a cut-off slave has revoked stays revoked.",
-        *(_DENIALS, "if user is None or not each.is_due(user):", "if True:"),
+        (
+            Edit("oned.federation.denials", "await self._send(sent)", "pass"),
+            Edit(_DENIALS, "if user is None or not each.is_due(user):", "if True:"),
+        ),
+        runs=FEDERATION,
     ),
     _mutant(
         "standby-keeps-its-primarys-key",
         "Other zones refuse the zone that a standby has replaced.",
-        *("oned.resources.zone.standby.methods", "keys.replace(first)", '""'),
+        *("oned.resources.zone.standby.methods", "keys.replace(draft)", '""'),
     ),
     Mutant(
         "enabling-revives-tokens",

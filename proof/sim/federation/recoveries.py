@@ -49,12 +49,20 @@ def _restore_slave(trial: FederationTrial, chance: random.Random) -> None:
     _restore(trial, chance, trial.a_slave(chance))
 
 
-def _restore_in_a_partition(trial: FederationTrial, chance: random.Random) -> Stop:
-    """One slave lags behind, and the restored master may reach only that one."""
-    world, seconds = trial.world, chance.random()
-    world.later(seconds, faults.cut_off(trial, chance, trial.cut_off(trial.a_slave(chance))))
-    world.later(seconds, partial(_restore_master, trial, chance))
-    return faults.cut_off(trial, chance, trial.cut_off(trial.a_slave(chance)))
+def _restore_in_a_partition(trial: FederationTrial, chance: random.Random) -> None:
+    """One slave lags behind, and the other one is down when the master has been restored."""
+    master, world = trial.a_master(chance), trial.world
+    lagging, newest = chance.sample([it for it in trial.zones if it is not master], 2)
+    reconnect = faults.cut_off(trial, chance, trial.cut_off(lagging))
+
+    def restore() -> None:
+        reconnect()
+        for server in newest.machines.values() if trial.may_copy else ():
+            server.crash(power_lost=True)
+            world.later(3.0 * chance.random(), server.start)
+        _restore(trial, chance, master)
+
+    world.later(chance.random(), restore)
 
 
 def _restore_twice(trial: FederationTrial, chance: random.Random) -> None:

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import random
-from typing import Any
 
 from oned.federation.forwarding import COPY_SECONDS
 from oned.model.access import acl
 from oned.model.access.acl import ObjectType
 from oned.model.access.callers import USERS_GROUP
 from oned.model.accounts.users import NEVER, NO_EGID
+from oned.model.federation.membership import Membership
 from proof.chaos.clients import DOCUMENT_TYPE, Answer, Calls
 from proof.linearizability import Outcome
 from proof.sim.clients import SimCaller
 from proof.sim.faults import DRIFT
 from proof.sim.federation.judge import Judge, Write
+from proof.sim.federation.rights import logins
 from proof.sim.federation.world import ZoneWorld
 
 PAUSE_SECONDS = 0.4
@@ -36,7 +37,6 @@ class Person:
         self._world, self._caller, self._judge, self._chance = world, caller, judge, chance
         self._own: list[Write] = []
         self._tokens: list[tuple[Write, str]] = []
-        self._disabled: list[Write] = []
 
     async def work(self, until: float, home: int) -> None:
         chance, sites = self._chance, self._world.sites
@@ -85,22 +85,24 @@ class Person:
         zone.note(f"through {zone}: owned-{name} of {user.mark} {answer.text or answer.value}")
 
     async def _revoke(self, zone: ZoneWorld) -> None:
-        """Revoke a token, disable a user, or enable one again."""
-        chance, drawn = self._chance, self._chance.random()
-        if drawn < 0.4 and self._tokens:
-            user, token = self._tokens.pop(chance.randrange(len(self._tokens)))
-            asked: tuple[Any, ...] = ("one.user.login", user.mark, token, 0, NO_EGID)
-        elif drawn > 0.7 and self._disabled:
-            user = self._disabled.pop(0)
-            self._judge.accounts.enabled.add(user.oid)
-            asked = ("one.user.enable", user.oid, True)
-        elif users := self._of("user_pool"):
-            self._disabled.append(user := chance.choice(users))
-            asked = ("one.user.enable", user.oid, False)
-        else:
+        """Revoke a token, or disable a user. Half of those are enabled again, through any zone."""
+        chance, enabled = self._chance, self._judge.accounts.enabled
+        if not self._tokens:
             return
-        answer = await self._call(zone, *asked)
-        zone.note(f"through {zone}: {asked} {answer.outcome.name} {answer.text}")
+        user, token = self._tokens.pop(-chance.randint(1, min(len(self._tokens), 3)))
+        began, before, disables = zone.agenda.now, zone.membership, chance.random() < 0.6
+        if disables:
+            answer = await self._call(zone, "one.user.enable", user.oid, False)
+        else:
+            answer = await self._call(zone, "one.user.login", user.mark, token, 0, NO_EGID)
+        zone.note(f"through {zone}: {disables=} {user.mark} {token} {answer}")
+        if answer.outcome is Outcome.OK and _must_show(zone, began, before):
+            login = user.oid, user.mark, "" if disables else token
+            if login in logins(zone) and not (disables and user.oid in enabled):
+                self._world.rules.broken("callers see their writes", f"{zone} accepts {login}")
+        if disables and chance.random() < 0.5:
+            enabled.add(user.oid)
+            await self._call(chance.choice(zone.sites.zones), "one.user.enable", user.oid, True)
 
     async def _change(self, zone: ZoneWorld) -> None:
         one, other = self._chance.choice(self._own), self._chance.choice(self._own)
@@ -128,12 +130,17 @@ class Person:
         is_same = not zone.is_gone and after.credentials == before.credentials
         write.is_local = not (is_same and before.epoch and after.epoch)
         zone.note(f"through {zone}: {write} {answer.text}")
-        # After that long, a slave answers with a warning that it does not show the change yet.
-        is_prompt = zone.agenda.now - began < COPY_SECONDS / (1 + DRIFT)
-        if write.outcome is Outcome.OK and is_prompt and is_same and after.epoch == before.epoch:
+        if write.outcome is Outcome.OK and _must_show(zone, began, before):
             if not write.is_shown_by(zone):
                 self._world.rules.broken("callers see their writes", f"{zone}: {write}")
 
     async def _call(self, zone: ZoneWorld, method: str, *arguments: object) -> Answer:
         server = self._chance.choice(list(zone.machines.values()))
         return await self._caller.call(server.endpoint, method, *arguments)
+
+
+def _must_show(zone: ZoneWorld, began: float, before: Membership) -> bool:
+    """After ``COPY_SECONDS``, a slave answers with a warning that it lacks the change yet."""
+    is_prompt, after = zone.agenda.now - began < COPY_SECONDS / (1 + DRIFT), zone.membership
+    is_same = (after.epoch, after.credentials) == (before.epoch, before.credentials)
+    return is_prompt and is_same and not zone.is_gone
