@@ -253,6 +253,25 @@ async def test_the_master_skips_the_ids_that_a_returning_slave_has_seen(world):
     assert await add_user(former, "carol") == 49 * promotion.BLOCK + 1
 
 
+@pytest.mark.parametrize("successor", [1, 2], ids=["itself", "a newcomer"])
+@scenario
+async def test_a_restored_slave_learns_of_the_master_from_its_former_database(world, successor):
+    first, zone = await world.federate(2)
+    backup = zone.backup()
+    newcomer = world.add()
+    await newcomer.join(first)
+    await world.settle()
+    await world.zones[successor].decide(promotion.promote)
+    await world.settle()
+    await first.decide(roles.leave)
+    await asyncio.sleep(15)
+    zone.restore(backup)
+    await asyncio.sleep(15)
+    await add_user(newcomer, "alice")
+    await world.settle(zone, newcomer)
+    assert zone.names()[2:] == ["alice"]
+
+
 @scenario
 async def test_a_waiting_master_can_expel_the_zone_that_it_doubts(world):
     master, slave = await world.federate(2)

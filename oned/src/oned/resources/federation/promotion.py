@@ -169,6 +169,9 @@ def after_restore(
         out = [known[it.zone_id] for it in later.rows if it.zone_id in known and not it.certificate]
         digests = (*later.own.expelled, *(membership.digest(it.certificate) for it in out))
         own = expulsions.merged(keys.carried(own, later.own), digests)
+        if own.epoch and own.is_slave and own.credentials == later.own.credentials:
+            # Its master may be gone, and the role with this zone, or with one that it never saw.
+            own = replace(own, epoch=max(own.epoch, later.own.epoch, key=lambda it: it.rank))
         for zone in later.rows:
             is_known = zone.zone_id in known and own.trusts(known[zone.zone_id])
             if own.trusts(zone) and not is_known and not own.is_slave:
