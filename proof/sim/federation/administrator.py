@@ -14,7 +14,6 @@ from proof.chaos.clients import Answer, Calls
 from proof.linearizability import Outcome
 from proof.sim.federation import judge
 from proof.sim.federation.judge import Judge
-from proof.sim.federation.rights import certificate_of
 from proof.sim.federation.world import ZONES, Sites, ZoneWorld
 from proof.sim.trial import RETRY_SECONDS
 from proof.sim.world import SESSION
@@ -107,8 +106,7 @@ class Administrator:
         named = [it for it in members if it.membership.zone_id == epoch.master.zone_id]
         if not named:
             return True
-        is_same = certificate_of(named[0]) in self._rules.certificates.trusted[zone]
-        return self.has_waited and zone not in named and not is_same
+        return self.has_waited and zone not in named and self._rules.is_stranded(zone, named[0])
 
     async def _answer(self, zone: ZoneWorld) -> None:
         status = await self.call(zone, "federation.status")
