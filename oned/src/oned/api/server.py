@@ -27,6 +27,7 @@ from oned.api.simple_http import SimpleConnection
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.model.calls.registry import Registry
+from oned.net.http import continuing
 from oned.net.listener import Listener
 from oned.net.tls import Certificates
 from oned.resources.catalogue import all_methods
@@ -135,7 +136,7 @@ class ApiServer:
         """
         limits = self._config.xmlrpc
         server = web.Server(
-            self._handle,
+            continuing(self._handle),
             request_factory=_request,
             access_log=None,
             keepalive_timeout=limits.keepalive_timeout_seconds,

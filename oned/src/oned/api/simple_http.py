@@ -16,9 +16,9 @@ from functools import lru_cache
 from typing import cast
 
 import structlog
-from aiohttp import web
 
 from oned.api.short_response import head, whole
+from oned.net.http import Handler, can_half_close
 
 PATH = "/RPC2"
 
@@ -76,7 +76,7 @@ class SimpleConnection(asyncio.Protocol):
 
     def __init__(
         self,
-        handler: web.RequestHandler,
+        handler: Handler,
         answer: Callable[[SimpleConnection, bytes], Awaitable[None]],
         connections: set[SimpleConnection],
         *,
@@ -92,6 +92,7 @@ class SimpleConnection(asyncio.Protocol):
         self._unread = b""
         self._call: asyncio.Task[None] | None = None
         self._is_reading, self._is_streaming = True, False
+        self._has_ended = False
         self._writable: asyncio.Event | None = None
         self._body_timer: asyncio.TimerHandle | None = None
 
@@ -142,6 +143,11 @@ class SimpleConnection(asyncio.Protocol):
             self._is_reading = False
             self._transport.pause_reading()
 
+    def eof_received(self) -> bool:
+        """Stay open until the requests that have arrived are answered."""
+        self._has_ended = self._call is not None and can_half_close(self._transport)
+        return self._has_ended
+
     def _next_request(self) -> None:
         unread = self._unread
         end = unread.find(b"\r\n\r\n", 0, HEAD_MAX)
@@ -176,6 +182,8 @@ class SimpleConnection(asyncio.Protocol):
             self._transport.set_protocol(self.handler)
             self.handler.connection_made(self._transport)
             self.handler.data_received(self._unread)
+            if self._has_ended and not self.handler.eof_received():
+                self.close()
 
     async def _serve(self, body: bytes) -> None:
         try:
@@ -197,6 +205,8 @@ class SimpleConnection(asyncio.Protocol):
             return
         if self._unread:
             self._next_request()
+        elif self._has_ended:
+            self.close()
         else:
             self._resume_reading()
 

@@ -21,6 +21,8 @@ from typing import Any, TypeAlias
 import structlog
 from aiohttp import web
 
+from oned.net.http import Handler
+
 ACCEPTS_IN_ROUND = 32
 """Connections accepted before yielding to the event loop. A handshake costs a millisecond."""
 
@@ -101,7 +103,7 @@ class Listener:
         context: ssl.SSLContext | None = None,
         rejected: Rejected | None = None,
         until_due: Callable[[Hashable], Awaitable[None]] | None = None,
-        front: Callable[[web.RequestHandler], asyncio.Protocol] | None = None,
+        front: Callable[[Handler], asyncio.Protocol] | None = None,
     ) -> None:
         self._server = server
         self._host, self._port, self._shared_port = host, port, shared_port
@@ -313,11 +315,11 @@ class Listener:
 
     async def _open(self, connection: _Connection, accepted: socket.socket) -> None:
         """Hand a connection to the HTTP server, after the TLS handshake if there is one."""
-        made: web.RequestHandler | None = None
+        made: Handler | None = None
 
         def protocol() -> Any:
             nonlocal made
-            made = self._server()
+            made = Handler(self._server)
             self._by_protocol[made] = connection
             return made if self._front is None else self._front(made)
 

@@ -19,6 +19,7 @@ from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import MESSAGE_MAX, Leave, LinkError, Reply, Request
 from oned.model.federation.successions import Successions
 from oned.net import tls
+from oned.net.http import continuing
 from oned.net.listener import Listener
 
 CONNECTIONS, CONNECTIONS_BY_ADDRESS = 512, 256
@@ -83,7 +84,10 @@ class Server:
         if self._open is not None:
             return
         server = web.Server(
-            self._answer, access_log=None, keepalive_timeout=IDLE_SECONDS, auto_decompress=False
+            continuing(self._answer),
+            access_log=None,
+            keepalive_timeout=IDLE_SECONDS,
+            auto_decompress=False,
         )
         runner = web.ServerRunner(server, shutdown_timeout=GRACE_SECONDS)
         await runner.setup()

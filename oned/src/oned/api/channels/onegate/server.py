@@ -12,6 +12,7 @@ from oned.api.bodies import read_short
 from oned.api.channels.onegate.messages import Reply, Request
 from oned.api.channels.onegate.routes import Routes
 from oned.api.services import Services
+from oned.net.http import continuing
 from oned.net.listener import Listener
 from oned.transactions.fair_scheduling import Work
 
@@ -37,7 +38,7 @@ class OneGate:
         if not (config.onegate.endpoint and config.onegate.port):
             return
         server = web.Server(
-            self._handle,
+            continuing(self._handle),
             access_log=None,
             keepalive_timeout=config.xmlrpc.keepalive_timeout_seconds,
             auto_decompress=False,

@@ -1,0 +1,97 @@
+"""What all HTTP ports do alike, and aiohttp does not: see ``Handler`` and ``continuing``."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeAlias
+
+from aiohttp import HttpVersion11, StreamReader, web
+from aiohttp.http import RawRequestMessage
+
+HEAD_MAX = 32 * 1024
+"""Bytes of a request's line and headers. aiohttp alone would keep a megabyte of them, twice."""
+
+QUEUED_MAX = 2
+"""A connection is not read while so many requests wait behind the current one."""
+
+_TOO_LARGE = (
+    b"HTTP/1.1 431 Request Header Fields Too Large\r\nContent-Length: 0\r\nX-One-Not-Run: 1\r\n"
+    b"X-One-Failure: refused\r\nConnection: close\r\n\r\n"
+)
+
+Route: TypeAlias = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+
+
+def continuing(route: Route) -> Route:
+    """Answer ``Expect: 100-continue`` before ``route`` runs. An ``Application`` does so itself."""
+
+    async def answer(request: web.BaseRequest) -> web.StreamResponse:
+        expects = request.headers.get("Expect", "").lower() == "100-continue"
+        if expects and request.version >= HttpVersion11 and request.transport is not None:
+            request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
+        return await route(request)
+
+    return answer
+
+
+def can_half_close(transport: asyncio.BaseTransport) -> bool:
+    """Whether it can still send after its peer has stopped. The event loop's TLS cannot."""
+    return transport.get_extra_info("sslcontext") is None
+
+
+class Handler(web.RequestHandler):
+    """A connection that holds little memory, and answers a client that has stopped sending.
+
+    aiohttp has no settings for either, so this uses its internals.
+    """
+
+    __slots__ = ("_body", "_has_ended", "_head_bytes", "_responses")
+
+    def __init__(self, server: web.Server) -> None:
+        super().__init__(server, loop=asyncio.get_running_loop(), **server._kwargs)  # noqa: SLF001
+        self._max_msg_queue_size, self._msg_queue_resume_size = QUEUED_MAX, QUEUED_MAX - 1
+        self._body: StreamReader | None = None
+        self._head_bytes = self._responses = 0
+        self._has_ended = False
+
+    def _is_between_requests(self) -> bool:
+        return not self._upgraded and (self._body is None or self._body.is_eof())
+
+    def data_received(self, data: bytes) -> None:
+        is_head, before = self._is_between_requests(), self._request_count
+        super().data_received(data)
+        if new := self._request_count - before:
+            self._body, self._head_bytes = self._messages[-1][1], 0
+            longest = max(_size(self._messages[-1 - each][0]) for each in range(new))
+        else:
+            longest = self._head_bytes = self._head_bytes + len(data) * is_head
+        if longest > HEAD_MAX and self.transport is not None:
+            if self._responses == before:  # Otherwise it would pass for an earlier one's answer.
+                self.transport.write(_TOO_LARGE)
+            self._messages.clear()
+            self.force_close()
+
+    def eof_received(self) -> bool:  # type: ignore[override]
+        """Stay open if whole requests are unanswered."""
+        self._has_ended = (
+            self._responses < self._request_count
+            and self._is_between_requests()
+            and self.transport is not None
+            and can_half_close(self.transport)
+        )
+        return self._has_ended
+
+    async def finish_response(self, *arguments: Any) -> tuple[web.StreamResponse, bool]:  # type: ignore[override]
+        try:
+            return await super().finish_response(*arguments)
+        finally:
+            self._responses += 1
+            if self._has_ended and self._responses == self._request_count:
+                self.close()
+
+
+def _size(message: object) -> int:
+    if not isinstance(message, RawRequestMessage):
+        return 0
+    return len(message.path) + sum(len(name) + len(value) for name, value in message.raw_headers)
