@@ -13,6 +13,7 @@ from structlog.testing import capture_logs
 
 from lab.processes import free_ports
 from oned.api.channels import publisher, zmtp
+from oned.api.channels.event_budget import Budget
 from oned.config.publisher import Options
 from oned.config.settings import EventSettings
 from oned.transactions.feed import Feed
@@ -201,7 +202,9 @@ async def test_a_peer_that_breaks_the_rules_is_disconnected(port, monkeypatch, s
 
 async def test_a_slow_subscriber_loses_what_exceeds_the_high_water_mark():
     ours, theirs = socket.socketpair()
-    subscriber = zmtp.Subscriber(*await asyncio.open_connection(sock=ours), 2, print)
+    budget = Budget(1000, 1, print)
+    subscriber = zmtp.Subscriber(*await asyncio.open_connection(sock=ours), 2, print, budget)
+    budget.join(subscriber, "")
     for text in (b"one", b"two", b"three"):
         subscriber.send(zmtp.encode([text]))
     serving = asyncio.create_task(subscriber.serve())

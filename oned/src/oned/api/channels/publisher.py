@@ -13,6 +13,8 @@ from collections.abc import Sequence
 import structlog
 
 from oned.api.channels import zmtp
+from oned.api.channels.event_budget import Budget, without
+from oned.api.logins.throttle import network_of
 from oned.config.publisher import Options
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hooks import call_events, state_events
@@ -27,7 +29,12 @@ WAITING_MAX = 64 * 2**20
 """Characters of the events that wait to be sent. Further ones are dropped."""
 SUBSCRIBERS_MAX = 10_000
 """Connections to the port. FireEdge opens one for each page that shows live updates."""
+BUDGET_BYTES = 64 * 2**20
+"""For the subscriptions and the unsent messages of all subscribers."""
 
+_RECEIVE_BYTES, _SEND_BYTES = 2048, 32 * 1024
+"""The kernel's buffers of a connection, which would otherwise grow to megabytes."""
+_LOG_SECONDS = 10.0
 _SLICE_SECONDS = 0.005
 _log = structlog.get_logger()
 
@@ -42,6 +49,8 @@ class Publisher:
         self._connections: set[asyncio.Task[None]] = set()
         self._waiting: asyncio.Queue[tuple[StateEvent | CallEvent, int]] = asyncio.Queue()
         self._waiting_size = 0
+        self._budget = Budget(BUDGET_BYTES, SUBSCRIBERS_MAX, self._evicted)
+        self._next_log = 0.0
         self._task: asyncio.Task[None] | None = None
 
     def start(self) -> None:
@@ -106,25 +115,36 @@ class Publisher:
             )
         except OSError as error:
             return str(error)
-        return await asyncio.start_server(self._accept, sock=listening)
+        listening.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BYTES)
+        listening.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SEND_BYTES)
+        return await asyncio.start_server(self._accept, sock=listening, limit=zmtp.FRAME_BYTES_MAX)
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if len(self._connections) >= SUBSCRIBERS_MAX:
+        if not (peer := writer.get_extra_info("peername")):  # It has gone already.
             writer.transport.abort()
             return
         writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        subscriber = zmtp.Subscriber(reader, writer, self._options.high_water_mark, self._follow)
+        writer.transport.set_write_buffer_limits(0)
+        waiting_max = self._options.high_water_mark
+        subscriber = zmtp.Subscriber(reader, writer, waiting_max, self._follow, self._budget)
+        self._budget.join(subscriber, network_of(peer[0].removeprefix("::ffff:")))
         task = asyncio.create_task(subscriber.serve())
         self._connections.add(task)
         task.add_done_callback(self._connections.discard)
+
+    def _evicted(self, address: str) -> None:
+        self._services.count_rejection("event_subscribers")
+        if (now := self._services.sources.now()) >= self._next_log:
+            self._next_log = now + _LOG_SECONDS
+            _log.warning("the event port is full, so a subscriber is disconnected", address=address)
 
     def _follow(self, subscriber: zmtp.Subscriber, prefix: str, is_added: bool) -> None:
         was_wanted = bool(self._prefixes)
         if is_added:
             self._prefixes.setdefault(prefix, set()).add(subscriber)
         else:
-            self._prefixes[prefix].remove(subscriber)
+            self._prefixes[prefix] = without(self._prefixes[prefix], subscriber)
             if not self._prefixes[prefix]:
                 del self._prefixes[prefix]
         if bool(self._prefixes) != was_wanted:

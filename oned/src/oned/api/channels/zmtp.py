@@ -13,6 +13,8 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
+from oned.api.channels.event_budget import Budget, without
+
 PING_SECONDS = 1.0
 SILENCE_SECONDS = 5.0
 """A subscriber reconnects when it has heard nothing for this long."""
@@ -21,6 +23,11 @@ FRAME_BYTES_MAX = 1024
 """Of a frame from a subscriber."""
 SUBSCRIPTIONS_MAX = 100_000
 """Of one subscriber. OneFlow has six for each VM that it waits for."""
+BUFFER_BYTES = 16 * 1024
+"""Of a message, only so much is copied to a connection's own buffer at a time."""
+
+_SUBSCRIPTION_BYTES, _QUEUED_BYTES = 450, 48
+"""What the bookkeeping for a subscription and for a waiting message takes."""
 
 _MORE, _LONG, _COMMAND = 1, 2, 4
 _SHORT_MAX = 255
@@ -58,6 +65,7 @@ class Subscriber:
         writer: its outgoing stream.
         high_water_mark: messages that may wait for it. Further ones are dropped.
         subscribed: called with a prefix of topics, and whether it was added or removed.
+        budget: is charged for subscriptions and waiting messages. The subscriber must join it.
     """
 
     def __init__(
@@ -66,18 +74,36 @@ class Subscriber:
         writer: asyncio.StreamWriter,
         high_water_mark: int,
         subscribed: Callable[[Subscriber, str, bool], None],
+        budget: Budget,
     ) -> None:
         self._reader, self._writer = reader, writer
         self._high_water_mark, self._subscribed = high_water_mark, subscribed
+        self._budget, self._is_closed = budget, False
         self._prefixes: set[str] = set()
         self._waiting: deque[bytes] = deque()
         self._has_message = asyncio.Event()
 
     def send(self, message: bytes) -> None:
         """Queue a message that ``encode`` returned."""
-        if len(self._waiting) < self._high_water_mark:
+        if len(self._waiting) < self._high_water_mark and not self._is_closed:
             self._waiting.append(message)
             self._has_message.set()
+            self._budget.take(self, _QUEUED_BYTES, message)
+
+    def close(self) -> None:
+        """End the connection, and release its subscriptions and messages at once."""
+        if self._is_closed:
+            return
+        self._is_closed = True
+        self._writer.transport.abort()
+        for prefix in self._prefixes:
+            self._subscribed(self, prefix, False)
+        size = sum(map(len, self._prefixes)) + _SUBSCRIPTION_BYTES * len(self._prefixes)
+        self._budget.give(self, size)
+        self._prefixes.clear()
+        while self._waiting:
+            self._budget.give(self, _QUEUED_BYTES, self._waiting.pop())
+        self._budget.leave(self)
 
     async def serve(self) -> None:
         """Run until the connection ends, and then remove its subscriptions."""
@@ -91,9 +117,7 @@ class Subscriber:
         except* (OSError, EOFError, ProtocolError):
             pass
         finally:
-            self._writer.transport.abort()
-            for prefix in self._prefixes:
-                self._subscribed(self, prefix, False)
+            self.close()
 
     async def _greet(self) -> bool:
         """Exchange greetings, and return whether the peer speaks ZMTP 3.1, which has PING."""
@@ -144,19 +168,36 @@ class Subscriber:
             await asyncio.sleep(0)
 
     def _change(self, prefix: str, *, is_added: bool) -> None:
+        if self._is_closed:
+            raise EOFError
         if is_added != (prefix in self._prefixes):
             if is_added and len(self._prefixes) >= SUBSCRIPTIONS_MAX:
                 raise ProtocolError
-            self._prefixes ^= {prefix}
+            if is_added:
+                self._prefixes.add(prefix)
+            else:
+                self._prefixes = without(self._prefixes, prefix)
             self._subscribed(self, prefix, is_added)
+            charge = self._budget.take if is_added else self._budget.give
+            charge(self, len(prefix) + _SUBSCRIPTION_BYTES)
 
     async def _send_all(self, ping: bytes) -> None:
         while True:
-            message = self._waiting.popleft() if self._waiting else b""
-            self._write(message if self._waiting else message + ping)
-            await self._writer.drain()
+            await self._send_first(ping)
             if not self._waiting:
                 self._has_message.clear()
                 with suppress(TimeoutError):
                     async with asyncio.timeout(PING_SECONDS):
                         await self._has_message.wait()
+
+    async def _send_first(self, ping: bytes) -> None:
+        """Send the oldest message, if any. It stays in the budget until its last piece."""
+        message, start = self._waiting[0] if self._waiting else b"", 0
+        while len(message) - start > BUFFER_BYTES:
+            self._write(message[start : (start := start + BUFFER_BYTES)])
+            await self._writer.drain()
+        if self._waiting:
+            self._budget.give(self, _QUEUED_BYTES, self._waiting.popleft())
+        message = message[start:]
+        self._write(message if self._waiting else message + ping)
+        await self._writer.drain()

@@ -11,6 +11,9 @@ is that guesses of that password from that address are not slowed down.
 from __future__ import annotations
 
 from collections import OrderedDict
+from contextlib import suppress
+from functools import lru_cache
+from ipaddress import IPv6Network
 from typing import NamedTuple
 
 from oned.agent.backoff import Backoff
@@ -22,7 +25,18 @@ MEMORY_SECONDS = 900.0
 """Failures are forgotten this long after the last one."""
 
 REMEMBERED_MAX = 4096
-"""Maximum number of tracked name and address pairs. The least recent is evicted."""
+"""Maximum number of tracked name and address pairs. The least recent is evicted.
+
+Names of no user have as many again, so that inventing names does not evict real ones.
+"""
+
+
+@lru_cache(maxsize=1024)
+def network_of(address: str) -> str:
+    """Return what counts as one address. An IPv6 client can choose any address of its /64."""
+    with suppress(ValueError):
+        return str(IPv6Network((address.partition("%")[0], 64), strict=False))
+    return address
 
 
 class _Wrong(NamedTuple):
@@ -38,11 +52,20 @@ class Guesses:
 
     def __init__(self) -> None:
         self._wrong: OrderedDict[bytes, _Wrong] = OrderedDict()
+        self._unknown: OrderedDict[bytes, _Wrong] = OrderedDict()
         self._proven: OrderedDict[bytes, None] = OrderedDict()
 
     def __bool__(self) -> bool:
         """Whether any failure is recorded."""
-        return bool(self._wrong)
+        return bool(self._wrong or self._unknown)
+
+    def has_failed(self, who: bytes, now: float) -> bool:
+        """Whether a failure of this name from this address is remembered."""
+        found = self._wrong.get(who) or self._unknown.get(who)
+        return found is not None and now - found.at < MEMORY_SECONDS
+
+    def is_proven(self, session: bytes) -> bool:
+        return session in self._proven
 
     def pause(self, who: bytes, session: bytes, now: float) -> float:
         """Return the seconds until this session may be checked.
@@ -52,27 +75,34 @@ class Guesses:
             session: hash of name, password and address.
             now: the time.
         """
-        found = self._wrong.get(who)
+        found = self._wrong.get(who) or self._unknown.get(who)
         if found is None or session in self._proven:
             return 0.0
         pause = found.until - now
         # A pause above the maximum means that the clock was set back: ignore it.
         return pause if 0 < pause <= PAUSE_MAX_SECONDS else 0.0
 
-    def wrong(self, who: bytes, now: float) -> int:
+    def wrong(self, who: bytes, now: float, *, is_user: bool = True) -> int:
         """Record a failure, and return the number of consecutive ones."""
-        found = self._wrong.pop(who, None)
+        found = self._wrong.pop(who, None) or self._unknown.pop(who, None)
         count = found.number + 1 if found and now - found.at < MEMORY_SECONDS else 1
         backoff = Backoff(PAUSE_SECONDS, PAUSE_MAX_SECONDS)
         pause = backoff.nth(count - FREE) if count >= FREE else 0.0
-        self._wrong[who] = _Wrong(count, now, now + pause)
-        if len(self._wrong) > REMEMBERED_MAX:
-            self._wrong.popitem(last=False)
+        table = self._wrong if is_user else self._unknown
+        table[who] = _Wrong(count, now, now + pause)
+        if len(table) > REMEMBERED_MAX:
+            table.popitem(last=False)
         return count
 
     def right(self, who: bytes, session: bytes) -> None:
         """Record a successful login, and reset the failure count."""
         self._wrong.pop(who, None)
+        self._unknown.pop(who, None)
+        self.prove(session)
+
+    def prove(self, session: bytes) -> None:
+        """Record that a password has worked from an address."""
         self._proven[session] = None
+        self._proven.move_to_end(session)
         if len(self._proven) > REMEMBERED_MAX:
             self._proven.popitem(last=False)

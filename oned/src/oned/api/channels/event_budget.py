@@ -1,0 +1,91 @@
+"""The memory and the connections that all subscribers of the event port share.
+
+The port has no login, so nobody is refused for coming late. When something runs out, the address
+that holds most of it loses its largest subscriber.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import Counter
+from collections.abc import Callable
+from typing import Protocol, TypeVar
+
+T = TypeVar("T")
+
+_SET_BYTES_EACH = 256
+
+
+def without(items: set[T], item: T) -> set[T]:
+    """Remove an item. A set keeps the memory of its largest size, so a sparse one is replaced."""
+    items.remove(item)
+    return set(items) if sys.getsizeof(items) > _SET_BYTES_EACH * (len(items) + 1) else items
+
+
+class Member(Protocol):
+    def close(self) -> None:
+        """End the connection, and call ``Budget.leave``."""
+
+
+class Budget:
+    """Counts what subscribers hold.
+
+    Args:
+        bytes_max: of all subscriptions and unsent messages.
+        members_max: connections.
+        evicted: called with the address of each member that is closed to make room.
+
+    Attributes:
+        used: bytes. A message counts once here, but in full for each member that waits for it.
+    """
+
+    def __init__(self, bytes_max: int, members_max: int, evicted: Callable[[str], object]) -> None:
+        self._bytes_max, self._members_max, self._evicted = bytes_max, members_max, evicted
+        self.used = 0
+        self._address_of: dict[Member, str] = {}
+        self._members: dict[str, dict[Member, int]] = {}
+        self._by_address: dict[str, int] = {}
+        self._holders: Counter[int] = Counter()
+
+    def join(self, member: Member, address: str) -> None:
+        """Add a connection. If there are too many, the busiest address loses its newest."""
+        self._address_of[member] = address
+        self._members.setdefault(address, {})[member] = 0
+        self._by_address.setdefault(address, 0)
+        if len(self._address_of) > self._members_max:
+            busiest = max((address, *self._members), key=lambda it: len(self._members[it]))
+            self._evict(next(reversed(self._members[busiest])))
+
+    def leave(self, member: Member) -> None:
+        """Remove a member that has given everything back."""
+        address = self._address_of.pop(member)
+        del self._members[address][member]
+        if not self._members[address]:
+            del self._members[address], self._by_address[address]
+
+    def take(self, member: Member, size: int, message: bytes | None = None) -> None:
+        """Charge ``size`` bytes, and a message that others may hold too. This may close members."""
+        self._add(member, size, message, 1)
+        while self.used > self._bytes_max:
+            members = self._members[max(self._by_address, key=self._by_address.__getitem__)]
+            self._evict(max(members, key=members.__getitem__))
+
+    def give(self, member: Member, size: int, message: bytes | None = None) -> None:
+        """Undo ``take``."""
+        self._add(member, size, message, -1)
+
+    def _add(self, member: Member, size: int, message: bytes | None, sign: int) -> None:
+        self.used += sign * size
+        if message is not None:
+            size, before = size + len(message), self._holders.pop(id(message), 0)
+            if after := before + sign:
+                self._holders[id(message)] = after
+            if not (before and after):
+                self.used += sign * len(message)
+        address = self._address_of[member]
+        self._members[address][member] += sign * size
+        self._by_address[address] += sign * size
+
+    def _evict(self, member: Member) -> None:
+        self._evicted(self._address_of[member])
+        member.close()
