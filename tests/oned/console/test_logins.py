@@ -109,6 +109,18 @@ async def test_a_logout_reaches_other_servers_once_there_is_a_leader(
     assert await other_login.is_in()
 
 
+async def test_a_server_catches_up_before_it_accepts_a_login(alice, one, database):
+    """The user is disabled by a change that arrives here only with the read barrier."""
+    assert await alice.is_in()
+
+    async def catch_up():
+        del database.read_barrier
+        await one("user.enable", 2, False)
+
+    database.read_barrier = catch_up
+    assert not await alice.is_in()
+
+
 async def test_the_record_of_logouts_is_bounded_and_forgets_none(server, one, database):
     ids = [f"{1_700_000_000 + number}-{'a' * 16}" for number in range(logouts.KEPT + 3)]
     for each in ids:

@@ -24,6 +24,9 @@ from oned.transactions.fair_scheduling import Work
 
 COOKIE = "onezone_session"
 
+REVOKED_SECONDS = 0.5
+"""How long a request waits for a leader that hangs. Less than a peer waits for its answer."""
+
 RETRY_SECONDS = 2.0
 UNRECORDED_MAX = 256
 """Logouts that wait for a leader. Further ones take effect on this server only."""
@@ -48,6 +51,8 @@ class Logins:
     async def viewer(self, request: web.BaseRequest, session: str | None = None) -> Viewer:
         """Identify the user of a request by its cookie, or by ``session``. Raises ``Refusal``."""
         session = request.cookies.get(COOKIE, "") if session is None else session
+        if Ticket.parse(session):  # Another server may have ended the login.
+            await catch_up(self._api, REVOKED_SECONDS)
         with suppress(LoggedOut):
             return Viewer(self._api, session, self._services.clients.address(request))
         if Ticket.parse(session):

@@ -50,10 +50,10 @@ def parse(text: str) -> etree._Element:
     return etree.fromstring(text, _PARSER)
 
 
-async def catch_up(api: Internals) -> bool:
+async def catch_up(api: Internals, seconds: float = CATCH_UP_SECONDS) -> bool:
     """Wait briefly until this server has every acknowledged write. Return whether it has."""
     with suppress(TimeoutError):
-        async with asyncio.timeout(CATCH_UP_SECONDS):
+        async with asyncio.timeout(seconds):
             return await api.services.freshness.confirm() is Tables.CURRENT
     return False
 
