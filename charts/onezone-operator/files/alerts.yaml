@@ -439,7 +439,7 @@ groups:
           severity: warning
         annotations:
           summary: Somebody guesses passwords at {{ $labels.pod }}
-          description: "{{ $value | humanize }} logins a second are refused after too many wrong passwords for one user from one address."
+          description: "{{ $value | humanize }} logins a second fail from addresses that sent too many wrong passwords, for one user or for many."
           runbook_url: docs/runbooks/OneZonePasswordsGuessed.md
       - alert: OneZoneOperatorDown
         expr: absent(onezone_operator_leading == 1)

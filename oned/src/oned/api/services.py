@@ -53,6 +53,7 @@ class Services(TransactionServices):
             refused=self.metrics.reject,
             creates_users=config.creates_ldap_users,
             tickets=self.tickets,
+            seats=min(config.xmlrpc.max_conn // 4, config.xmlrpc.max_conn_per_address // 2),
         )
         self.ask_directory: Callable[[str, str], Awaitable[None]] | None = None
         """Set if LDAP is used. Await it with a session and address before ``caller``."""

@@ -59,6 +59,7 @@ async def authenticate(services: Services, session: str, address: str) -> Caller
     if services.database.is_removed:
         raise Refusal(503, REMOVED)
     try:
+        await services.authenticator.slow_down(session, services.database.reader, address)
         if services.ask_directory:
             await services.ask_directory(session, address)
         caller = session and services.caller(session, address)

@@ -27,8 +27,9 @@ import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.padding import PKCS7
 
+from oned.api.logins.addresses import NAMES_FREE, WAIT_MAX_SECONDS, Suspects, WaitingRoom
 from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account_name
-from oned.api.logins.throttle import FREE, Guesses
+from oned.api.logins.throttle import FREE, Guesses, network_of
 from oned.api.logins.tickets import PREFIX, Tickets
 from oned.clock_and_rng import Sources
 from oned.errors import StorageError
@@ -51,6 +52,7 @@ USERS_MAX = 4096
 """Size of the cache of parsed users."""
 
 _SESSION_LENGTH_MAX = 4096
+_SLOWED = "wrong passwords are slowed down"
 _SHA1_LENGTH = 40
 _PADDING = PKCS7(algorithms.AES.block_size)
 _EGID = re.compile("-1|[0-9]{1,10}")
@@ -65,6 +67,7 @@ class _Session:
     expires: float
     version: int
     address: str
+    is_password: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +106,7 @@ class Authenticator:
         refused: called with a reason when a login is rate-limited.
         creates_users: unknown names are looked up in the LDAP directory.
         tickets: checks the console's sessions.
+        seats: how many passwords may wait in ``slow_down``.
     """
 
     def __init__(
@@ -114,6 +118,7 @@ class Authenticator:
         refused: Callable[[str], object] | None = None,
         creates_users: bool = False,
         tickets: Tickets | None = None,
+        seats: int = 256,
     ) -> None:
         self._tickets = tickets
         self._creates_users = creates_users
@@ -124,7 +129,7 @@ class Authenticator:
         self._keyed_hash = hashlib.blake2b(digest_size=32, key=bytes.fromhex(sources.token(32)))
         self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._refused = refused
-        self._guesses = Guesses()
+        self._guesses, self._suspects, self._room = Guesses(), Suspects(), WaitingRoom(seats)
         self._users: OrderedDict[str, tuple[str, User, list[Denial]]] = OrderedDict()
 
     def caller(
@@ -153,6 +158,8 @@ class Authenticator:
         known = self._sessions.get(key)
         if known is not None:
             if now < known.expires and self._unchanged(known, reader, version):
+                if known.is_password and (self._guesses or known.address != address):
+                    self._guesses.prove(self._throttle_keys(session, address)[1])
                 self._sessions.move_to_end(key)
                 known.address = address
                 return known.caller
@@ -168,10 +175,32 @@ class Authenticator:
         caller = self._caller_of(accepted, reader)
         if self._expiration > 0:
             expires = min(now + self._expiration, accepted.expires)
-            self._sessions[key] = _Session(caller, tuple(names), expires, version, address)
+            self._sessions[key] = _Session(
+                caller, tuple(names), expires, version, address, accepted.is_password
+            )
             if len(self._sessions) > SESSIONS_MAX:
                 self._sessions.popitem(last=False)
         return caller
+
+    async def slow_down(self, session: str, reader: Reader, address: str) -> None:
+        """Await this before a session is checked: it waits if ``addresses`` says so.
+
+        If no seat is free, each name still has one attempt, so that filling them locks nobody out.
+
+        Raises:
+            TooManyGuesses: no seat is free, and the name has failed from this address.
+        """
+        network, now = network_of(address), self._clock()
+        if not self._suspects.is_suspect(network, now) or not self._is_guess(session, reader):
+            return
+        who, attempt = self._throttle_keys(session[:_SESSION_LENGTH_MAX], address)
+        if self._guesses.is_proven(attempt):
+            return
+        if self._room.has_seat(network):
+            await self._room.wait(network, self._suspects.next_wait(network, now))
+        elif self._guesses.has_failed(who, now):
+            self._count_refusal()
+            raise TooManyGuesses(WAIT_MAX_SECONDS)
 
     @property
     def has_guesses(self) -> bool:
@@ -244,29 +273,47 @@ class Authenticator:
         name = session.partition(":")[0]
         if name not in self._users:  # all spellings of an LDAP name share one count
             name = account_name(name) or name
-        return self._hash(f"{name}:{address}"), self._hash(f"{session}:{address}")
+        network = network_of(address)
+        return self._hash(f"{name}:{network}"), self._hash(f"{session}:{network}")
 
     def _check_throttle(self, session: str, address: str, now: float) -> None:
         pause = self._guesses.pause(*self._throttle_keys(session, address), now)
         if pause > 0:
-            if self._refused is not None:
-                self._refused("wrong_passwords")
+            self._count_refusal()
             raise TooManyGuesses(pause)
 
-    def _count_guess(self, session: str, address: str, reader: Reader, now: float) -> None:
-        """Count a wrong password. Service keys and expired tokens are not guesses."""
+    def _count_refusal(self) -> None:
+        if self._refused is not None:
+            self._refused("wrong_passwords")
+
+    def _is_guess(self, session: str, reader: Reader) -> bool:
+        """Whether it may be one. Tickets, service keys and tokens, even expired ones, are not."""
+        if not session or (":" not in session and session.startswith(PREFIX)):
+            return False
         name, _, secret = session.partition(":")
         user = self._user(name, reader)
-        if user is not None and (
-            user.driver not in (users.CORE_DRIVER, users.LDAP_DRIVER)
-            or any(t.token == secret for t in user.tokens)
-        ):
+        return user is None or (
+            user.driver in (users.CORE_DRIVER, users.LDAP_DRIVER)
+            and all(t.token != secret for t in user.tokens)
+        )
+
+    def _count_guess(self, session: str, address: str, reader: Reader, now: float) -> None:
+        """Count a wrong password, for its name and for its address."""
+        if not self._is_guess(session, reader):
             return
-        count = self._guesses.wrong(self._throttle_keys(session, address)[0], now)
+        name, who = session.partition(":")[0], self._throttle_keys(session, address)[0]
+        user = self._user(name, reader)
+        if count := self._suspects.wrong(network_of(address), who, now):
+            self._count_refusal()
+            if count.bit_count() == 1:
+                count += NAMES_FREE - 1
+                _log.warning(_SLOWED, user="(many)", address=address, count=count)
+        is_user = bool(user or self._user(account_name(name), reader))
+        count = self._guesses.wrong(who, now, is_user=is_user)
         if count == FREE or (count > FREE and count.bit_count() == 1):
             # Do not log an unknown name: it may be a password typed into the wrong field.
             _log.warning(
-                "wrong passwords are slowed down",
+                _SLOWED,
                 user=name if user is not None else "(unknown)",
                 address=address,
                 count=count,

@@ -52,9 +52,9 @@ class Authentication:
                 tables = await self._catch_up(request)
                 if database.table_version(*LOGIN_TABLES) != version:
                     known = None
-            if services.ask_directory:
+            if services.ask_directory or services.authenticator.has_guesses:
                 known = None
-                await self._ask_directory(request)
+                await self._prepare_check(request)
             return self.check_session(request, known), tables
         except Failure as failure:
             tables.qualify(failure)
@@ -68,7 +68,7 @@ class Authentication:
         try:
             self._charge_known_user(request, self._database.table_version(*LOGIN_TABLES))
             tables = await self._catch_up_for_new_session(request)
-            await self._ask_directory(request)
+            await self._prepare_check(request)
             self.check_session(request)
         except Failure as failure:
             tables.qualify(failure)
@@ -94,7 +94,7 @@ class Authentication:
         except NoUsers as error:
             raise transient(f"Cannot process request, {error}") from None
         except TooManyGuesses as error:
-            raise transient(f"{failures.UNAUTHENTICATED} {error}", Code.AUTHENTICATION) from None
+            raise _too_many(error) from None
         if services.logs_calls:
             length = services.config.xmlrpc.log_result_length
             parameters = method.loggable(request.parameters, length)
@@ -142,9 +142,21 @@ class Authentication:
             return await self._services.freshness.confirm()
         return Tables.UNASKED if self._database.leads() else Tables.UNCONFIRMED
 
-    async def _ask_directory(self, request: Request) -> None:
-        if self._services.ask_directory and (session := request.session) is not None:
-            await self._services.ask_directory(session, request.envelope.work.address)
+    async def _prepare_check(self, request: Request) -> None:
+        """Wait while guesses from the client's address are slowed down, and then for LDAP."""
+        services, address = self._services, request.envelope.work.address
+        if (session := request.session) is None:
+            return
+        try:
+            await services.authenticator.slow_down(session, self._database.reader, address)
+        except TooManyGuesses as error:
+            raise _too_many(error) from None
+        if services.ask_directory:
+            await services.ask_directory(session, address)
+
+
+def _too_many(error: TooManyGuesses) -> Failure:
+    return transient(f"{failures.UNAUTHENTICATED} {error}", Code.AUTHENTICATION)
 
 
 class CallsInProgress:

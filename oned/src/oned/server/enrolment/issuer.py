@@ -17,7 +17,7 @@ import structlog
 from aiohttp import web
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from oned.api.logins.throttle import Guesses
+from oned.api.logins.throttle import Guesses, network_of
 from oned.errors import ConfigError, OnedError, PeerError
 from oned.net import pki, tls
 from oned.net.listener import Listener
@@ -61,7 +61,7 @@ class Issuer:
 
     async def _join(self, request: web.Request) -> web.Response:
         asked = await _read(request, messages.JoinRequest)
-        who, now = (request.remote or "").encode(), self._clock()
+        who, now = network_of(request.remote or "").encode(), self._clock()
         if self._guesses.pause(who, b"", now):
             raise web.HTTPTooManyRequests(text="too many wrong tokens: try again in 10 seconds")
         check_clock(self._zone.database)
