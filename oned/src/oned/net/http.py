@@ -82,7 +82,7 @@ class Handler(web.RequestHandler):
         )
         return self._has_ended
 
-    async def finish_response(self, *arguments: Any) -> tuple[web.StreamResponse, bool]:  # type: ignore[override]
+    async def finish_response(self, *arguments: Any) -> tuple[web.StreamResponse, bool]:
         try:
             return await super().finish_response(*arguments)
         finally:

@@ -50,7 +50,8 @@ class Suspects:
 
     def wrong(self, network: str, name: bytes, now: float) -> int:
         """Record a failure. Return how many there were since the address became suspect."""
-        found = self._addresses[network] = self._addresses.pop(network, None) or _Address()
+        found = self._addresses.setdefault(network, _Address())
+        self._addresses.move_to_end(network)
         if len(self._addresses) > ADDRESSES_MAX:
             self._addresses.popitem(last=False)
         found.names.pop(name, None)
