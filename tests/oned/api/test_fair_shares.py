@@ -26,8 +26,13 @@ async def users(one, as_user):
     return as_user("alice:pw"), as_user("bob:pw")
 
 
-async def test_calls_in_progress_are_limited_for_each_user(users, as_user, database, monkeypatch):
+@pytest.fixture
+def one_call_each(monkeypatch):
     monkeypatch.setattr(authenticate, "CALLS_EACH", 1)
+
+
+@pytest.mark.usefixtures("one_call_each")
+async def test_calls_in_progress_are_limited_for_each_user(users, as_user, database):
     alice, bob = users
     proposed, outcome = asyncio.Event(), asyncio.Future()
     database.propose = lambda *_, **__: proposed.set() or outcome

@@ -109,8 +109,13 @@ async def test_only_pages_of_the_same_origin_may_connect(server, host):
             assert socket.protocol == "binary"
 
 
-async def test_each_user_has_a_limit(connect, monkeypatch):
+@pytest.fixture
+def one_each(monkeypatch):
     monkeypatch.setattr(tunnels, "PER_USER", 1)
+
+
+@pytest.mark.usefixtures("one_each")
+async def test_each_user_has_a_limit(connect):
     async with connect("0/serial"), connect("0/serial", "oneadmin:opennebula"):
         with pytest.raises(ClientError, match="Too many tunnels"):
             async with connect("0/serial"):

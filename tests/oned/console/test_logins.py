@@ -194,8 +194,13 @@ async def test_leases_come_in_pages_and_only_those_that_the_api_shows(alice, one
         assert ([it["vm"] for it in page["rows"]], page["total"], page["used"]) == (vms, 4, 5)
 
 
-async def test_open_pages_are_limited(alice, monkeypatch):
+@pytest.fixture
+def one_page_each(monkeypatch):
     monkeypatch.setattr(live, "PER_USER", 1)
+
+
+@pytest.mark.usefixtures("one_page_each")
+async def test_open_pages_are_limited(alice):
     async with alice.connect() as first, alice.connect() as second:
         assert (await second.receive()).data == live.TOO_MANY
         assert "now" in await first.receive_json()

@@ -67,7 +67,7 @@ class Bodies:
         if refusal is not None:
             raise Refused(refusal)
         size = request.content_length or self.most
-        payer = work.account
+        payer = work.payer
         async with asyncio.timeout(self._seconds):
             await self._budget.take(payer, size)
         try:

@@ -42,7 +42,8 @@ class LongList:
             is_last = False
             while not is_last:
                 found, is_last = chunk(rows)
-                yield from _shown(listing, found)
+                for run in listing.runs(found, CHUNK):
+                    yield from _shown(listing, run)
         yield f"{listing.ending}</{root}>"
 
     def short(self) -> str | None:
@@ -51,8 +52,7 @@ class LongList:
         From then on, a long page begins with the object that it begins with now.
         """
         listing = self._listing
-        with closing(self._reader.scan(*listing.chosen.objects())) as rows:
-            found, is_last = chunk(rows)
+        found, is_last = first_rows(self._reader, listing)
         if not is_last:
             self._listing = replace(listing, chosen=listing.chosen.starting_at(found[0][0]))
             return None
@@ -107,6 +107,15 @@ def chunk(rows: Iterator[Row], characters: int = CHUNK) -> tuple[list[Row], bool
         if size >= characters:
             return found, False
     return found, True
+
+
+def first_rows(reader: Reader, listing: Listing, characters: int = CHUNK) -> tuple[list[Row], bool]:
+    """Read a list's first chunk, counting what is joined. Also return whether that is all."""
+    with closing(reader.scan(*listing.chosen.objects())) as rows:
+        found, is_last = chunk(rows, characters)
+        is_last = is_last or next(rows, None) is None
+    first = next(listing.runs(found, characters))
+    return first, is_last and len(first) == len(found)
 
 
 def read(listing: Listing | Stream, reader: Reader) -> str | LongList | LongStream:

@@ -1,6 +1,6 @@
 """Streams answers that are too long to build in memory.
 
-They are generated as fast as the client reads them. Their memory is limited in total and per user.
+They are generated as fast as the client reads them. Users and groups share their memory.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Any, Protocol, TypeAlias
 from oned.api.listings import LongList, LongStream
 from oned.api.xmlrpc import PIECE, write_success_in_pieces
 from oned.transactions.budget import Budget
+from oned.transactions.shares import Payer
 
 TOTAL = 64 * 2**20
 """Memory budget of all answers being streamed, in characters."""
@@ -64,22 +65,22 @@ class LongAnswers:
     def __init__(self) -> None:
         self._budget = Budget(TOTAL, EACH)
 
-    async def take(self, uid: int, answer: Any, again: Callable[[], Any]) -> LongAnswer:
+    async def take(self, payer: Payer, answer: Any, again: Callable[[], Any]) -> LongAnswer:
         """Reserve memory for an answer, waiting if necessary, and return it as a stream.
 
         Args:
-            uid: the calling user.
+            payer: the calling user.
             answer: a long string, or a list.
             again: repeats the read; the answer is dropped while the call waits.
         """
         size = len(answer) if isinstance(answer, str) else LISTING
-        if not self._budget.try_take(uid, size):
+        if not self._budget.try_take(payer, size):
             del answer
-            await self._budget.take(uid, size)
+            await self._budget.take(payer, size)
             try:
                 answer = again()
             except BaseException:
-                self._budget.give(uid, size)
+                self._budget.give(payer, size)
                 raise
         text = [answer] if isinstance(answer, str) else answer
-        return LongAnswer(text, partial(self._budget.give, uid, size))
+        return LongAnswer(text, partial(self._budget.give, payer, size))

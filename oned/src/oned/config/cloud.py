@@ -31,10 +31,12 @@ class DocumentQuotaSettings:
     Attributes:
         documents: how many; -1 is unlimited.
         size_mb: megabytes of all together; -1 is unlimited.
+        group_factor: a group may have so many times as much; -1 is unlimited.
     """
 
     documents: int = single("DOCUMENTS", types.Integer(-1), 10_000)
     size_mb: int = single("SIZE", types.Size(-1), 256)
+    group_factor: int = lenient("GROUP_FACTOR", types.Integer(-1), 10)
 
 
 @dataclass(frozen=True, slots=True)

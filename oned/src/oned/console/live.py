@@ -7,9 +7,8 @@ again when it has changed. A heartbeat lets it notice a dead server without wait
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Coroutine, Hashable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from typing import Annotated, Any
 
 import msgspec
@@ -36,6 +35,7 @@ from oned.console.views.base import Json, Query, Shared, View
 from oned.errors import StorageError
 from oned.model.calls.failures import NO_DATABASE, Failure
 from oned.raft.types import NO_SERVER, Role
+from oned.transactions.shares import Payer, Shares
 
 VIEWS: dict[str, type[View]] = {
     **dict.fromkeys(pools.POOLS, pools.ListView),
@@ -85,8 +85,8 @@ _log = structlog.get_logger()
 class Pages:
     def __init__(self, services: Services, shared: Shared) -> None:
         self._services, self._shared = services, shared
-        self._most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_PAGE, 1)
-        self._counts: Counter[int] = Counter()
+        most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_PAGE, 1)
+        self._shares = Shares(most, PER_USER)
         self._open: set[_Page] = set()
 
     def stop(self) -> None:
@@ -101,7 +101,7 @@ class Pages:
         if not socket.can_prepare(request):
             raise Refusal(400, "This path needs a WebSocket. A proxy must pass on its handshake")
         page = _Page(socket, viewer, self._shared)
-        with suppress(ConnectionError), self._slot(page, viewer.uid):
+        with suppress(ConnectionError), self._slot(page, viewer.payer):
             await socket.prepare(request)
             code, reason = await page.serve()
             with suppress(TimeoutError):
@@ -112,19 +112,17 @@ class Pages:
         return socket
 
     @contextmanager
-    def _slot(self, page: _Page, uid: int) -> Iterator[None]:
-        if self._counts[uid] >= PER_USER or len(self._open) >= self._most:
+    def _slot(self, page: _Page, payer: Payer) -> Iterator[None]:
+        if refusal := self._shares.refusal(payer):
             self._services.metrics.reject("console_pages")
-            page.end(
-                TOO_MANY, f"This server allows {self._most} open pages, {PER_USER} for each user"
-            )
-        self._counts[uid] += 1
+            page.end(TOO_MANY, f"Too many open pages: {refusal}")
         self._open.add(page)
         try:
-            with self._shared.journal.following():
+            # A refused page takes no place while it is closed, or it could use up the reserve.
+            place = nullcontext() if refusal else self._shares.holding(payer)
+            with place, self._shared.journal.following():
                 yield
         finally:
-            self._counts -= Counter([uid])
             self._open.remove(page)
 
 

@@ -10,8 +10,7 @@ import re
 from array import array
 from bisect import bisect_left
 from collections.abc import AsyncIterator, Callable, Hashable, Iterator, Mapping, Sequence
-from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import compress, islice
 from typing import Any, NamedTuple
 
@@ -45,12 +44,6 @@ def sort_key(value: str | float | None) -> str | float:
     if not isinstance(value, str):
         return -1 if value is None else value
     return _DIGITS.sub(lambda it: f"{len(it[1]):03}{it[1]}", value.casefold()) or _LAST
-
-
-def first_rows(reader: Reader, listing: Listing, characters: int = SEARCHED) -> list[Row]:
-    """Read as many objects of a listing as fit into a turn."""
-    with closing(reader.scan(*listing.chosen.objects())) as rows:
-        return listings.chunk(rows, characters)[0]
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,14 +156,15 @@ class Selection:
         chosen = self._listing.chosen
         narrowed = f"{chosen.condition or ' WHERE 1'} AND {condition}"
         chosen = chosen._replace(condition=narrowed, page=f" LIMIT {most}", order="ASC")
-        return Listing(chosen, self._listing.show)
+        return replace(self._listing, chosen=chosen)
 
     async def _bodies(self, ids: list[int], characters: int) -> AsyncIterator[list[Row]]:
         """Yield the stored XML of those of these objects that still exist, a turn at a time."""
         ids, at = sorted(ids), 0
         while batch := ids[at : at + BATCH]:
             listing = self._part(f"oid IN ({numbers(frozenset(batch))})", BATCH)
-            if found := first_rows(self._reader(), listing, characters):
+            found, _ = listings.first_rows(self._reader(), listing, characters)
+            if found:
                 yield found
             at = bisect_left(ids, int(found[-1][0] or 0) if found else batch[-1]) + 1
             await pause()

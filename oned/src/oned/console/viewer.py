@@ -31,6 +31,7 @@ from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vms.methods import views
 from oned.transactions.fair_scheduling import Work, pause
 from oned.transactions.readers import Current
+from oned.transactions.shares import Payer
 
 T = TypeVar("T")
 
@@ -70,7 +71,7 @@ class Viewer:
             raise LoggedOut
         self.api, self.services, self.ticket, self._address = api, api.services, ticket, address
         self._checked: tuple[Hashable, Caller] | None = None
-        self.uid = self.caller.uid
+        self.uid, self.payer = self.caller.uid, Payer.of(self.caller)
 
     @property
     def caller(self) -> Caller:

@@ -112,4 +112,4 @@ def _pool_info(call: Call, flag: int, start: int, end: int, kind: int) -> Listin
         end=end,
         where=Condition("type = ?", (kind,)),
     )
-    return Listing(chosen, partial(verbs.show_pool, call, RESOURCE), has_parts=True)
+    return verbs.listing(call, RESOURCE, chosen, has_parts=True)

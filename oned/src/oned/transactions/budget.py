@@ -1,12 +1,14 @@
-"""A memory budget with a total and a per-caller limit. Requests that do not fit wait."""
+"""A memory budget that is divided as ``shares`` says. Requests that do not fit wait."""
 
 from __future__ import annotations
 
 import asyncio
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Hashable
 from contextlib import suppress
 from typing import NamedTuple
+
+from oned.transactions.shares import Shares
 
 
 class _Waiting(NamedTuple):
@@ -25,18 +27,16 @@ class Budget:
 
     def __init__(self, total: int, each: int) -> None:
         assert each <= total
-        self._free = total
         self._each = each
-        self._used: Counter[Hashable] = Counter()
+        self._shares = Shares(total, each)
         self._waiting: deque[_Waiting] = deque()
 
     def try_take(self, caller: Hashable, size: int) -> bool:
         """Take ``size`` bytes if they are free; give them back with ``give``."""
         size = min(size, self._each)
-        if size > self._free or self._used[caller] + size > self._each:
+        if self._shares.refusal(caller, size):
             return False
-        self._free -= size
-        self._used[caller] += size
+        self._shares.add(caller, size)
         return True
 
     async def take(self, caller: Hashable, size: int) -> None:
@@ -58,11 +58,7 @@ class Budget:
 
     def give(self, caller: Hashable, size: int) -> None:
         """Release a reservation."""
-        size = min(size, self._each)
-        self._free += size
-        self._used[caller] -= size
-        if not self._used[caller]:
-            del self._used[caller]
+        self._shares.add(caller, -min(size, self._each))
         self._grant()
 
     def _grant(self) -> None:

@@ -85,12 +85,17 @@ class Account:
 
 
 class Work(Struct):
-    """A call in progress: the account to charge, its own usage, and the client's address."""
+    """A call in progress: the account to charge, its own usage, and the client's address.
+
+    Attributes:
+        payer: who is charged for the memory of a long request.
+    """
 
     account: Account
     seconds: float = 0.0
     address: str = ""
     is_authenticated: bool = False
+    payer: Hashable = None
 
 
 _Waiting: TypeAlias = tuple[float, int, asyncio.Future[None], Account]

@@ -12,6 +12,7 @@ from oned.model.tables.rows import Key
 from oned.template.compat import ceiling
 from oned.transactions.budget import Budget
 from oned.transactions.row_locks import NO_TICKET, Pending
+from oned.transactions.shares import Payer
 from oned.transactions.throttle import Throttle
 
 CHANGE_MAX = 2 * 2**20
@@ -52,32 +53,32 @@ class WriteBudget:
         self._all = Budget(LARGE_CHANGES, LARGE_CHANGES_EACH)
         self._in_flight = Budget(IN_FLIGHT, IN_FLIGHT)
 
-    def try_take(self, uid: int, size: int) -> bool:
+    def try_take(self, payer: Payer, size: int) -> bool:
         """Try to reserve ``size`` without waiting."""
-        if not self._all.try_take(uid, size):
+        if not self._all.try_take(payer, size):
             return False
-        if not (is_free := self._in_flight.try_take(uid, size)):
-            self._all.give(uid, size)
+        if not (is_free := self._in_flight.try_take(payer.uid, size)):
+            self._all.give(payer, size)
         return is_free
 
-    async def take(self, uid: int, size: int) -> None:
+    async def take(self, payer: Payer, size: int) -> None:
         """Wait until ``size`` is reserved. Release it with ``give``.
 
         Raises:
             Busy: too many large changes are already waiting in memory.
         """
-        if not self._all.try_take(uid, size):
+        if not self._all.try_take(payer, size):
             raise Busy("too many large changes wait already, try again")
         try:
-            await self._in_flight.take(uid, size)
+            await self._in_flight.take(payer.uid, size)
         except BaseException:
-            self._all.give(uid, size)
+            self._all.give(payer, size)
             raise
 
-    def give(self, uid: int, size: int) -> None:
+    def give(self, payer: Payer, size: int) -> None:
         """Release a reservation."""
-        self._in_flight.give(uid, size)
-        self._all.give(uid, size)
+        self._in_flight.give(payer.uid, size)
+        self._all.give(payer, size)
 
 
 class Hold:
@@ -101,7 +102,10 @@ class Hold:
         self._budget = budget
         self._throttle = throttle
         self._caller = caller
-        self._uid = caller.uid
+
+    @property
+    def _payer(self) -> Payer:
+        return Payer.of(self._caller)
 
     async def admit(self, size: int) -> None:
         """Release everything, and wait until the throttle admits a bulk write.
@@ -128,7 +132,7 @@ class Hold:
         """Try to reserve ``size`` without waiting. On failure, wait and repeat the decision."""
         if size > self.size:
             self._release_reservation()
-            if self._budget.try_take(self._uid, size):
+            if self._budget.try_take(self._payer, size):
                 self.size = size
         return size <= self.size
 
@@ -139,14 +143,14 @@ class Hold:
             Busy: too many calls wait.
         """
         self.release()
-        await self._budget.take(self._uid, size)
+        await self._budget.take(self._payer, size)
         self.size = size
 
     def keep_room(self, change: asyncio.Future[None]) -> None:
         """Keep the reservation until ``change`` has an outcome, even if the call is cancelled."""
-        uid, size, self.size = self._uid, self.size, LARGE_CHANGE
+        size, self.size = self.size, LARGE_CHANGE
         if size > LARGE_CHANGE:
-            change.add_done_callback(lambda _: self._budget.give(uid, size))
+            change.add_done_callback(lambda _: self._budget.give(self._payer, size))
 
     def release(self) -> None:
         """Release the row lock and the reservation."""
@@ -160,7 +164,7 @@ class Hold:
 
     def _release_reservation(self) -> None:
         if self.size > LARGE_CHANGE:
-            self._budget.give(self._uid, self.size)
+            self._budget.give(self._payer, self.size)
             self.size = LARGE_CHANGE
 
     def __enter__(self) -> Self:

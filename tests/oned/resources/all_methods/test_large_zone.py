@@ -126,7 +126,7 @@ def test_the_headroom_of_a_cluster_is_computed_in_slices(zone, parsed_hosts):
 @pytest.mark.parametrize("order", ["ASC", "DESC"])
 @pytest.mark.parametrize("verb", ["info", "infoextended"])
 def test_the_offset_of_a_long_page_is_counted_once(zone, monkeypatch, order, verb):
-    monkeypatch.setattr(listings, "chunk", lambda rows: chunk(rows, 1))
+    monkeypatch.setattr(listings, "chunk", lambda rows, *_: chunk(rows, 1))
     caller = replace(ONEADMIN, list_order=order)
 
     def listed(start, end) -> str:

@@ -25,7 +25,7 @@ _READERS = {Type.INT: int, Type.BOOLEAN: "yes".__eq__}
 _EVERYTHING = {"filter": -2, "start": -1, "end": -1, "state": -1, "query": "", "type": 0}
 
 
-def _argument(parameter, word):
+def argument(parameter, word):
     if parameter.is_template:
         return parse(word or "")
     return parameter.default if word is None else _READERS.get(parameter.type, str)(word)
@@ -42,7 +42,7 @@ class Zone(busy_zone.Zone):
             name, *words = shlex.split(line)
             method = METHODS.get(f"one.{name}")
             given = [
-                _argument(parameter, word)
+                argument(parameter, word)
                 for parameter, word in zip_longest(method.parameters, words)
             ]
             answer = self.call(name, *given)

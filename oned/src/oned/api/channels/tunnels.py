@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections import Counter
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 from urllib.parse import quote
@@ -28,6 +27,7 @@ from oned.model.calls import failures
 from oned.resources.vms.guest.tunnels import Destination, Wanted, resolve
 from oned.transactions.fair_scheduling import Work
 from oned.transactions.readers import Current
+from oned.transactions.shares import Payer, Shares
 from oned.transactions.streams import Stream, StreamError
 
 PATH = "/tunnel"
@@ -61,8 +61,8 @@ class _End(NamedTuple):
 class Tunnels:
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_TUNNEL, 1)
-        self._open: Counter[int] = Counter()
+        most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_TUNNEL, 1)
+        self._shares = Shares(most, PER_USER)
         self._stopping = asyncio.Event()
 
     def stop(self) -> None:
@@ -100,7 +100,10 @@ class Tunnels:
         log = _log.bind(
             uid=caller.uid, address=self._services.clients.address(request), **wanted._asdict()
         )
-        with self._slot(caller):
+        if refusal := self._shares.refusal(payer := Payer.of(caller)):
+            self._services.metrics.reject("tunnels")
+            raise Refusal(429, f"Too many tunnels: {refusal}")
+        with self._shares.holding(payer):
             async with self._services.streams.open(
                 destination.target, "tunnel", destination.request
             ) as stream:
@@ -133,20 +136,6 @@ class Tunnels:
             raise Refusal.of(failure) from None
         except StorageError:
             raise Refusal(503, failures.NO_DATABASE) from None
-
-    @contextmanager
-    def _slot(self, caller: Caller) -> Iterator[None]:
-        if self._open[caller.uid] >= PER_USER or self._open.total() >= self._most:
-            self._services.metrics.reject("tunnels")
-            raise Refusal(
-                429,
-                f"Too many tunnels: this server allows {self._most}, and {PER_USER} for each user",
-            )
-        self._open[caller.uid] += 1
-        try:
-            yield
-        finally:
-            self._open -= Counter([caller.uid])
 
     async def _charged(self, caller: Caller, sending: Coroutine[Any, Any, None]) -> None:
         """Pass a block on within the caller's share of the CPU."""

@@ -8,9 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 from aiohttp import web
 
@@ -25,6 +22,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources.images import uploads
 from oned.transactions.readers import Current
+from oned.transactions.shares import Payer, Shares
 from oned.transactions.streams import StreamError
 
 PATH = "/upload"
@@ -41,7 +39,7 @@ _USAGE = f"Use GET {PATH}/IMAGE_ID, or PUT {PATH}/IMAGE_ID?offset=BYTES"
 class Uploads:
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._streams: Counter[int] = Counter()
+        self._shares = Shares(STREAMS_MAX, STREAMS_PER_USER)
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
         try:
@@ -76,21 +74,11 @@ class Uploads:
             raise Refusal.of(failure) from None
         if row is None:
             raise Refusal(410, "The image does not wait for an upload. See: oneimage show")
-        with self._slot(caller.uid):
+        if refusal := self._shares.refusal(payer := Payer.of(caller)):
+            raise Refusal(429, f"Too many uploads at once: {refusal}")
+        with self._shares.holding(payer):
             offset = await self._relay(request, row.target, _part(request, row))
         return {"offset": offset, "length": row.order["work"]["length"]}
-
-    @contextmanager
-    def _slot(self, uid: int) -> Iterator[None]:
-        if self._streams[uid] >= STREAMS_PER_USER or self._streams.total() >= STREAMS_MAX:
-            raise Refusal(
-                429, f"A server takes {STREAMS_MAX} uploads at once, {STREAMS_PER_USER} per user"
-            )
-        self._streams[uid] += 1
-        try:
-            yield
-        finally:
-            self._streams -= Counter([uid])
 
     async def _relay(self, request: web.BaseRequest, target: Target, part: Part) -> int:
         """Pass the body on, one block at a time. Return the length of the staged file."""

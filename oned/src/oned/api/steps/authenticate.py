@@ -20,6 +20,7 @@ from oned.model.calls.failures import Code, Failure, transient
 from oned.model.calls.registry import Where
 from oned.model.calls.values import Fault, FaultCode
 from oned.raft.types import Role
+from oned.transactions.shares import Payer, Shares
 
 CALLS_EACH = 1024
 """Calls in progress for one user who is not an administrator: a quarter of each shared queue.
@@ -69,7 +70,7 @@ class Authentication:
             self._charge_known_user(request, self._database.table_version(*LOGIN_TABLES))
             tables = await self._catch_up_for_new_session(request)
             await self._prepare_check(request)
-            self.check_session(request)
+            request.envelope.work.payer = Payer.of(self.check_session(request))
         except Failure as failure:
             tables.qualify(failure)
             raise
@@ -160,20 +161,21 @@ def _too_many(error: TooManyGuesses) -> Failure:
 
 
 class CallsInProgress:
-    """Counts each user's calls, and enforces ``CALLS_EACH``."""
+    """Counts the calls of those who are no administrators, and enforces ``CALLS_EACH``."""
 
     def __init__(self) -> None:
-        self._counts: dict[int, int] = {}
+        self._shares = Shares(4 * CALLS_EACH, CALLS_EACH)
 
     def add(self, caller: Caller) -> None:
-        """Count a call, or raise ``Failure`` if its user has too many."""
-        count = self._counts.get(caller.uid, 0)
-        if count >= CALLS_EACH and not caller.is_admin:
+        """Count a call, or raise ``Failure`` if its user or group has too many."""
+        if caller.is_admin:
+            return
+        if refusal := self._shares.refusal(payer := Payer.of(caller)):
             raise transient(
-                f"Cannot process request, you have {CALLS_EACH} calls in progress, try again"
+                f"Cannot process request, too many calls in progress: {refusal}, try again"
             )
-        self._counts[caller.uid] = count + 1
+        self._shares.add(payer)
 
     def remove(self, caller: Caller) -> None:
-        if count := self._counts.pop(caller.uid) - 1:
-            self._counts[caller.uid] = count
+        if not caller.is_admin:
+            self._shares.add(Payer.of(caller), -1)

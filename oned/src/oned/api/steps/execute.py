@@ -23,6 +23,7 @@ from oned.resources.accounts import receipts
 from oned.resources.hooks import call_events
 from oned.transactions import slicing
 from oned.transactions.changes import Changes
+from oned.transactions.shares import Payer
 
 _REPORT_SECONDS = 1.0
 """How long a read waits for its hooks to be queued."""
@@ -85,7 +86,7 @@ class Execution:
             await self._report(events.succeeded(call, answer), request, call.caller)
         if is_short(answer):
             return write_success(answer)
-        admission = self._long_answers.take(call.caller.uid, answer, read)
+        admission = self._long_answers.take(Payer.of(call.caller), answer, read)
         del answer  # A call that waits for memory must not hold its answer.
         return await admission
 

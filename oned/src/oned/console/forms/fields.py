@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from lxml import etree
@@ -164,17 +163,15 @@ def options_of(
     listing: Listing = viewer.read(method, *(parameters or (ALL, FROM_START, TO_END)))
     if is_stored:
         listing = Listing(listing.chosen)
-    newest = listing.chosen._replace(order="DESC").objects()
-    with closing(viewer.services.database.reader.scan(*newest)) as rows:
-        found, _ = listings.chunk(rows, LISTED)
-        has_more = next(rows, None) is not None
+    newest = replace(listing, chosen=listing.chosen._replace(order="DESC"))
+    found, is_whole = listings.first_rows(viewer.services.database.reader, newest, LISTED)
     options = [
         Option(each.findtext("ID", ""), each.findtext("NAME", ""), detail(each))
         for each in parse(f"<POOL>{listing.show(found)}</POOL>")
         if each.tag == listing.chosen.kind.root and keep(each)
     ]
     options.sort(key=lambda each: each.label.casefold())
-    return PartialOptions(options) if has_more else options
+    return options if is_whole else PartialOptions(options)
 
 
 def explain(failure: Failure, fields: Collection[Field] = (), vector: str = "") -> Refused:

@@ -28,7 +28,10 @@ _DEFAULTS = lenient(
 _OPERATIONS = _Operations(types.Choice(*OPERATIONS), ", ").tolerating(types.TEXT)
 _UMASK = types.Pattern("0*[0-7]{1,3}", "three octal digits, such as 177").lenient()
 
-GROUP = Schema(
+USER_QUOTA = "USER_QUOTA"
+_USER_QUOTA = types.Integer(-2)
+
+_COMMON = Schema(
     {
         **_DEFAULTS,
         "OPENNEBULA": Schema(_DEFAULTS, hinted=tuple(_DEFAULTS)),
@@ -37,7 +40,8 @@ GROUP = Schema(
     hinted=(*_DEFAULTS, *VM_OPERATIONS),
     rewritten=VM_OPERATIONS,
 )
-USER = replace(GROUP, fields={**GROUP.fields, "UMASK": _UMASK})
+GROUP = replace(_COMMON, fields={**_COMMON.fields, USER_QUOTA: _USER_QUOTA}, guarded=(USER_QUOTA,))
+USER = replace(_COMMON, fields={**_COMMON.fields, "UMASK": _UMASK})
 
 
 def setting(template: Template, name: str) -> str:
@@ -49,6 +53,11 @@ def setting(template: Template, name: str) -> str:
 def list_order(template: Template) -> str:
     """ASC or DESC; empty if the user has not chosen."""
     return _ORDER.read(setting(template, "API_LIST_ORDER"), "")
+
+
+def user_quota(template: Template) -> int:
+    """The most members that a group may have; negative if there is no limit."""
+    return _USER_QUOTA.read(template.get(USER_QUOTA), -1)
 
 
 def umask(template: Template, default: int) -> int:

@@ -19,6 +19,9 @@ from oned.template.schema import InvalidAttribute, Repeated, Schema, refusal
 USE_DEFAULT = "-1"
 UNLIMITED = "-2"
 
+ITEMS_MAX = 2048
+"""Datastores, networks, images and clusters with limits, in one set of quotas."""
+
 _CLUSTERS = "CLUSTER_IDS"
 _USAGE = "USAGE"
 
@@ -171,9 +174,10 @@ class Quotas:
         defaults themselves, and in clusters. An item that limits nothing is removed.
 
         Raises:
-            QuotaError: a limit is not a number, too low, or not allowed here.
+            QuotaError: a limit is not a number, too low, or not allowed here; or it adds items
+                beyond ``ITEMS_MAX``.
         """
-        warnings = list(_TEMPLATE.warnings(template))
+        warnings, before = list(_TEMPLATE.warnings(template)), self._items()
         for section in SECTIONS:
             for key, named in self._read(section, template, warnings).items():
                 has_default = not default and not (section.key == _CLUSTERS and key)
@@ -187,7 +191,15 @@ class Quotas:
                     items.pop(key, None)
                 else:
                     items[key] = new
+        if self._items() > max(before, ITEMS_MAX):
+            raise QuotaError(
+                f"Quotas have limits for {ITEMS_MAX} datastores, networks, images and clusters at"
+                " most. To remove one, set all its limits to -1"
+            )
         return warnings
+
+    def _items(self) -> int:
+        return sum(len(items) - ("" in items) for items in self.limits.values())
 
     def _read(
         self, section: Section, template: Template, warnings: list[str]
@@ -229,7 +241,7 @@ class Quotas:
     def needs(self, usage: Usage, defaults: Quotas) -> Iterator[Need]:
         """Yield each quota to which ``usage`` adds."""
         for item, single, metric in usage:
-            keys = self.limits.get(item, ())
+            keys = self.limits.get(item, ()) if item == "VM" else ()
             key = next((each for each in keys if single in each.split(",")), single)
             limit = self._limit(item, key, metric)
             if limit == USE_DEFAULT:
@@ -249,7 +261,15 @@ class Quotas:
 
     def to_xml(self) -> str:
         """The four sections."""
-        return "".join([self._section_xml(section) for section in SECTIONS])
+        return "".join(self.xml_parts())
+
+    def xml_parts(self) -> Iterator[str]:
+        """Yield the four sections, one item at a time."""
+        for section in SECTIONS:
+            yield f"<{section.element}>"
+            if self.used or self.limits.get(section.item):
+                yield from (self._item_xml(section, key) for key in self._keys(section))
+            yield f"</{section.element}>"
 
     def usage_xml(self) -> str:
         """Render the usage records, which are stored after the quota sections."""
@@ -259,30 +279,27 @@ class Quotas:
         ]
         return f"<{_USAGE}>{''.join(used)}</{_USAGE}>" if used else ""
 
-    def _section_xml(self, section: Section) -> str:
+    def _keys(self, section: Section) -> list[str]:
         limited = self.limits.get(section.item, {})
-        if not (limited or self.used):
-            return f"<{section.element}></{section.element}>"
         used = {key for item, key, _ in self.used if item == section.item and key not in limited}
         if section.key == _CLUSTERS:
-            keys = [*(used & {""}), *limited]
-        else:
-            keys = [*limited, *sorted(used, key=int)]
-        inner = "".join([self._item_xml(section, key) for key in keys])
-        return f"<{section.element}>{inner}</{section.element}>"
+            return [*(used & {""}), *limited]
+        return [*limited, *sorted(used, key=int)]
 
     def _item_xml(self, section: Section, key: str) -> str:
         parts = {section.key: key} if key else {}
         for name in section.limits:
             parts[name] = self._limit(section.item, key, name)
-            used = Decimal(_total(self.used, section.item, key, name))
-            parts[f"{name}_USED"] = _shown(round(used, 2))
+            used = _total(self.used, section.item, key, name)
+            parts[f"{name}_USED"] = _shown(round(Decimal(used), 2)) if used else "0"
         inner = "".join([f"<{name}>{xml.cdata(parts[name])}</{name}>" for name in sorted(parts)])
         return f"<{section.item}>{inner}</{section.item}>"
 
 
 def _total(usage: Usage, item: str, key: str, metric: str) -> Decimal | int:
     """The amount for a quota's key, which may list several clusters."""
+    if "," not in key:
+        return usage.get((item, key, metric), 0)
     return sum(usage.get((item, single, metric), 0) for single in key.split(","))
 
 
@@ -332,7 +349,11 @@ class Holder:
 
 def body(oid: int, quotas: Quotas, ending: str = "") -> str:
     """The quotas of one object, as they are stored and listed."""
-    return f"<QUOTAS><ID>{oid}</ID>{quotas.to_xml()}{ending}</QUOTAS>"
+    return wrapped(oid, quotas.to_xml() + ending)
+
+
+def wrapped(oid: int, content: str) -> str:
+    return f"<QUOTAS><ID>{oid}</ID>{content}</QUOTAS>"
 
 
 USERS = Holder(

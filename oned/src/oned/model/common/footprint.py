@@ -1,4 +1,4 @@
-"""DOCUMENT_QUOTA: how much of the database one user's objects of a kind may fill."""
+"""DOCUMENT_QUOTA: how much of the database the objects of one user or group may fill."""
 
 from __future__ import annotations
 
@@ -13,13 +13,19 @@ from oned.model.calls.slices import Steps
 from oned.model.common.resource import at_most
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import rows
-from oned.model.tables.entry import Reader
+from oned.model.tables.entry import Reader, Statement
 
-_USAGE = (
+_OF_USER = (
     "SELECT count(*), coalesce(sum(length(CAST(body AS BLOB))), 0),"
     " sum(CASE WHEN oid = ? THEN length(CAST(body AS BLOB)) END)"
     " FROM {table} WHERE uid = ?"
 )
+_OF_GROUP = (
+    "SELECT count(*), coalesce(sum(size), 0), sum(CASE WHEN oid = ? THEN size END) FROM"
+    " (SELECT oid, length(CAST(body AS BLOB)) AS size FROM {table} INDEXED BY {table}_access"
+    " WHERE gid = ? LIMIT -1)"
+)
+"""``LIMIT`` keeps the subquery apart, so that every SQLite takes the sizes from the index."""
 _SIZE = (
     "SELECT coalesce(sum(length(CAST(body AS BLOB))), 0) FROM {table} INDEXED BY {table}_access"
     " WHERE oid IN (SELECT value FROM json_each(?))"
@@ -45,16 +51,16 @@ def change_all(
     return long_changes.for_each(call, model, wanted, change)
 
 
-def _usage(reader: Reader, table: str, uid: int, but: int) -> tuple[int, int, int | None]:
-    """Return count and bytes of the user's other objects, and the bytes of ``but`` if owned."""
-    ((count, size, own),) = reader.rows(*rows.loose(table, _USAGE.format(table=table))(but, uid))
+def _usage(reader: Reader, query: Statement) -> tuple[int, int, int | None]:
+    """Return count and bytes of an owner's other objects, and the bytes of this one if owned."""
+    ((count, size, own),) = reader.rows(*query)
     if own is None:
         return int(count or 0), int(size or 0), None
     return int(count or 0) - 1, int(size or 0) - int(own), int(own)
 
 
 def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:
-    """Return a check of an object against its owner's DOCUMENT_QUOTA, by count and size.
+    """Return a check of an object against the DOCUMENT_QUOTA of its owner and of its group.
 
     Concurrent calls are checked independently, so together they can exceed the quota.
     """
@@ -62,21 +68,29 @@ def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], 
     is_limited = quota.documents >= 0 or quota.size_mb >= 0
     if not is_limited or call.caller.is_admin or uid == ONEADMIN:
         return lambda _found: None
-    count, size, before = _usage(call.reader, kind.table, uid, oid)
 
     def check(found: PoolObject) -> None:
         now = len(found.body().encode())
+        check_owner("user", uid, _OF_USER, 1, now)
+        if quota.group_factor >= 0 and found.gid != ONEADMIN:
+            check_owner("group", found.gid, _OF_GROUP, quota.group_factor, now)
+
+    def check_owner(word: str, owner: int, sql: str, factor: int, now: int) -> None:
+        query = rows.loose(kind.table, sql.format(table=kind.table))
+        count, size, before = _usage(call.reader, query(oid, owner))
         if before is not None and now <= before:
             return
-        for used, most, name, unit in (
+        for used, each, name, unit in (
             (count + 1, quota.documents, f"{kind.type.name}S", ""),
             ((size + now) / 2**20, quota.size_mb, "SIZE", " MB"),
         ):
-            if 0 <= most < used:
+            if each >= 0 and (most := each * factor) < used:
+                whose = "your" if word == "user" else "the group's"
                 raise Failure(
                     Code.AUTHORIZATION,
-                    f"user [{uid}] limit of {most} reached for {name} quota in {kind.type.name}",
-                    reason=f"This would exceed your quota for {wording.noun(kind.word)}s,"
+                    f"{word} [{owner}] limit of {most} reached for {name} quota in"
+                    f" {kind.type.name}",
+                    reason=f"This would exceed {whose} quota for {wording.noun(kind.word)}s,"
                     f" which is {most}{unit}",
                 )
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple, TypeAlias
 
@@ -87,12 +87,25 @@ class Listing:
         show: renders rows of id and stored body.
         ending: text after the last object.
         has_parts: it is refused if it is too long, since its caller can ask for ranges or pages.
+        joined: estimates by id the characters that ``show`` adds from other tables.
     """
 
     chosen: Chosen
     show: Callable[[list[Row]], str] = _as_stored
     ending: str = ""
     has_parts: bool = False
+    joined: Callable[[list[int]], Mapping[int, int]] | None = None
+
+    def runs(self, found: list[Row], characters: int) -> Iterator[list[Row]]:
+        """Cut rows after each that brings them to so many characters, with what is joined."""
+        added = self.joined([int(row[0] or 0) for row in found]) if self.joined and found else {}
+        start = size = 0
+        for end, row in enumerate(found[:-1] if added else (), 1):
+            size += len(str(row[1])) + added.get(int(row[0] or 0), 0)
+            if size >= characters:
+                yield found[start:end]
+                start, size = end, 0
+        yield found[start:]
 
 
 Parts: TypeAlias = Generator[str, None, None]

@@ -101,9 +101,10 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
         if uid != found.uid:
             resource.handed_over(found)
         found.uid, found.uname = uid, user.name
-        resource.quota(call, uid, oid)(found)
     if group:
         found.gid, found.gname = gid, group.name
+    if user or group:
+        resource.quota(call, found.uid, oid)(found)
     usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
     if resource.authorship:
         resource.authorship.record(draft, found, is_trusted=is_trusted)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeVar
@@ -17,6 +18,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, from_template, unauthorized
 from oned.model.calls.registry import Registry, Where, integer, template
+from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import usage_rows
 from oned.model.common.resource import Resource
@@ -37,15 +39,31 @@ class Limits:
         return self.own(call, oid) + self.at_end(call)
 
     def own(self, call: Call, oid: int) -> str:
-        body = self.holder.table.body(call.reader, oid)
-        return usage_rows.joined(call.reader, self.holder, oid, body).to_xml()
+        return self._sections(call, [oid])[0]
 
     def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
-        stored = self.holder.table.read_all(call.reader, oids)
-        return [
-            quotas.body(oid, usage_rows.joined(call.reader, self.holder, oid, stored.get(oid)))
-            for oid in oids
-        ]
+        return list(map(quotas.wrapped, oids, self._sections(call, oids)))
+
+    def _sections(self, call: Call, oids: Sequence[int]) -> list[str]:
+        """Render in slices, since each image and network in use is an item."""
+
+        def render(own: Call) -> Steps[list[str]]:
+            stored, found = self.holder.table.read_all(own.reader, oids), []
+            for oid in oids:
+                limits = usage_rows.joined(own.reader, self.holder, oid, stored.get(oid))
+                yield len(stored.get(oid, ""))
+                parts = []
+                for part in limits.xml_parts():
+                    parts.append(part)
+                    yield len(part)
+                found.append("".join(parts))
+            return found
+
+        return call.sliced((self.holder.table.name, *oids), render)
+
+    def sizes(self, call: Call, oids: Sequence[int]) -> Counter[int]:
+        stored = self.holder.table.sizes(call.reader, oids)
+        return stored + usage_rows.sizes(call.reader, self.holder, oids)
 
     def at_end(self, call: Call) -> str:
         return self.holder.defaults_xml(self.holder.load_defaults(call.reader))

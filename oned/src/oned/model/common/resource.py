@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -79,6 +80,10 @@ class SideTable(Protocol):
 
     def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
         """Return the XML that follows each object in a list."""
+        ...
+
+    def sizes(self, call: Call, oids: Sequence[int]) -> Counter[int]:
+        """Estimate the characters of ``in_list`` for each object, without rendering them."""
         ...
 
     def at_end(self, call: Call) -> str:

@@ -7,7 +7,8 @@ data migration.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -33,6 +34,9 @@ class Used(NamedTuple):
 
 USAGE = Table("quota_usage", Used, key=4, level=Level.OPERATIONS, shared=False)
 
+_SHOWN = 100
+"""The characters of XML that a row becomes."""
+
 
 def joined(reader: Reader, holder: Holder, oid: int, body: str | None) -> Quotas:
     """Return the quotas in a stored body with all their usage, for display."""
@@ -42,6 +46,16 @@ def joined(reader: Reader, holder: Holder, oid: int, body: str | None) -> Quotas
     for row in USAGE.find(reader, holder=holder.table.name, owner_id=oid):
         quotas.used[row.item, str(row.item_id), METRICS[row.item]] = row.amount
     return quotas
+
+
+def sizes(reader: Reader, holder: Holder, oids: Sequence[int]) -> Counter[int]:
+    """Estimate the characters that the rows add to these owners' quotas."""
+    found = reader.rows(
+        "SELECT owner_id, count(*) FROM quota_usage WHERE holder = ?"
+        " AND owner_id IN (SELECT value FROM json_each(?)) GROUP BY owner_id",
+        (holder.table.name, str(list(oids))),
+    )
+    return Counter({int(oid or 0): int(count or 0) * _SHOWN for oid, count in found})
 
 
 def edit(draft: Draft, holder: Holder, oid: int, metrics: Iterable[tuple[str, str, str]]) -> Quotas:

@@ -5,6 +5,7 @@ Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``).
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -40,10 +41,10 @@ from oned.model.common import (
     restrictions,
     sealing,
 )
-from oned.model.common.lists import Listing
+from oned.model.common.lists import Chosen, Listing
 from oned.model.common.resource import Resource, Verb
 from oned.model.federation import scopes
-from oned.model.pools import markup, names, objects
+from oned.model.pools import markup, names, objects, reference_sets
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.entry import Row
 from oned.template import Template
@@ -161,13 +162,26 @@ def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
     return "".join(shown)
 
 
+def listing(call: Call, resource: Resource[T], chosen: Chosen, *, has_parts: bool) -> Listing:
+    """Build the list of these objects, with what other tables add to them."""
+    side_table, relations = resource.side_table, resource.kind.relations
+
+    def joined(oids: list[int]) -> Counter[int]:
+        sizes = side_table.sizes(call, oids) if side_table else Counter()
+        for relation in relations:
+            sizes += reference_sets.sizes(call.reader, relation, oids)
+        return sizes
+
+    ending = side_table.at_end(call) if side_table else ""
+    show = partial(show_pool, call, resource)
+    return Listing(chosen, show, ending, has_parts, joined if side_table or relations else None)
+
+
 def register_pool_info(registry: Registry, resource: Resource[T]) -> None:
     """``pool.info()``: all that the caller may see."""
 
     def pool_info(call: Call) -> Listing:
-        show = partial(show_pool, call, resource)
-        ending = resource.side_table.at_end(call) if resource.side_table else ""
-        return Listing(lists.choose(call, resource.kind), show, ending)
+        return listing(call, resource, lists.choose(call, resource.kind), has_parts=False)
 
     registry.read(
         f"one.{resource.noun}pool.info",
@@ -181,7 +195,7 @@ def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> No
 
     def pool_info(call: Call, flag: int, start: int, end: int) -> Listing:
         chosen = lists.choose(call, resource.kind, filter_flag=flag, start=start, end=end)
-        return Listing(chosen, partial(show_pool, call, resource), has_parts=True)
+        return listing(call, resource, chosen, has_parts=True)
 
     registry.read(
         f"one.{resource.noun}pool.info",

@@ -6,7 +6,8 @@ writes the rows, and ``oned.model.common.joins`` puts them into the XML that cli
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, MutableSet
+from collections import Counter
+from collections.abc import Iterable, Iterator, MutableSet, Sequence
 from typing import NamedTuple
 
 from oned.model.tables import rows
@@ -33,6 +34,16 @@ _NEWEST = rows.loose(REFERENCES.name, f"{_OF_OWNER} ORDER BY member_id DESC LIMI
 def members(reader: Reader, relation: str, owner_id: int) -> set[int]:
     """Return the members that have a row."""
     return {int(member or 0) for (member,) in reader.rows(*_ALL(relation, owner_id))}
+
+
+def sizes(reader: Reader, relation: str, owner_ids: Sequence[int]) -> Counter[int]:
+    """Estimate the characters that the rows add to these owners' XML."""
+    found = reader.rows(
+        "SELECT owner_id, count(*) FROM object_references WHERE relation = ?"
+        " AND owner_id IN (SELECT value FROM json_each(?)) GROUP BY owner_id",
+        (relation, str(list(owner_ids))),
+    )
+    return Counter({int(oid or 0): int(count or 0) * len("<ID>12345</ID>") for oid, count in found})
 
 
 class ReferenceSet(MutableSet[int]):

@@ -5,6 +5,7 @@ OpenNebula has separate tables for these, so that a change of limits does not wr
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -38,3 +39,11 @@ class Attached(Table[OfUser | OfGroup]):
         numbers = ", ".join([str(int(oid)) for oid in oids])
         found = reader.rows(f"{self._select} WHERE {self.key[0]} IN ({numbers})")
         return {int(row[0] or 0): str(row[1]) for row in found}
+
+    def sizes(self, reader: Reader, oids: Iterable[int]) -> Counter[int]:
+        """Return the bytes of the bodies, by id."""
+        key, numbers = self.key[0], ", ".join([str(int(oid)) for oid in oids])
+        found = reader.rows(
+            f"SELECT {key}, length(CAST(body AS BLOB)) FROM {self.name} WHERE {key} IN ({numbers})"  # noqa: S608
+        )
+        return Counter({int(oid or 0): int(size or 0) for oid, size in found})

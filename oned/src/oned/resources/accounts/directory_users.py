@@ -20,7 +20,7 @@ from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure, wrong_para
 from oned.model.calls.registry import Method, string
 from oned.model.pools import search
 from oned.model.tables.entry import Reader
-from oned.resources.accounts import acls, administrators
+from oned.resources.accounts import acls, administrators, memberships
 
 
 class Entry(NamedTuple):
@@ -109,6 +109,9 @@ def synchronize(call: Call, account: Account) -> bool:
         return False
     with Draft(call) as draft:
         groups = [draft.edit(Group, gid) for gid in sorted(account.gids)]
+        # A full group must not keep the directory from taking other groups away from a user.
+        for group in () if user else groups:
+            memberships.check_room(call, group)
         user = draft.update(user) if user else _create(draft, account, groups[0])
         if user.gid not in account.gids:
             user.gid, user.gname = groups[0].oid, groups[0].name

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -37,6 +38,9 @@ class _LimitsAndVlans(Limits):
             own + (stored.get(oid) or vlans.none(oid))
             for oid, own in zip(oids, limits, strict=True)
         ]
+
+    def sizes(self, call: Call, oids: Sequence[int]) -> Counter[int]:
+        return Limits.sizes(self, call, oids) + vlans.RULES.sizes(call.reader, oids)
 
     def cascade(self, draft: Draft, oid: int) -> None:
         Limits.cascade(self, draft, oid)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
+from oned.model.accounts import preferences
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
-from oned.model.calls.failures import action_error, internal_error, wrong_parameter
+from oned.model.calls.failures import action_error, internal_error, unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, integer
 from oned.resources.accounts import administrators
 
@@ -33,6 +34,19 @@ def register(registry: Registry) -> None:
         )
 
 
+def check_room(call: Call, group: Group) -> None:
+    """Refuse a new member if the group's USER_QUOTA is used up.
+
+    That quota is in the group's template, which the zones of a federation share as they do users.
+    """
+    if 0 <= (most := preferences.user_quota(group.template)) <= len(group.users):
+        raise unauthorized(
+            call.caller.uid,
+            f"group [{group.oid}] limit of {most} reached for {preferences.USER_QUOTA}",
+            reason=f"This would exceed the group's quota for users, which is {most}",
+        )
+
+
 def _chgrp(call: Call, oid: int, gid: int) -> int:
     if gid < 0:
         raise wrong_parameter("Wrong group ID", attribute="GROUP_ID")
@@ -50,6 +64,8 @@ def _chgrp(call: Call, oid: int, gid: int) -> int:
     call.authorize(needs(Right.MANAGE, user, User.KIND), needs(right, group, Group.KIND))
     if user.gid == gid:
         return oid
+    if gid not in user.groups:
+        check_room(call, group)
     old_gid, user.gid, user.gname = user.gid, gid, group.name
     with Draft(call) as draft:
         draft.update(group).users.add(oid)
@@ -80,6 +96,7 @@ def _add_group(call: Call, oid: int, gid: int) -> int:
     user, group = _for_membership(call, oid, gid)
     if not user.add_group(gid):
         raise action_error("User is already in this group", attribute="GROUP_ID")
+    check_room(call, group)
     group.users.add(oid)
     save(call, user, group)
     return oid

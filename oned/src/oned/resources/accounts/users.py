@@ -23,7 +23,7 @@ from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
-from oned.resources.accounts import revocations
+from oned.resources.accounts import memberships, revocations
 from oned.template import Template, types
 
 PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", LDAP_DRIVER, "saml"})
@@ -129,6 +129,8 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
     verbs.check_free_name(call, RESOURCE, name)
     gids = group_ids or (USERS_GROUP if caller.gid == ONEADMIN else caller.gid,)
     members = [call.load(Group, gid) for gid in sorted(set(gids))]
+    for group in members:
+        memberships.check_room(call, group)
     user = User(
         gid=gids[0],
         gname=next(group.name for group in members if group.oid == gids[0]),

@@ -128,7 +128,7 @@ def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
     if not extended and _has_short_forms(call):
         return Listing(chosen._replace(source=display.SHORT_FORMS.name))
     resource = replace(RESOURCE, show=_with_sample if extended else _short)
-    return Listing(chosen, partial(verbs.show_pool, call, resource), has_parts=True)
+    return verbs.listing(call, resource, chosen, has_parts=True)
 
 
 def _has_short_forms(call: Call) -> bool:
