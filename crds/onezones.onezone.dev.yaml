@@ -211,6 +211,27 @@ spec:
                     maximum: 36500
                     minimum: 0
                     type: integer
+              audit:
+                description: The audit trail, which is on with its defaults when absent. A change restarts
+                  the servers one by one.
+                type: object
+                properties:
+                  enabled:
+                    default: true
+                    description: Whether calls are recorded.
+                    type: boolean
+                  days:
+                    default: 365
+                    description: How long the database keeps a record. 0 sets no limit.
+                    maximum: 36500
+                    minimum: 0
+                    type: integer
+                  sizeMb:
+                    default: 128
+                    description: Size of all records. Beyond it, those who have the most lose their oldest.
+                    maximum: 4096
+                    minimum: 1
+                    type: integer
               storage:
                 description: The volume of each server.
                 type: object

@@ -17,6 +17,7 @@ from operator import itemgetter
 
 import msgspec
 
+from oned.model.tables import levels
 from oned.model.tables.entry import Row, Value
 from oned.raft.types import Entry
 from oned.storage import tables
@@ -96,6 +97,7 @@ class Ledger:
         votes: for whom a disk voted in a term.
         entries: of every index and term that was ever stored: its content, and the term before.
         committed: the term and content of each committed entry; the first is at ``first``.
+        audited: the entries that were committed while the zone had an audit trail.
     """
 
     reference: Reference
@@ -106,6 +108,7 @@ class Ledger:
     committed: dict[int, tuple[int, int]] = field(default_factory=dict)
     acknowledged: list[tuple[float, int]] = field(default_factory=list)
     data: list[bytes] = field(default_factory=list)
+    audited: list[bytes] = field(default_factory=list)
     on_commit: Callable[[bytes], None] = lambda _data: None
 
     def acknowledge(self, at: float, index: int) -> None:
@@ -127,5 +130,7 @@ class Ledger:
         assert entry.index == self.last_committed + 1
         self.committed[entry.index] = (entry.term, zlib.crc32(entry.data))
         self.data.append(entry.data)
+        if entry.data and levels.of(self.reference) >= levels.Level.FITNESS:
+            self.audited.append(entry.data)
         self.reference.apply(entry.data)
         self.on_commit(entry.data)

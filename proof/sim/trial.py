@@ -14,6 +14,7 @@ from oned.raft.progress import Flow
 from oned.raft.types import Role
 from proof.chaos import judgement
 from proof.linearizability import Operation, Outcome
+from proof.sim import audit
 from proof.sim.clients import Crowd
 from proof.sim.machine import HEARTBEAT, Machine
 from proof.sim.network import Weather
@@ -314,3 +315,5 @@ class Trial:
                     self.world.rules.broken("outcomes are honest", f"failed, but done: {operation}")
         for wrong in judgement.judge(records):
             self.world.rules.broken("histories are linearizable", wrong)
+        for wrong in audit.unequal(self.world.rules.ledger, records):
+            self.world.rules.broken("a change has one audit record", wrong)

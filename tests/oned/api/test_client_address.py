@@ -64,7 +64,9 @@ async def start(config, tmp_path):
         api = ApiServer(database, replace(config, trusted_proxies=PROXIES), keys=[path])
         services, api.seen = api.internals.services, []
         check = services.caller
-        services.caller = lambda session, at: api.seen.append(at) or check(session, at)
+        services.caller = lambda session, at, **via: (
+            api.seen.append(at) or check(session, at, **via)
+        )
         await api.start()
         servers.append((api, database))
         return api

@@ -12,6 +12,7 @@ from oned.config.archive import ArchiveSettings
 from oned.controller import activator
 from oned.model import activation, standby
 from oned.model.activation import Phase
+from oned.model.audit.records import DECODER, RECORDS, Record
 from oned.model.calls.failures import Failure
 from oned.model.standby import Standby
 from oned.model.tables import attributes, counters, levels, recognition, zone_history
@@ -205,3 +206,18 @@ async def test_a_drill_fails_if_a_live_primary_no_longer_archives(
     assert (code == 0) == (said == "ready to take over")
     assert said in "".join(output)
     assert f"Its lag is {lag} s" in output[0]
+
+
+async def test_it_stores_no_audit_record_of_its_own_until_its_promotion(
+    apply, archive, database, one
+):
+    def copied(number):
+        return (RECORDS.insert(Record(number, 1, 0, 0, 0, ",", '{"call":"of the primary"}')),)
+
+    await apply(copied(1))
+    await one("zone.holdlevel", 0, True)
+    await apply(copied(2))
+    await one("zone.promote", 0, "force")
+    await one("group.allocate", "shop")
+    calls = [DECODER.decode(it.details).call for it in RECORDS.find(database)]
+    assert calls == [*["of the primary"] * 2, "one.zone.promote", "one.group.allocate"]

@@ -310,6 +310,7 @@ def test_every_column_that_names_an_account_is_renumbered():
     }
     assert named == {
         "quota_usage.owner_id",  # of users and of groups, which ``renumbering`` tells apart
+        "audit_records.group_id",  # Records are never rewritten: see ``hide_from_tenants``.
         "vm_uuids.uuid",
         *(f"{it}.group_id" for it in ("firewall_generations", "secgroup_vms", "vmgroup_members")),
     }

@@ -15,6 +15,7 @@ import time
 import urllib.request
 import xmlrpc.client
 from collections.abc import Sequence
+from contextlib import closing
 from pathlib import Path
 
 import pyone
@@ -105,6 +106,13 @@ class LocalZone:
             assert ended, f"{server['name']} does not die"
         finally:
             os.close(process)
+
+    def last_change(self) -> int:
+        """The leader's last entry that does not merely store audit records of refusals or reads."""
+        (path,) = (self.directory / self.leader()["name"]).rglob("one.db")
+        sql = "SELECT MAX(log_index) FROM logdb WHERE sqlcmd NOT LIKE '%audit_senders%'"
+        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
+            return connection.execute(sql).fetchone()[0]
 
     def tables(self, name: str) -> dict[str, list[tuple]]:
         """All rows of the replicated tables of a stopped server."""

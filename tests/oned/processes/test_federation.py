@@ -51,7 +51,7 @@ def expect_refused_joins(master: Zone, slave: Zone) -> None:
     )
     until(lambda: listens(master))
     time.sleep(2)
-    before = [zone.status(zone.leader())["log_index"] for zone in (master, slave)]
+    before = [zone.last_change() for zone in (master, slave)]
     for given, said in (
         ((str(token)[:-9], password), "This is no token"),
         ((str(replace(token, secret="0" * 32)), password), "does not know this token"),
@@ -63,7 +63,7 @@ def expect_refused_joins(master: Zone, slave: Zone) -> None:
             slave.call("federation.join", *given)
         assert caught.value.kind == "refused"
         assert (caught.value.attribute == "password") == (given[1] == "wrong")
-    assert [zone.status(zone.leader())["log_index"] for zone in (master, slave)] == before
+    assert [zone.last_change() for zone in (master, slave)] == before
 
     user = slave.call("user.allocate", "own", "secret", "")
     assert "own" in refusal(slave, "federation.join", str(token), password)

@@ -60,11 +60,11 @@ class Single(Zone):
         return self.texts("*[self::EPOCH or self::INDEX or self::COPYING]", "federation.status")
 
     def expect_nothing_to_repair(self):
-        before = self.status(self.leader())["log_index"]
+        before = self.last_change()
         assert self.run("onedb", "fsck", "--repair").splitlines() == [
             f"Total errors {what}: 0" for what in ("found", "repaired", "unrepaired")
         ]
-        assert self.status(self.leader())["log_index"] == before
+        assert self.last_change() == before
 
 
 @pytest.fixture

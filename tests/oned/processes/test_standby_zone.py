@@ -54,7 +54,8 @@ def test_a_handover_loses_and_doubles_nothing_although_leaders_are_killed(sites)
     assert writer.acknowledged.items() <= standby.documents().items()
     old, new = (it.rows(it.leader()["name"]) for it in (primary, standby))
     own = {"zone_pool", "user_pool", "pool_control", "db_versioning", "system_attributes"}
-    assert {it for it in old if old[it] != new[it]} <= own
+    assert {it for it in old if old[it] != new[it]} <= own | {"audit_records", "audit_senders"}
+    assert old["audit_records"] < new["audit_records"]
     assert {name for name, _ in old["pool_control"] ^ new["pool_control"]} == {"zone_server"}
     zone = standby.one.zone.info(0)
     assert [it.ENDPOINT for it in zone.SERVER_POOL.SERVER] == [

@@ -181,3 +181,11 @@ async def test_a_foreign_secret_is_not_overwritten():
 def test_the_daemon_reads_the_retention():
     zone = build_zone(retention={"doneVmDays": 30, "accountingDays": 400})
     assert astuple(parse_config(build_oned_conf(zone)).retention) == (30, 0, 400)
+
+
+def test_the_daemon_reads_the_audit_settings():
+    def read(**spec):
+        return astuple(parse_config(build_oned_conf(build_zone(**spec))).audit)
+
+    assert read() == read(audit={}) == (True, 365, 128)
+    assert read(audit={"enabled": False, "days": 7, "sizeMb": 2}) == (False, 7, 2)

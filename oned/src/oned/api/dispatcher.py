@@ -42,7 +42,7 @@ class Dispatcher:
 
     async def answer(self, envelope: Envelope) -> Response:
         """Parse, authenticate, route, execute and answer one call. Errors become responses."""
-        started, request = self._now(), None
+        started, request, caller = self._now(), None, None
         try:
             request = await parse.whole(envelope, self._registry)
             if isinstance(request, SystemRequest):  # It has no session, and runs on any server.
@@ -63,7 +63,7 @@ class Dispatcher:
             finally:
                 self._in_progress.remove(caller)
         except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 - the root of a call
-            return self._answering.error(request, error, started)
+            return self._answering.error(request, error, started, caller)
         return self._answering.success(request, response, started)
 
     async def check_start(self, start: Envelope) -> bytes | None:

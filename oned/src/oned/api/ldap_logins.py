@@ -89,7 +89,7 @@ class DirectoryLogins:
         address = self._services.clients.address(request)
         try:
             services = self._services
-            await services.authenticator.slow_down(session, services.database.reader, address)
+            await services.slow_down(session, address)
             await self.prepare(session, address, for_follower=True)
             caller = self._services.caller(session, address)  # This counts a wrong password.
         except Failure as failure:

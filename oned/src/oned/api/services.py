@@ -7,7 +7,7 @@ from pathlib import Path
 
 from oned.api.clients import Clients
 from oned.api.freshness import Freshness
-from oned.api.logins.authenticator import Authenticator
+from oned.api.logins.authenticator import Authenticator, TooManyGuesses
 from oned.api.logins.tickets import Tickets
 from oned.api.metrics import Metrics
 from oned.api.xmlrpc import write_success
@@ -58,10 +58,28 @@ class Services(TransactionServices):
         self.ask_directory: Callable[[str, str], Awaitable[None]] | None = None
         """Set if LDAP is used. Await it with a session and address before ``caller``."""
 
-    def caller(self, session: str, address: str) -> Caller | None:
-        """Check a session against this server's tables: see ``Authenticator.caller``."""
+    async def slow_down(self, session: str, address: str, *, via: str = "api") -> None:
+        """See ``Authenticator.slow_down``. A refusal is recorded in the audit trail."""
+        try:
+            await self.authenticator.slow_down(session, self.database.reader, address)
+        except TooManyGuesses:
+            self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
+            raise
+
+    def caller(self, session: str, address: str, *, via: str = "api") -> Caller | None:
+        """Check a session against this server's tables: see ``Authenticator.caller``.
+
+        A failure is recorded in the audit trail, with ``via`` as the way in.
+        """
         database = self.database
         version = database.table_version(*LOGIN_TABLES)
-        return self.authenticator.caller(
-            session, reader=database.reader, version=version, address=address
-        )
+        try:
+            caller = self.authenticator.caller(
+                session, reader=database.reader, version=version, address=address
+            )
+        except TooManyGuesses:
+            self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
+            raise
+        if caller is None:
+            self.audit.login(session.partition(":")[0], address, via=via, error="AUTHENTICATION")
+        return caller

@@ -16,6 +16,7 @@ from typing import Any, Literal
 
 from oned.config import kinds, publisher, restricted
 from oned.config.archive import ArchiveSettings, StandbySettings
+from oned.config.audit import AuditSettings
 from oned.config.cloud import (
     DocumentQuotaSettings,
     GroupRightsSettings,
@@ -400,6 +401,7 @@ class Config:
     hazards: tuple[str, ...] = field(default=(), compare=False)
     warnings: tuple[str, ...] = field(default=(), compare=False)
     path: Path = field(default=Path("oned.conf"), compare=False)
+    audit: AuditSettings = section("AUDIT", AuditSettings)
 
     @property
     def api_scheme(self) -> str:

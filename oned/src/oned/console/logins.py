@@ -74,7 +74,9 @@ class Logins:
     def admit(self, request: web.BaseRequest, holder: Holder) -> web.Response:
         """Answer a POST that has proved who the user is. Every way to log in ends here."""
         ticket = self._services.tickets.issue(holder, self._services.config.console.session_seconds)
-        _log.info("console login", uid=ticket.uid, address=self._services.clients.address(request))
+        address = self._services.clients.address(request)
+        _log.info("console login", uid=ticket.uid, address=address)
+        self._services.audit.login(holder.user.name, address, via="console")
         response = guards.json_response({"user": holder.user.name})
         response.set_cookie(
             COOKIE,
@@ -94,8 +96,11 @@ class Logins:
         named = users.by_name(services.database.reader, given.user.partition(":")[0])
         # A service's short-lived token for another user must not turn into a login of hours.
         if ":" in given.user or (named and named.driver == SERVER_CIPHER):
+            services.audit.login(given.user, address, via="console", error="AUTHENTICATION")
             raise Refusal(401, "User or password is wrong")
-        caller = await authenticate(services, f"{given.user}:{given.password}", address)
+        caller = await authenticate(
+            services, f"{given.user}:{given.password}", address, via="console"
+        )
         user = denials.load(services.database.reader, caller.uid)
         assert user is not None
         # A token that has expired this instant must still limit the ticket.
@@ -111,7 +116,8 @@ class Logins:
             if len(self._unrecorded) < UNRECORDED_MAX:
                 # The ended ticket cannot record its own logout, so use an internal one.
                 own = services.tickets.issue(holder, ticket.expires - services.now())
-                task = asyncio.create_task(self._record(own, ticket.login_id))
+                address = services.clients.address(request)
+                task = asyncio.create_task(self._record(own, ticket.login_id, address))
                 self._unrecorded.add(task)
                 task.add_done_callback(self._unrecorded.discard)
                 await asyncio.wait([task], timeout=RETRY_SECONDS)
@@ -119,11 +125,12 @@ class Logins:
         response.del_cookie(COOKIE, path=guards.PATH)
         return response
 
-    async def _record(self, ticket: Ticket, login_id: str) -> None:
+    async def _record(self, ticket: Ticket, login_id: str, address: str) -> None:
         """Record a logout in the zone. Retry until that succeeds or the ticket expires."""
         with suppress(Refusal, StorageError):
             while True:
                 with suppress(Failure):
-                    await Viewer(self._api, str(ticket), "").write("one.user.logout", login_id)
+                    viewer = Viewer(self._api, str(ticket), address)
+                    await viewer.write("one.user.logout", login_id)
                     return
                 await asyncio.sleep(RETRY_SECONDS)

@@ -140,7 +140,8 @@ class Viewer:
 
     def has_password(self, password: str) -> bool:
         """Check the user's own password, with the API's limit on guesses: ``TooManyGuesses``."""
-        return self.services.caller(f"{self.caller.uname}:{password}", self._address) is not None
+        session = f"{self.caller.uname}:{password}"
+        return self.services.caller(session, self._address, via="console") is not None
 
     def security_group(self, oid: int) -> etree._Element:
         """Read a security group without the states of its VMs, which take long to work out."""

@@ -12,5 +12,6 @@ samples     monitoring samples, which stay outside the log
 observed    what the leader sees of its hosts, also outside the log
 calls       what a method works with: ``Call``, ``Draft``, parameters and failures
 activation  whether an imported or restored zone may act on its hosts yet
+audit       the records of who did what
 common      the methods that resources share: info, update, rename, chown, lists, quotas
 """

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from oned import controller
+from oned.api import auditor
 from oned.api.channels.publisher import Publisher
 from oned.api.metrics import Metrics as ApiMetrics
 from oned.api.server import ApiServer
@@ -68,6 +69,7 @@ class Parts:
     console: Console
     federation: Port
     follower: standby.Follower
+    audit: auditor.Auditor
 
     async def start(self) -> None:
         await self.admin.start()
@@ -78,12 +80,14 @@ class Parts:
         self.events.start()
         self.archiver.start()
         self.follower.start()
+        self.audit.start()
 
     async def stop(self) -> None:
         """Transfer leadership first, so that clients find the new leader while this one answers."""
         await self.node.hand_over()
         await self.hooks.close()
         self.console.stop()
+        await self.audit.stop()
         await self.api.stop()
         await self.federation.close()
         await self.events.stop()
@@ -242,7 +246,14 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         Console(api, feed, lambda: report() | node.roles.elections.report(time.monotonic())),
         federation,
         follower,
+        _build_auditor(api),
     )
+
+
+def _build_auditor(api: ApiServer) -> auditor.Auditor:
+    built = auditor.Auditor(api.internals.dispatcher)
+    api.add_route(auditor.PATH, built.answer_follower)
+    return built
 
 
 def _build_federation(

@@ -51,18 +51,22 @@ class Lines:
         self._ranked = ranked
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> str:
-        letter, rank = _LEVELS.get(event.pop("level", ""), _LEVELS["error"])
+        level = event.pop("level", "")
         package = _PACKAGE.match(event.pop(_SOURCE.value, ""))
         module = _MODULES.get(package[1] if package else "", "ONE")
         more = [event.pop(name) for name in ("exception", "stack") if event.get(name)]
         text = " ".join(
             [str(event.pop("event", "")), *(f"{name}={_shown(v)}" for name, v in event.items())]
         )
-        begin = f"<{rank}>" if self._ranked else f"{time.ctime()} "
-        begin += f"[Z{self.zone_id}][{module}][{letter}]: "
+        begin = self.prefix(module, level)
         # Prefix every line, so that a client's text cannot forge a record.
         whole = "\n".join(begin + line for line in "\n".join([text, *more]).splitlines())
         return whole.replace("\0", "\\0").encode("utf-8", "backslashreplace").decode()
+
+    def prefix(self, module: str, level: str) -> str:
+        letter, rank = _LEVELS.get(level, _LEVELS["error"])
+        begin = f"<{rank}>" if self._ranked else f"{time.ctime()} "
+        return f"{begin}[Z{self.zone_id}][{module}][{letter}]: "
 
 
 def _shown(value: object) -> str:

@@ -6,10 +6,12 @@ Libraries' records (``logging``) get the same format. Only ``setup`` knows level
 
 from __future__ import annotations
 
+import json
 import logging
 import sys
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 import structlog
@@ -80,6 +82,7 @@ class _Origin:
 
     tell: Callable[[], Mapping[str, object]] = staticmethod(dict)
     lines: Lines | None = None
+    stream: Stream | None = None
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
         for key, value in self.tell().items():
@@ -122,6 +125,7 @@ def setup(level: int, stream: Stream | None = None, lines: Lines | None = None) 
         raise ValueError(f"DEBUG_LEVEL is 0 to {len(LEVELS) - 1}, not {level}")
     _origin.lines = lines
     target: Any = stream if stream is not None else sys.stderr
+    _origin.stream = stream
     shared: list[Processor] = [
         structlog.contextvars.merge_contextvars,
         structlog.processors.add_log_level,
@@ -158,6 +162,23 @@ def setup(level: int, stream: Stream | None = None, lines: Lines | None = None) 
     handler._oned = True  # type: ignore[attr-defined]  # noqa: SLF001
     root.addHandler(handler)
     root.setLevel(LIBRARY_LEVELS[level])
+
+
+def write_json(event: str, objects: Sequence[str]) -> None:
+    """Log each JSON object on a line of its own, at any ``DEBUG_LEVEL``, with one write for all.
+
+    A record for each API call would otherwise cost a third as much as the call. The objects must be
+    in printable ASCII. Nothing is written until ``setup`` has been given a stream.
+    """
+    if not objects or _origin.stream is None:
+        return
+    if _origin.lines is not None:
+        begin, end = f"{_origin.lines.prefix('AuM', 'info')}{event} ", "\n"
+    else:
+        now = datetime.now(UTC).isoformat().replace("+00:00", "Z")
+        fields = {"event": event, "level": "info", **_origin.tell(), "timestamp": now}
+        begin, end = f'{json.dumps(fields)[:-1]}, "record": ', "}\n"
+    _origin.stream.write(begin + (end + begin).join(objects) + end)
 
 
 def _redact(_logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:

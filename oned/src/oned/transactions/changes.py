@@ -21,6 +21,7 @@ from oned.model import activation, standby
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
 from oned.model.accounts.denials import DENIALS
+from oned.model.audit.records import Record
 from oned.model.calls.call import Call
 from oned.model.calls.effects import Effect
 from oned.model.calls.failures import Failure, FailureKind, internal_error, zone_disabled
@@ -40,7 +41,7 @@ from oned.resources.federation import shared
 from oned.resources.hooks import shared_calls
 from oned.resources.hooks.call_events import CallEvent, Request
 from oned.resources.hooks.queue import ARGUMENTS_MAX
-from oned.transactions import templates
+from oned.transactions import audit, templates
 from oned.transactions.effects import Effects
 from oned.transactions.fair_scheduling import pause
 from oned.transactions.outbox import Outbox
@@ -83,6 +84,7 @@ class Decision(Struct, frozen=True):
         size: characters of its change.
         error: raised to the caller instead of the answer.
         event: describes the call, if a hook or subscriber wants it.
+        unstored: its audit record, if the change cannot carry it.
     """
 
     call: Call
@@ -91,6 +93,7 @@ class Decision(Struct, frozen=True):
     size: int = 0
     error: Exception | None = None
     event: CallEvent | None = None
+    unstored: Record | None = None
 
 
 class _Queued(Struct, frozen=True):
@@ -101,6 +104,7 @@ class _Queued(Struct, frozen=True):
     warnings: Sequence[str]
     effect: Effect | None
     event: CallEvent | None
+    unstored: Record | None
 
 
 async def _ask_without_driver(target: Target, _query: Query, _uid: int) -> Result:
@@ -187,6 +191,8 @@ class Changes:
                 outcome, ended = queued.change
                 await ended
                 outcome.result()
+                if queued.unstored:
+                    audit.log([queued.unstored])
                 if queued.event:  # The entry already contains the hooks' jobs.
                     self.outbox.publish(queued.event)
                     request = None
@@ -196,6 +202,8 @@ class Changes:
             if request:
                 await self.report(request.failed(self.outbox.view(), error), caller)
             raise
+        if not queued.change and caller is not SERVER and method.name.startswith("one."):
+            self.services.audit.note(caller, method, arguments)
         if request and queued.event:
             await self.report(queued.event, caller)
         response = queued.answer if answer is None else self.services.encode(answer)
@@ -229,7 +237,7 @@ class Changes:
         if caller.zone_id >= 0 and shared_calls.are_carried(self.services.membership):
             return  # The zone that has forwarded the call runs its own hooks.
         if event.name in self.outbox.triggers:
-            method = Method.internal("report", partial(self.outbox.add, event=event))
+            method = Method.internal(audit.REPORT, partial(self.outbox.add, event=event))
             with suppress(Failure, ProposalError):  # the call's own answer must still be sent
                 await self.carry_out(method, [], caller, lambda: caller)
 
@@ -283,7 +291,9 @@ class Changes:
             change, call = self._propose(decision), decision.call
             if change is not None:
                 hold.keep_room(change[0])
-        return _Queued(change, decision.answer, call.warnings, call.effect, decision.event)
+        return _Queued(
+            change, decision.answer, call.warnings, call.effect, decision.event, decision.unstored
+        )
 
     def _hot_row(
         self, method: Method, arguments: list[Any], caller: Caller, hold: Hold
@@ -334,6 +344,9 @@ class Changes:
                 size += _add_record(call, event if is_carried else None)
             if call.changes and self.outbox.triggers:
                 size += self.outbox.add(call, event)
+            unstored = services.audit.add(
+                call, method, arguments, facts.peek, is_read_only=zone.is_read_only
+            )
         except Contended as contended:
             return contended.key
         except NeedsHostQuery as needed:
@@ -346,7 +359,7 @@ class Changes:
             return Decision(call.again(), term, error=error)
         if hold.is_throttled and size > BULK:
             return Bulky(size)
-        return Decision(call, term, answer, size, event=event)
+        return Decision(call, term, answer, size, event=event, unstored=unstored)
 
     def _propose(self, decision: Decision) -> _Change | None:
         """Queue the change of a decision, if it has one.

@@ -125,6 +125,10 @@ class TrackedReader:
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
         yield from self.rows(sql, parameters)
 
+    def peek(self, sql: str, key: Value) -> list[Row] | None:
+        """Return what the decision has read with this statement, if it has."""
+        return self._answers.get((sql, (key,)))
+
     def sizes(self) -> list[int]:
         """Return the length of each distinct text that was read."""
         values = {value for answer in self._answers.values() for row in answer for value in row}

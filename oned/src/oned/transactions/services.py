@@ -24,6 +24,7 @@ from oned.model.observed import Observed
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
 from oned.model.tables.rows import Key
+from oned.transactions.audit import Audit
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.fair_scheduling import Turns
 from oned.transactions.streams import NoStreams, Streams
@@ -117,6 +118,7 @@ class TransactionServices:
         self.zone = Followed(database, attributes.TABLE, ZoneState.read, zones.KIND.table)
         self._rules = Followed(database, rules.TABLE, self._read_rules)
         self._rules_of = zones.LOCAL_ZONE
+        self.audit = Audit(database, sources, is_enabled=config.audit.enabled)
 
     @property
     def membership(self) -> Membership:

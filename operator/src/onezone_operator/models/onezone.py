@@ -36,7 +36,7 @@ from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Resources, Scheduling
 from onezone_operator.models.standby import SPEC_RULES, Standby
 from onezone_operator.models.status import OneZoneStatus
-from onezone_operator.models.storage import Database, DataRetention, Storage
+from onezone_operator.models.storage import Audit, Database, DataRetention, Storage
 from onezone_operator.models.tls import Tls
 from onezone_operator.models.updates import UpdateStrategy
 
@@ -97,6 +97,10 @@ class OneZoneSpec(Model):
 
     retention: DataRetention | None = None
     """When old data is deleted; never when absent. A change restarts the servers one by one."""
+
+    audit: Audit | None = None
+    """The audit trail, which is on with its defaults when absent. A change restarts the servers one
+    by one."""
 
     storage: Storage = Field(default_factory=Storage)
     """The volume of each server."""

@@ -35,6 +35,19 @@ class DataRetention(Model):
     """Accounting and showback records."""
 
 
+class Audit(Model):
+    """The record of who did what, in the pods' logs and for `onezone audit`."""
+
+    enabled: bool = True
+    """Whether calls are recorded."""
+
+    days: _Days = 365
+    """How long the database keeps a record. 0 sets no limit."""
+
+    size_mb: Annotated[int, Field(ge=1, le=4096)] = 128
+    """Size of all records. Beyond it, those who have the most lose their oldest."""
+
+
 class RetentionPolicy(Model):
     """What happens to a volume that no server needs any more."""
 

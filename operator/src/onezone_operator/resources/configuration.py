@@ -93,6 +93,7 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_onegate(zone)}\
 {_proxies(zone)}\
 {_retention(zone)}\
+{_audit(zone)}\
 {render_archive(zone)}\
 {render_standby(zone)}\
 {events if zone.spec.has_events else ""}\
@@ -118,6 +119,13 @@ def _onegate(zone: OneZone) -> str:
 def _proxies(zone: OneZone) -> str:
     networks = " ".join(zone.spec.trusted_proxies)
     return f'TRUSTED_PROXIES = "{networks}"\n' if networks else ""
+
+
+def _audit(zone: OneZone) -> str:
+    if (audit := zone.spec.audit) is None:
+        return ""
+    enabled = "YES" if audit.enabled else "NO"
+    return f"AUDIT = [ ENABLED = {enabled}, DAYS = {audit.days}, SIZE_MB = {audit.size_mb} ]\n"
 
 
 def _retention(zone: OneZone) -> str:

@@ -17,6 +17,8 @@ from aiohttp import web
 from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.services import Services
 from oned.errors import StorageError
+from oned.model.audit import describing
+from oned.model.calls.failures import Code
 from oned.storage.export import Export
 
 PATH = "/backup"
@@ -34,6 +36,7 @@ BLOCK = 256 * 1024
 STALL_SECONDS = 60.0
 """A client that reads nothing for this long is dropped, since it blocks the next backup."""
 
+_DOWNLOAD = describing.action("backup")
 _log = structlog.get_logger()
 
 
@@ -63,9 +66,11 @@ class Backups:
             self._services, session_of(request), self._services.clients.address(request)
         )
         if not caller.is_admin or caller.restricted:
+            self._services.audit.note(caller, _DOWNLOAD, error=Code.AUTHORIZATION.name)
             raise Refusal(403, "Only oneadmin, or a user of its group, may take a backup")
         if self._lock.locked():
             raise Refusal(503, "Another backup is being made here", {"Retry-After": "10"})
+        self._services.audit.note(caller, _DOWNLOAD)
 
     async def _export_and_send(self, request: web.BaseRequest) -> web.StreamResponse:
         started, size = self._now(), 0

@@ -54,15 +54,17 @@ def session_of(request: web.BaseRequest) -> str:
         return ""
 
 
-async def authenticate(services: Services, session: str, address: str) -> Caller:
+async def authenticate(
+    services: Services, session: str, address: str, *, via: str = "api"
+) -> Caller:
     """Check a session against this server's tables or LDAP, or raise ``Refusal``."""
     if services.database.is_removed:
         raise Refusal(503, REMOVED)
     try:
-        await services.authenticator.slow_down(session, services.database.reader, address)
+        await services.slow_down(session, address, via=via)
         if services.ask_directory:
             await services.ask_directory(session, address)
-        caller = session and services.caller(session, address)
+        caller = session and services.caller(session, address, via=via)
     except Failure as failure:
         raise Refusal.of(failure) from None
     except TooManyGuesses as error:

@@ -23,7 +23,9 @@ from oned.api.services import Services
 from oned.constants import TUNNEL_ERROR_HEADER
 from oned.errors import StorageError
 from oned.model.access.callers import Caller
+from oned.model.audit import describing
 from oned.model.calls import failures
+from oned.model.calls.registry import integer, string
 from oned.resources.vms.guest.tunnels import Destination, Wanted, resolve
 from oned.transactions.fair_scheduling import Work
 from oned.transactions.readers import Current
@@ -49,6 +51,7 @@ _PORT_MAX = 65535
 _URL = re.compile(
     rf"{PATH}/vm/(\d{{1,9}})/(?:(vnc|serial)|tcp/([1-9]\d{{0,4}})(?:\?nic=(\d{{1,9}}))?)", re.ASCII
 )
+_TUNNEL = describing.action("vm.tunnel", integer("id"), string("type"), integer("port"))
 _Charged = Callable[[Coroutine[Any, Any, None]], Awaitable[None]]
 _log = structlog.get_logger()
 
@@ -112,6 +115,7 @@ class Tunnels:
                 except ConnectionError:
                     raise Refusal(400, "The client has disconnected") from None
                 log.info("tunnel opened")
+                self._services.audit.note(caller, _TUNNEL, wanted)
                 charged = partial(self._charged, caller)
                 end = await self._run_until_one_ends(
                     _to_guest(socket, stream, charged),
@@ -133,6 +137,7 @@ class Tunnels:
         try:
             return caller, resolve(services.call("tunnel", caller, Current(services)), wanted)
         except failures.Failure as failure:
+            services.audit.refusal(caller, _TUNNEL, wanted, failure)
             raise Refusal.of(failure) from None
         except StorageError:
             raise Refusal(503, failures.NO_DATABASE) from None

@@ -17,8 +17,10 @@ from oned.api.freshness import Tables
 from oned.api.services import Services
 from oned.errors import StorageError
 from oned.model import activation
+from oned.model.audit import describing
 from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure
+from oned.model.calls.registry import integer
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources.images import uploads
 from oned.transactions.readers import Current
@@ -33,6 +35,7 @@ STALL_SECONDS = 45.0
 
 _STATUS = {NOT_OPEN: 429, FULL: 507, GAP: 416}
 _NUMBER = re.compile("[0-9]{1,18}")
+_UPLOAD = describing.action("image.upload", integer("id"), integer("offset"))
 _USAGE = f"Use GET {PATH}/IMAGE_ID, or PUT {PATH}/IMAGE_ID?offset=BYTES"
 
 
@@ -57,6 +60,7 @@ class Uploads:
         caller = await authenticate(
             services, session_of(request), services.clients.address(request)
         )
+        oid = -1
         try:
             if services.zone_disabled:
                 raise Refusal.of(failures.zone_disabled())
@@ -65,19 +69,24 @@ class Uploads:
             activation.require_active(call.reader)
             if (request.method, request.path) == ("GET", PATH):
                 return {"idle_seconds": uploads.IDLE_SECONDS}
-            row = uploads.authorize(call, _number(request.path.removeprefix(f"{PATH}/")))
+            oid = _number(request.path.removeprefix(f"{PATH}/"))
+            row = uploads.authorize(call, oid)
         except StorageError:
             raise Refusal(503, failures.NO_DATABASE) from None
         except Failure as failure:
             if failure.code is Code.NO_EXISTS and tables is not Tables.CURRENT:
                 raise Refusal(503, failures.NO_LEADER) from None
+            services.audit.refusal(caller, _UPLOAD, [oid], failure)
             raise Refusal.of(failure) from None
         if row is None:
             raise Refusal(410, "The image does not wait for an upload. See: oneimage show")
         if refusal := self._shares.refusal(payer := Payer.of(caller)):
             raise Refusal(429, f"Too many uploads at once: {refusal}")
         with self._shares.holding(payer):
-            offset = await self._relay(request, row.target, _part(request, row))
+            part = _part(request, row)
+            if part["length"]:
+                services.audit.note(caller, _UPLOAD, [oid, part["offset"]])
+            offset = await self._relay(request, row.target, part)
         return {"offset": offset, "length": row.order["work"]["length"]}
 
     async def _relay(self, request: web.BaseRequest, target: Target, part: Part) -> int:

@@ -21,7 +21,7 @@ import math
 import re
 from collections import OrderedDict
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
@@ -79,6 +79,7 @@ class Accepted:
     expires: float
     token: str = field(default="", repr=False)
     is_password: bool = False
+    service: str = ""
 
 
 class NoUsers(StorageError):
@@ -150,7 +151,7 @@ class Authenticator:
         if len(session) > _SESSION_LENGTH_MAX:
             return None
         if ":" not in session and session.startswith(PREFIX):
-            return self._ticket_caller(session, reader)
+            return self._ticket_caller(session, reader, address)
         key, now = self._hash(session), self._clock()
         if self._guesses:
             # Before the cache lookup, since a hit would reveal that the guess is right.
@@ -161,7 +162,8 @@ class Authenticator:
                 if known.is_password and (self._guesses or known.address != address):
                     self._guesses.prove(self._throttle_keys(session, address)[1])
                 self._sessions.move_to_end(key)
-                known.address = address
+                if known.address != address:
+                    known.address, known.caller = address, replace(known.caller, address=address)
                 return known.caller
             del self._sessions[key]
         names, accepted = self._accept(session, reader, now)
@@ -172,7 +174,7 @@ class Authenticator:
             return None
         if accepted.is_password:
             self._guesses.right(*self._throttle_keys(session, address))
-        caller = self._caller_of(accepted, reader)
+        caller = self._caller_of(accepted, reader, address, "api")
         if self._expiration > 0:
             expires = min(now + self._expiration, accepted.expires)
             self._sessions[key] = _Session(
@@ -255,13 +257,13 @@ class Authenticator:
         self._latest = now
         return now
 
-    def _ticket_caller(self, ticket: str, reader: Reader) -> Caller | None:
+    def _ticket_caller(self, ticket: str, reader: Reader, address: str) -> Caller | None:
         """Check a ticket. Tickets cannot be guessed, so the login throttle does not apply."""
         if self._tickets is None or (holder := self._tickets.check(ticket, reader)) is None:
             return None
         user, token = holder
         egid, secret = (token.egid, token.token) if token else (users.NO_EGID, "")
-        return self._caller_of(Accepted(user, egid, math.inf, secret), reader)
+        return self._caller_of(Accepted(user, egid, math.inf, secret), reader, address, "console")
 
     def _hash(self, text: str) -> bytes:
         keyed = self._keyed_hash.copy()
@@ -398,9 +400,9 @@ class Authenticator:
             return None
         if egid != users.NO_EGID and egid not in target.groups:
             return None
-        return Accepted(target, egid, float(expires))
+        return Accepted(target, egid, float(expires), service=service.name)
 
-    def _caller_of(self, accepted: Accepted, reader: Reader) -> Caller:
+    def _caller_of(self, accepted: Accepted, reader: Reader, address: str, via: str) -> Caller:
         user = accepted.user
         restricted = accepted.egid != users.NO_EGID
         gname = user.gname
@@ -417,6 +419,9 @@ class Authenticator:
             list_order=preferences.list_order(user.template),
             restricted=restricted,
             token=accepted.token if restricted else "",
+            address=address,
+            via=via,
+            service=accepted.service,
         )
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
 
 import structlog
 
@@ -10,6 +12,7 @@ from oned.api.services import Services
 from oned.api.steps.request import Request, Response, SystemRequest
 from oned.api.xmlrpc import write_failure, write_fault
 from oned.errors import ProposalError, StorageError, TemplateError
+from oned.model.access.callers import Caller
 from oned.model.calls import subjects
 from oned.model.calls.failures import (
     NO_DATABASE,
@@ -20,6 +23,7 @@ from oned.model.calls.failures import (
     from_template,
     lost,
     transient,
+    wrong_parameter,
 )
 from oned.model.calls.registry import INTROSPECTION, Method
 from oned.model.calls.replies import failed
@@ -41,7 +45,7 @@ class Answering:
 
     def __init__(self, services: Services) -> None:
         self._metrics, self._now = services.metrics, services.sources.now
-        self._logs_calls = services.logs_calls
+        self._logs_calls, self._audit = services.logs_calls, services.audit
         self.is_stopping = False
 
     def success(
@@ -52,7 +56,11 @@ class Answering:
         return response
 
     def error(
-        self, request: Request | SystemRequest | None, error: BaseException, started: float | None
+        self,
+        request: Request | SystemRequest | None,
+        error: BaseException,
+        started: float | None,
+        caller: Caller | None = None,
     ) -> bytes:
         """Return the response to an error, or raise it again if it gets none.
 
@@ -60,9 +68,11 @@ class Answering:
             request: None if it could not be parsed.
             error: the exception that is being handled.
             started: None if the call was refused before its body was read, which counts as 0 s.
+            caller: None unless the call was authenticated.
         """
         if isinstance(error, Fault):
             response, outcome = failed(write_fault(error), FailureKind.REFUSED), "fault"
+            failure = wrong_parameter(str(error))
         elif isinstance(request, Request):
             failure = self._as_failure(error, request.method)
             attribute = subjects.in_call(request.method, failure.attribute)
@@ -71,6 +81,8 @@ class Answering:
             outcome = failure.code.name.lower()
         else:
             raise error
+        if caller and isinstance(request, Request):
+            self._audit.refusal(caller, request.method, _arguments(request), failure)
         seconds = 0.0 if started is None else self._now() - started
         self._metrics.call(UNKNOWN_METHOD if request is None else request.name, outcome, seconds)
         return response
@@ -103,6 +115,12 @@ class Answering:
         if request.name in INTROSPECTION:  # Clients of system.* do not expect OpenNebula's array.
             return write_fault(Fault(FaultCode.REFUSED, failure.text))
         return write_failure(text, failure.code, failure.object_id)
+
+
+def _arguments(request: Request) -> Sequence[object]:
+    with suppress(Fault):
+        return request.method.bind(request.parameters)
+    return ()
 
 
 def _uncancel() -> None:

@@ -149,7 +149,7 @@ class Authentication:
         if (session := request.session) is None:
             return
         try:
-            await services.authenticator.slow_down(session, self._database.reader, address)
+            await services.slow_down(session, address)
         except TooManyGuesses as error:
             raise _too_many(error) from None
         if services.ask_directory:

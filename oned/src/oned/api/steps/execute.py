@@ -67,7 +67,15 @@ class Execution:
             return write_success(done.answer)
 
     async def _read(self, request: Request, arguments: list[Any], call: Call) -> Response:
-        method = request.method
+        method, is_recorded = request.method, False
+
+        def reveal() -> None:
+            nonlocal is_recorded
+            if not is_recorded:
+                is_recorded = True
+                self._services.audit.note(call.author, method, arguments)
+
+        call.reveal = reveal
 
         def read() -> Any:
             answer = method.handler(call, *arguments)

@@ -23,6 +23,9 @@ class Caller:
             that group and of everybody, but no owner rights on the user's objects in other groups.
         token: the login token that a restricted session was opened with, or empty.
         zone_id: the slave zone that has forwarded the call, or -1.
+        address: the client's. Like the next two, it is only for the audit trail.
+        via: the way in.
+        service: the account that acts for the user, such as serveradmin.
     """
 
     uid: int
@@ -35,6 +38,9 @@ class Caller:
     restricted: bool = False
     token: str = field(default="", repr=False)
     zone_id: int = -1
+    address: str = field(default="", compare=False)
+    via: str = field(default="api", compare=False)
+    service: str = field(default="", compare=False)
 
     @property
     def egid(self) -> int:

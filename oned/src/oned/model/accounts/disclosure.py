@@ -43,6 +43,10 @@ def shown(caller: Caller, oid: int, body: str) -> str:
     return _SIGNING.rewrite(body, "")
 
 
+def shows_tokens_of_another(caller: Caller, oid: int, body: str) -> bool:
+    return caller.is_admin and oid != caller.uid and any(_TOKENS.texts(body))
+
+
 def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:
     """Put back into ``new`` what ``caller`` could not see when it wrote a whole new template."""
     secret = old.get(TOKEN_PASSWORD)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from decimal import Decimal
-from typing import Protocol, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias, TypeVar, cast
 
 from oned.agent.protocol import Query, Result
 from oned.config import Config
@@ -32,6 +32,9 @@ from oned.model.tables.orders import Target
 from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
 from oned.template import Template, warnings
 
+if TYPE_CHECKING:
+    from oned.model.calls.registry import Method
+
 T = TypeVar("T", bound=PoolObject)
 V = TypeVar("V")
 
@@ -40,6 +43,19 @@ Charge: TypeAlias = tuple[int, int, Mapping[tuple[str, str, str], Decimal | int]
 
 _REMOVALS = (".delete", "one.vm.recover")
 """The methods that may be given an object which was imported read-only."""
+
+
+class Deed(NamedTuple):
+    """What a change's audit record says. Without a ``method``, it names the call's own."""
+
+    caller: Caller
+    method: Method | None = None
+    arguments: Sequence[Any] = ()
+    error: str = ""
+
+
+def _unrecorded() -> None:
+    pass
 
 
 class Servers(Protocol):
@@ -133,12 +149,14 @@ class Call:
             gets no record of it.
         warnings: for the caller, if the call succeeds.
         charges: set by a dry run, to collect what the call adds to quotas, even if they refuse it.
+        deed: set by a decision that acts for another than its caller, for the audit record.
+        reveal: call it when a read shows a secret, so that the audit trail records the read.
     """
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "_fresh", "ids", "method", "now"),
         *("_level", "_views", "author", "effect", "long_work", "reader", "servers", "warnings"),
-        *("_membership", "charges", "is_time_sure", "replicates"),
+        *("_membership", "charges", "is_time_sure", "replicates", "deed", "reveal"),
     )
 
     def __init__(
@@ -159,6 +177,8 @@ class Call:
         self._level = level
         self._membership = member
         self.replicates = False
+        self.deed: Deed | None = None
+        self.reveal: Callable[[], None] = _unrecorded
         self.method = method
         self.caller = self.author = caller
         self.reader = facts
@@ -198,7 +218,7 @@ class Call:
             member=self._membership,
             is_time_sure=self.is_time_sure,
         )
-        copy.long_work, copy.charges = self.long_work, self.charges
+        copy.long_work, copy.charges, copy.reveal = self.long_work, self.charges, self.reveal
         return copy
 
     def sliced(

@@ -113,6 +113,8 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
         return body
     found = model.parse(body)
     changed = [change(part, paths, cipher) for part in _templates(found)]
+    if change is encryption.unseal and any(changed):
+        call.reveal()
     return found.body() if any(changed) else body
 
 

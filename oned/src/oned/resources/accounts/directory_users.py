@@ -14,6 +14,7 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import disclosure, users
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import LDAP_DRIVER, User
+from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure, wrong_parameter
@@ -88,6 +89,7 @@ def has_only_gained(reader: Reader, account: Account) -> bool:
 
 
 def _synchronize_encoded(call: Call, account: str) -> bool:
+    call.deed = describing.by_leader("ldap.synchronize")
     try:
         return synchronize(call, msgspec.json.decode(account, type=Account))
     except msgspec.MsgspecError:

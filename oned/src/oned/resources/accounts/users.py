@@ -49,6 +49,8 @@ def _leave_groups(draft: Draft, user: User) -> None:
 
 
 def _readable(call: Call, oid: int, body: str) -> str:
+    if disclosure.shows_tokens_of_another(call.caller, oid, body):
+        call.reveal()
     return disclosure.shown(call.caller, oid, denials.body_with(call.reader, oid, body))
 
 

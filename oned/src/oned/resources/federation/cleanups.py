@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from oned.model.access import rules
 from oned.model.access.acl import ObjectType
+from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import wrong_parameter
@@ -20,6 +21,7 @@ def carry_out(call: Call, zone_id: int, deleted: Deleted) -> None:
     kind = next((it for it in MODELS if it == deleted.object_type), None)
     if kind is None or kind in scopes.SHARED or deleted.oid < 0:
         raise wrong_parameter(f"{deleted.object_type:x}/{deleted.oid} is no local object")
+    call.deed = describing.by_leader("federation.cleanup")
     zone = replace(call.membership, zone_id=zone_id)
     with Draft(call) as draft:
         for rule in scopes.rules_naming(call.rules.rules, zone, ObjectType(kind), deleted.oid):

@@ -9,6 +9,7 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import denials, users
 from oned.model.accounts.denials import ACCOUNT, DENIALS, Denial
 from oned.model.accounts.users import User
+from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import transient, wrong_parameter
@@ -55,6 +56,7 @@ def carry_out(call: Call, sent: Sequence[Denial]) -> None:
         raise wrong_parameter("oneadmin cannot be disabled")
     if log.is_recovering(call.reader) or not revocations.are_recorded(call.reader):
         raise transient("the master zone cannot take denials yet")
+    call.deed = describing.by_leader("federation.denial")
     user = User.load(call.reader, sent[0].uid)
     if user and any(it.is_due(user) for it in sent):
         with Draft(call) as draft:

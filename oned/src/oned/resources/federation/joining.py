@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from oned.model.audit import records
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, action_error, transient
@@ -86,6 +87,7 @@ def join(
     roles.forget_members(draft)
     settling.replace_plan(draft, plan)
     partings.end(draft)
+    records.hide_from_tenants(draft)
     draft.put(attributes.ROWS, Replica(scan=Scan(), is_partial=True).row())
     for (sequence,) in call.reader.rows(*_RECORDS()):
         draft.clear(log.LOG, sequence)

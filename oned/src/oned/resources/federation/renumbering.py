@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from oned.model.access import rules
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
+from oned.model.audit import records
 from oned.model.calls.draft import Draft
 from oned.model.common.usage_rows import USAGE
 from oned.model.federation.scopes import SHARED
@@ -112,6 +113,7 @@ def begin(draft: Draft, move: Move) -> Move | None:
     draft.delete(table, source)
     draft.put(table, found.row())
     if source != move.new_id:
+        records.hide_from_tenants(draft)
         for rule in call.rules.rules:  # They would count for the master's account, for a moment.
             if rule.names(kind.type, source):
                 draft.delete(rules.ROWS, rule.oid)

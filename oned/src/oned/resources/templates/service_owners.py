@@ -7,12 +7,13 @@ The remaining VMs would escape the owner's quotas and rights, and the owner coul
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import wraps
 from typing import Concatenate, ParamSpec
 
 from oned.model.access.callers import Caller
 from oned.model.accounts import services
-from oned.model.calls.call import Call
+from oned.model.calls.call import Call, Deed
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.counters import OID_MAX
 from oned.resources.documents import Document
@@ -36,6 +37,9 @@ def for_service_owner(
         if call.caller.uname == services.NAME and call.caller.is_admin:
             (given,) = (it for it in arguments if isinstance(it, TemplateArgument))
             call.caller = call.author = _owner(call, given)
+            if call.caller is not (service := before[0]):
+                owner = replace(call.caller, address=service.address, service=service.uname)
+                call.deed = Deed(owner)
         try:
             return handler(call, *arguments, **options)
         finally:

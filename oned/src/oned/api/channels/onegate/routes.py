@@ -5,6 +5,7 @@ from __future__ import annotations
 import hmac
 import re
 from dataclasses import replace
+from http import HTTPStatus
 
 import msgspec
 
@@ -18,10 +19,11 @@ from oned.api.services import Services
 from oned.errors import ProposalError, StorageError, TemplateError
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import denials
+from oned.model.audit import describing
 from oned.model.calls import failures
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure
-from oned.model.calls.registry import Registry
+from oned.model.calls.registry import Registry, integer
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.verbs import APPEND, REPLACE
 from oned.resources.vms.contextualization import gate_tokens
@@ -33,6 +35,7 @@ PATH = "/onegate"
 """The path on the API port at which the leader accepts requests forwarded by followers."""
 
 _ID = re.compile("[0-9]{1,9}")
+_REFUSED = describing.action("onegate", integer("vm_id"))
 _STATUS = {Code.AUTHORIZATION: 403, Code.NO_EXISTS: 404}
 
 
@@ -47,21 +50,7 @@ class Routes:
         try:
             if await services.freshness.catch_up() is not Tables.CURRENT:
                 return Reply(503, failures.NO_LEADER)
-            vm, owner = self._authenticate(request)
-            work.account, work.is_authenticated = services.turns.account(owner.uid), True
-            if request.method == "GET":
-                found = msgspec.json.encode(await self._read(request, vm, owner))
-                return Reply(200, msgspec.json.format(found, indent=0).decode())
-            if request.method != "PUT" or request.path not in ("/vm", f"/vms/{vm.oid}"):
-                return Reply(403, "A guest may only read and update its own VM")
-            if services.database.leads():
-                await self._update(request, vm, owner)
-                return Reply(200)
-            return (
-                await self._forward(request, owner, work.address)
-                if may_forward
-                else Reply(503, failures.NO_LEADER)
-            )
+            return await self._serve(request, work, may_forward=may_forward)
         except Refusal as refusal:
             return Reply(refusal.status, str(refusal))
         except Failure as failure:
@@ -73,10 +62,39 @@ class Routes:
         except StorageError:
             return Reply(503, failures.NO_DATABASE)
 
+    async def _serve(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
+        services = self._services
+        vm, owner = self._authenticate(request, work.address)
+        work.account, work.is_authenticated = services.turns.account(owner.uid), True
+        try:
+            return await self._run(request, vm, owner, may_forward=may_forward)
+        except (Refusal, TemplateError) as error:
+            is_forbidden = isinstance(error, Refusal) and error.status == HTTPStatus.FORBIDDEN
+            if is_forbidden or request.method == "PUT":
+                code = Code.AUTHORIZATION if is_forbidden else Code.RPC_API
+                services.audit.note(owner, _REFUSED, [vm.oid], error=code.name)
+            raise
+        except Failure as failure:
+            services.audit.refusal(owner, _REFUSED, [vm.oid], failure)
+            raise
+
+    async def _run(self, request: Request, vm: Vm, owner: Caller, *, may_forward: bool) -> Reply:
+        if request.method == "GET":
+            found = msgspec.json.encode(await self._read(request, vm, owner))
+            return Reply(200, msgspec.json.format(found, indent=0).decode())
+        if request.method != "PUT" or request.path not in ("/vm", f"/vms/{vm.oid}"):
+            raise Refusal(403, "A guest may only read and update its own VM")
+        if self._services.database.leads():
+            await self._update(request, vm, owner)
+            return Reply(200)
+        if may_forward:
+            return await self._forward(request, owner, owner.address)
+        return Reply(503, failures.NO_LEADER)
+
     def _call(self, caller: Caller) -> Call:
         return self._services.call("onegate", caller, Current(self._services))
 
-    def _authenticate(self, request: Request) -> tuple[Vm, Caller]:
+    def _authenticate(self, request: Request, address: str) -> tuple[Vm, Caller]:
         """Return the guest's VM and its owner."""
         call = self._call(SERVER)
         vm = Vm.load(call.reader, int(request.vm)) if _ID.fullmatch(request.vm) else None
@@ -84,7 +102,8 @@ class Routes:
         if vm and token and request.token.isascii() and hmac.compare_digest(token, request.token):
             signer, owner = gate_tokens.signer(call, vm), denials.load(call.reader, vm.uid)
             if signer and owner and denials.add_to(call.reader, signer).enabled and owner.enabled:
-                return vm, gate_tokens.owner_of(owner, vm)
+                return vm, replace(gate_tokens.owner_of(owner, vm), address=address, via="onegate")
+        self._services.audit.login("", address, via="onegate", way="token", error="AUTHENTICATION")
         raise Refusal(401, "Not authorized")
 
     async def _read(self, request: Request, vm: Vm, owner: Caller) -> Json:
@@ -132,7 +151,10 @@ class Routes:
                 raise Refusal(400, "type must be 1 (set) or 2 (delete)")
         method = replace(update, handler=handler)
         await self._dispatcher.changes.carry_out(
-            method, [vm.oid, text, APPEND], owner, lambda: self._authenticate(request)[1]
+            method,
+            [vm.oid, text, APPEND],
+            owner,
+            lambda: self._authenticate(request, owner.address)[1],
         )
 
     async def _forward(self, request: Request, owner: Caller, address: str) -> Reply:

@@ -16,6 +16,7 @@ from oned.cli.client import ApiError, Client, ClientError
 from oned.cli.command import argument
 from oned.cli.programs.onezone import PROGRAM, SILENT, survey, zone_advice
 from oned.cli.programs.onezone.activation import activate
+from oned.cli.programs.onezone.audit import audit
 from oned.cli.programs.onezone.check import check
 from oned.cli.programs.onezone.clock import clock_accept
 from oned.cli.programs.onezone.federation import federation
@@ -366,6 +367,7 @@ onezone.add_command(adopt_key)
 onezone.add_command(check)
 onezone.add_command(federation)
 onezone.add_command(clock_accept)
+onezone.add_command(audit)
 onezone.add_command(handover)
 onezone.add_command(promote)
 onezone.add_command(serversync)

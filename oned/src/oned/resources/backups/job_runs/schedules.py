@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, dated, internal_error
@@ -68,6 +69,7 @@ def run_due(call: Call, oid: int) -> None:
             draft.put(JOB_SCHEDULES, recurrence.skipped(each, call.now))
         message = dated("The last run has not ended yet", call.now) if job.is_running else ""
         if due and not (message or job.read_only):
+            call.deed = describing.by_leader("backupjob.run")
             members.run(draft, draft.update(job))
         for each in due:
             new = (

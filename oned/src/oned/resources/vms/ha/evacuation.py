@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
@@ -74,6 +75,7 @@ def is_due(call: Call, oid: int) -> bool:
 
 def carry_out(call: Call, oid: int, host_id: int) -> None:
     """Move a VM as planned, if its policy still asks for that."""
+    call.deed = describing.by_leader("ha.evacuate")
     host = call.load(Host, host_id)
     if is_due(call, oid) and host.state == MONITORED:
         affinity.check(call, call.load(Vm, oid), host_id, moves=True)

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from oned.model.access.permissions import Right
+from oned.model.audit import describing
 from oned.model.calls import wording
 from oned.model.calls.access import needs
-from oned.model.calls.call import Call
+from oned.model.calls.call import Call, Deed
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error
+from oned.model.calls.registry import integer
 from oned.model.common import checks
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences
@@ -19,6 +23,8 @@ from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.backup import BackUp
+
+_BY_JOB = describing.action("one.vm.backup", integer("id"), integer("backupjob_id"))
 
 
 def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
@@ -69,6 +75,7 @@ def visit(call: Call, oid: int) -> None:
             with Draft(call) as draft:
                 _start(draft, draft.edit(Vm, oid), backup)
         except Failure as failure:
+            call.deed = call.deed and call.deed._replace(error=failure.code.name)
             with Draft(call) as draft:
                 rows.end(draft, backup, failure.text)
                 if vm:
@@ -91,6 +98,7 @@ def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
     """Give a VM the settings of its job, if the job's owner may manage it now."""
     job, own = draft.edit(BackupJob, backup.job), draft.call.again()
     own.caller = callers.caller(own, job.uid, job.egid)
+    draft.call.deed = Deed(replace(own.caller, via="backupjob"), _BY_JOB, (vm.oid, job.oid))
     own.authorize(needs(Right.MANAGE, vm, Vm.KIND, lock=False))
     moves.settle(draft, vm)
     if vm.backups.job not in (-1, job.oid):

@@ -7,11 +7,13 @@ the leader fails.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from oned.errors import TemplateError
-from oned.model.calls.call import Call
+from oned.model.access.callers import SERVER
+from oned.model.calls.call import Call, Deed
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Failure, dated
+from oned.model.calls.failures import Code, Failure, dated
 from oned.model.calls.registry import Registry
 from oned.model.tables.entry import Statement
 from oned.model.tables.table import Table
@@ -47,14 +49,23 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
     due.sort(key=lambda each: recurrence.latest(each, now))
     refusals = []
     for action in _in_turn(due):
+        name, arguments = reading.api_call(action)
+        deed = Deed(SERVER, methods.get(name), arguments)
         try:
-            started = _start(call, methods, vm, action)
+            uid = vm.uid if action.uid == OWNER else action.uid
+            deed = deed._replace(
+                caller=replace(callers.caller(call, uid, action.egid), via="schedule")
+            )
+            started = _start(call, deed, vm, action)
         except (Failure, TemplateError) as refusal:
             refusals.append(f"{action.title} is refused: {refusal}")
             if not action.message.endswith(str(refusal)):
                 draft.put(SCHEDULES, action._replace(message=dated(str(refusal), now)))
                 transitions.log(draft, vm, "W", f"{action.title} will be retried: {refusal}")
+                code = refusal.code if isinstance(refusal, Failure) else Code.INTERNAL
+                call.deed = deed._replace(error=code.name)
         else:
+            call.deed = deed
             draft.put(SCHEDULES, recurrence.after_run(action, now))
             power.lapse(draft, vm, action.action, due[: due.index(action)])
             outcome = "has begun" if started else "is not needed"
@@ -84,19 +95,17 @@ def _show(draft: Draft, vm: Vm, refusal: str) -> None:
         notices.show(draft, draft.update(vm), _NOTICE, _NOTICE + refusal)
 
 
-def _start(call: Call, methods: Registry, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
+def _start(call: Call, deed: Deed, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
     """Return the change that the user's own call would make now."""
-    own = call.again()
-    own.method, arguments = reading.api_call(action)
-    uid = vm.uid if action.uid == OWNER else action.uid
-    own.caller, own.ids = callers.caller(call, uid, action.egid), call.ids
-    method = methods.get(own.method)
+    own, method = call.again(), deed.method
+    assert method is not None
+    own.method, own.caller, own.ids = method.name, deed.caller, call.ids
     unlike_users: dict[str, Callable[..., object]] = {
         "one.vm.action": _act,
         "one.vm.backup": _queue_backup,
     }
     try:
-        unlike_users.get(own.method, method.handler)(own, *method.bind(arguments))
+        unlike_users.get(own.method, method.handler)(own, *method.bind(deed.arguments))
     except engine.WrongState:
         if power.is_needless(action.action, vm.lifecycle_state):
             return ()

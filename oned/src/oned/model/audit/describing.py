@@ -1,0 +1,183 @@
+"""Builds the audit record of a call from its declaration and its change.
+
+A text gets into a record only if its parameter is listed here. So a new method cannot leak a secret
+by default. Templates, answers and the texts of failures never do.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cache, lru_cache
+from itertools import islice
+from typing import Any, NamedTuple
+
+import msgspec
+
+from oned.model.access import rules
+from oned.model.access.callers import SERVER, Caller
+from oned.model.accounts.denials import DENIALS
+from oned.model.audit import records
+from oned.model.audit.records import NOBODY, Details, Record, Subject
+from oned.model.calls.call import Deed
+from oned.model.calls.registry import Method, Parameter, Type
+from oned.model.pools.objects import MODELS, Kind
+from oned.model.tables.entry import Statement
+from oned.model.tables.row_changes import subject
+
+OBJECTS_MAX = 64
+"""Objects in one record. Further ones are counted."""
+
+TEXT_MAX = 128
+"""Characters of a parameter in a record, and items of a list."""
+
+PLAIN_TEXTS = frozenset(
+    {
+        *("action", "name", "username", "driver", "auth_driver", "im_mad", "vmm_mad"),
+        *("user", "resource", "rights", "zone"),
+        *("type", "size", "role", "mode", "object", "data", "from", "until"),
+    }
+)
+
+Owner = Callable[[Kind, int], int]
+"""Returns the owner of an object before the call, or ``NOBODY``."""
+
+_RENAMED = {"net": "vnet", "marketplace": "market", "marketplaceapp": "marketapp"}
+_SYNONYMS = {"vn": "vnet", "app": "marketapp"}
+_ACL, _USER = "acl", "user"
+_ACCOUNTS = ("user_pool", "group_pool", rules.TABLE)
+
+
+@cache
+def types() -> dict[str, Kind | None]:
+    """Return the types of objects, named as their commands are, with the kinds that have owners."""
+    kinds = {str(each.name).lower(): model.KIND for each, model in MODELS.items()}
+    return {_ACL: None} | {
+        _RENAMED.get(name, name): kind if "UID" in kind.tags else None
+        for name, kind in kinds.items()
+    }
+
+
+class _Plan(NamedTuple):
+    """The positions of a method's parameters that are recorded, and of those that are objects."""
+
+    parameters: tuple[Parameter, ...]
+    kept: list[tuple[int, str]]
+    objects: list[tuple[int, str]]
+
+
+_PLANS: dict[str, _Plan] = {}
+
+
+def _plan(method: Method) -> _Plan:
+    plan = _PLANS.get(method.name)
+    if plan is not None and plan.parameters is method.parameters:
+        return plan
+    plan = _PLANS[method.name] = _Plan(method.parameters, [], [])
+    noun = method.name.removeprefix("one.").partition(".")[0]
+    for at, each in enumerate(method.parameters):
+        is_text = each.type is Type.STRING
+        if each.secret or each.is_template or (is_text and each.name not in PLAIN_TEXTS):
+            continue
+        word = noun if each.name == "id" else each.name.removesuffix("_id")
+        word = _SYNONYMS.get(word, word)
+        is_in_other_zone = noun == "vdc" and word not in ("vdc", "group", "zone")
+        is_object = each.type is Type.INT and word in types() and not is_in_other_zone
+        if is_object:
+            plan.objects.append((at, word))
+        if not (is_object and each.name == "id"):
+            plan.kept.append((at, each.name))
+    return plan
+
+
+@lru_cache(maxsize=1024)
+def _written(sql: str) -> tuple[str, int, int] | None:
+    """Return the type that a statement writes, and the positions of its ID and its owner, or 0."""
+    row = subject(sql)
+    tables = {model.KIND.table: str(each.name).lower() for each, model in MODELS.items()}
+    name = row and (tables | {rules.TABLE: _ACL, DENIALS.name: _USER}).get(row.table)
+    if not (row and name):
+        return None
+    kind = types()[name := _RENAMED.get(name, name)]
+    if kind is None or sql == kind.rows.update_body or sql.startswith("DELETE"):
+        return name, row.parameter, 0
+    # An UPDATE has the key last.
+    return name, row.parameter, kind.rows.columns.index("uid") - bool(row.parameter)
+
+
+def changes_accounts(statements: Sequence[Statement]) -> bool:
+    """Whether a change writes users, groups or ACL rules."""
+    return any((row := subject(each.sql)) and row.table in _ACCOUNTS for each in statements)
+
+
+def _subjects(
+    plan: _Plan, arguments: Sequence[Any], statements: Sequence[Statement], owner: Owner
+) -> dict[Subject, None]:
+    """List the objects that a call names, and then those that it writes."""
+    found: dict[Subject, None] = {}
+    named = [(name, arguments[at], NOBODY) for at, name in plan.objects if at < len(arguments)]
+    for sql, values in statements:
+        if written := _written(sql):
+            name, at, owner_at = written
+            named.append((name, values[at], values[owner_at] if owner_at else NOBODY))  # type: ignore[arg-type]
+    kinds = types()
+    for name, oid, new_owner in named:
+        if oid < 0:
+            continue
+        kind = kinds[name]
+        former = owner(kind, oid) if kind else oid if name == _USER else NOBODY
+        if former != NOBODY or new_owner == NOBODY:
+            found[name, oid, former] = None
+        if new_owner != NOBODY:
+            found[name, oid, new_owner] = None
+    return found
+
+
+def describe(
+    caller: Caller,
+    method: Method,
+    arguments: Sequence[Any],
+    statements: Sequence[Statement] = (),
+    *,
+    now: int,
+    owner: Owner,
+    error: str = "",
+) -> Record:
+    """Build the record of a call. Without ``statements`` it is a note."""
+    plan = _plan(method)
+    subjects = _subjects(plan, arguments, statements, owner)
+    parameters = {
+        name: value[:TEXT_MAX] if isinstance(value := arguments[at], str | tuple) else value
+        for at, name in plan.kept
+        if at < len(arguments)
+    }
+    details = Details(
+        method.name,
+        caller.uname,
+        caller.address,
+        caller.via,
+        caller.service,
+        caller.zone_id,
+        parameters,
+        error,
+        max(len(subjects) - OBJECTS_MAX, 0),
+    )
+    return Record(
+        0,
+        now,
+        caller.uid,
+        caller.gid,
+        int(not statements),
+        records.pack(islice(subjects, OBJECTS_MAX)),
+        msgspec.json.encode(details).decode(),
+    )
+
+
+def action(name: str, *parameters: Parameter) -> Method:
+    """Declare something that is recorded like a method, but is none."""
+    return replace(Method.internal(name, str), parameters=parameters)
+
+
+def by_leader(name: str) -> Deed:
+    """Have one of the leader's own decisions recorded under this name."""
+    return Deed(SERVER, action(name))

@@ -1,0 +1,158 @@
+"""How an audit record is stored, and its line of JSON.
+
+The table has no index besides its ID, so that a write only appends to it. Records are never
+rewritten, and IDs only grow.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from datetime import UTC, datetime
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+import msgspec
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables import attributes, rows
+from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+NOBODY = -1
+"""The user of a record without one, and the owner of an object without one."""
+
+SUCCESS, REFUSED = "success", "refused"
+
+
+class Details(msgspec.Struct, omit_defaults=True):
+    """The part of a record that no query filters by. The manual describes the fields."""
+
+    call: str
+    user: str = ""
+    address: str = ""
+    via: str = "api"
+    service: str = ""
+    from_zone: int = -1
+    parameters: dict[str, Any] = {}
+    error: str = ""
+    more_objects: int = 0
+
+
+class Record(NamedTuple):
+    """One row of the trail.
+
+    Attributes:
+        id: 0 until it is stored.
+        group_id: the caller's group, or ``NOBODY`` if the caller has not proved to be that user.
+        is_note: it belongs to no change. The server that answered has written it to its log.
+        objects: see ``pack``.
+        details: ``Details`` as JSON.
+    """
+
+    id: int
+    time: int
+    caller_id: int
+    group_id: int
+    is_note: int
+    objects: str
+    details: str
+
+
+class Sender(NamedTuple):
+    """The last batch of notes that was stored for a server, so that a repetition is recognized."""
+
+    server_id: int
+    batch: str
+
+
+RECORDS = Table("audit_records", Record, level=Level.FITNESS, shared=False)
+SENDERS = Table("audit_senders", Sender, level=Level.FITNESS, shared=False)
+
+Subject = tuple[str, int, int]
+"""An object's type, its ID and its owner. One that changes hands is listed with both owners."""
+
+_INSERT = rows.loose(
+    RECORDS.name,
+    f"INSERT INTO audit_records ({', '.join(Record._fields)}) VALUES (?, ?, ?, ?, ?, ?, ?)",  # noqa: S608
+)
+_LAST = rows.loose(RECORDS.name, "SELECT MAX(id) FROM audit_records")
+_FIRST_FOR_TENANTS = "ONED_AUDIT_RENUMBERED"
+
+DECODER = msgspec.json.Decoder(Details)
+
+
+def last_id(reader: Reader) -> int:
+    return int(reader.rows(_LAST.sql)[0][0] or 0)
+
+
+def insert(call: Call, record: Record) -> Statement:
+    """Give a record the next ID. Only a leader's first record needs a read."""
+    name = RECORDS.name
+    last = call.ids.get(name) or call.reader.last_id(name) or last_id(call.reader)
+    call.ids[name] = last + 1
+    return Statement(_INSERT.sql, (last + 1, *record[1:]))
+
+
+def hide_from_tenants(draft: Draft) -> None:
+    """Keep the records so far for administrators, because the IDs of users get another meaning."""
+    reader = draft.call.reader
+    if draft.call.has(RECORDS.level):
+        last = reader.last_id(RECORDS.name) or last_id(reader)
+        draft.put(attributes.ROWS, attributes.Attribute(_FIRST_FOR_TENANTS, str(last)))
+
+
+def last_hidden(reader: Reader) -> int:
+    return int(attributes.read(reader, _FIRST_FOR_TENANTS) or 0)
+
+
+def pack(subjects: Iterable[Subject]) -> str:
+    """Return text such as ``,vm 5 3,host 0 -1,``, which SQL can search. No user writes into it."""
+    return "," + "".join([f"{kind} {oid} {owner}," for kind, oid, owner in subjects])
+
+
+def unpack(text: str) -> list[Subject]:
+    found = [each.split() for each in text.split(",") if each]
+    return [(kind, int(oid), int(owner)) for kind, oid, owner in found]
+
+
+def shown(record: Record) -> dict[str, Any]:
+    """Return the fields that administrators and the log get."""
+    details = DECODER.decode(record.details)
+    fields: dict[str, Any] = {
+        "id": record.id or None,
+        "time": _iso(record.time),
+        "user": details.user,
+        "uid": record.caller_id,
+        "gid": record.group_id,
+        "service": details.service,
+        "via": details.via,
+        "address": details.address,
+        "call": details.call,
+        "objects": [
+            {"type": kind, "id": oid, "owner": owner} for kind, oid, owner in unpack(record.objects)
+        ],
+        "parameters": details.parameters,
+        "outcome": REFUSED if details.error else SUCCESS,
+    }
+    if details.error:
+        fields["error"] = details.error
+    if details.from_zone >= 0:
+        fields["from_zone"] = details.from_zone
+    if details.more_objects:
+        fields["more_objects"] = details.more_objects
+    return fields
+
+
+def line(fields: dict[str, Any]) -> str:
+    """Return JSON in printable ASCII, so that no name can break a line or control a terminal."""
+    text = msgspec.json.encode(fields).decode()
+    is_plain = text.isascii() and "\x7f" not in text
+    return text if is_plain else json.dumps(fields, separators=(",", ":"))
+
+
+@lru_cache(maxsize=4)
+def _iso(seconds: int) -> str:
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

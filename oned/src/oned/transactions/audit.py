@@ -1,0 +1,177 @@
+"""Makes audit records. A change carries its own; a call that changes nothing gets a *note*.
+
+A note goes to this server's log at once, and waits in memory for ``oned.api.auditor`` to store it.
+So making one never waits, and never fails.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from oned.clock_and_rng import Sources
+from oned.errors import StorageError
+from oned.model import standby
+from oned.model.access.callers import SERVER, Caller
+from oned.model.accounts import users
+from oned.model.audit import describing, records
+from oned.model.audit.rates import Rates, Source
+from oned.model.audit.records import NOBODY, RECORDS, Record
+from oned.model.calls.call import Call, Deed
+from oned.model.calls.failures import Code, Failure, FailureKind
+from oned.model.calls.registry import Method, integer, string
+from oned.model.pools import objects
+from oned.model.pools.objects import Kind
+from oned.telemetry import logs
+from oned.transactions.database import ReplicatedDatabase
+
+WAITING_MAX = 4096
+"""Notes that wait for a leader. Further ones reach only the log, and are counted."""
+
+REPORT = "report"
+"""The decision that queues the hooks of a call which has changed nothing. It needs no record."""
+
+Peek = Callable[[str, int], Any]
+"""Returns the rows that a decision has read with a statement and a key, or None."""
+
+_LOGIN = describing.action("login", string("type"), integer("user_id"))
+_LEFT_OUT = describing.action("audit.left_out", string("type"), integer("count"))
+_ZONE = Caller(NOBODY, SERVER.gid, "", "", frozenset(), 0, via="server")
+_STRANGER = replace(_ZONE, gid=NOBODY)
+_NAME_MAX = 128
+
+
+class Audit:
+    """The audit records of one server.
+
+    Attributes:
+        waiting: the notes that are not stored yet.
+    """
+
+    def __init__(self, database: ReplicatedDatabase, sources: Sources, *, is_enabled: bool) -> None:
+        self._database, self._sources, self.is_enabled = database, sources, is_enabled
+        self.waiting: deque[Record] = deque()
+        self._rates = Rates()
+        self._unstored = 0
+
+    def add(
+        self, call: Call, method: Method, arguments: list[Any], peek: Peek, *, is_read_only: bool
+    ) -> Record | None:
+        """Extend a change by its record. Return it instead if only the log can take it."""
+        if not (call.changes and self.is_enabled and (deed := call.deed or _deed(call, method))):
+            return None
+        record = describing.describe(
+            _ZONE if deed.caller is SERVER else deed.caller,
+            deed.method or method,
+            deed.arguments if deed.method else arguments,
+            call.changes,
+            now=call.now,
+            owner=partial(self._owner, peek),
+            error=deed.error,
+        )
+        if not call.has(RECORDS.level) or (is_read_only and self._stays_standby(method)):
+            return record
+        call.changes += (records.insert(call, record),)
+        return None
+
+    def _stays_standby(self, method: Method) -> bool:
+        """A standby has its primary's records, so it has no IDs for its own."""
+        is_standby = standby.read(self._database.reader) is not None
+        return is_standby and method.name != "one.zone.promote"
+
+    def login(
+        self, name: str, address: str, *, via: str, way: str = "password", error: str = ""
+    ) -> None:
+        """Record the outcome of a login.
+
+        Args:
+            name: the user's, as it was given. Only that of an existing user is recorded.
+            address: the client's.
+            via: where the user logs in, such as "console".
+            way: what was checked, such as "totp" or "oidc".
+            error: empty after a success; otherwise a constant in capitals, such as "WRONG_CODE".
+        """
+        source = Source("failed logins", address=address) if error else Source("logins", name=name)
+        if error and not self._admits(source):
+            return
+        caller, reader = (
+            replace(_STRANGER, address=address, via=via),
+            self._database.reader,
+        )
+        with suppress(StorageError):
+            if (uid := objects.named(reader, users.KIND, name[: _NAME_MAX + 1])) is not None:
+                caller = replace(caller, uid=uid, uname=name)
+                if not error and (user := users.User.load(reader, uid)):
+                    caller = replace(caller, gid=user.gid)
+        if error or self._admits(source._replace(uid=caller.uid, gid=caller.gid)):
+            self._keep(caller, _LOGIN, (way, caller.uid), error)
+
+    def refusal(
+        self, caller: Caller, method: Method, arguments: Sequence[Any], failure: Failure
+    ) -> None:
+        """Record a refused write, or a read that lacked a right. Other failures refuse nothing."""
+        if failure.kind is FailureKind.REFUSED and (
+            method.writes or failure.code is Code.AUTHORIZATION
+        ):
+            self.note(caller, method, arguments, error=failure.code.name)
+
+    def note(
+        self, caller: Caller, method: Method, arguments: Sequence[Any] = (), *, error: str = ""
+    ) -> None:
+        """Record a call that changed no table, such as the read of a secret."""
+        # An administrator must not hide one kind of read behind many of another.
+        kind = "refusals" if error else method.name if caller.is_admin else "other calls"
+        if self._admits(Source(kind, caller.uid, caller.gid, caller.uname)):
+            self._keep(caller, method, arguments, error)
+
+    def count_omitted(self) -> None:
+        """Say how many notes were left out, once their window has ended."""
+        for source, count in self._rates.advance(self._sources.now()).items():
+            caller = replace(
+                _STRANGER, uid=source.uid, gid=source.gid, uname=source.name, address=source.address
+            )
+            self._keep(caller, _LEFT_OUT, (source.kind, count), "")
+        if self._unstored and len(self.waiting) < WAITING_MAX:
+            count, self._unstored = self._unstored, 0
+            self._keep(_ZONE, _LEFT_OUT, ("only in the log", count), "")
+
+    def _admits(self, source: Source) -> bool:
+        if not self.is_enabled:
+            return False
+        self.count_omitted()
+        return self._rates.admit(source)
+
+    def _keep(self, caller: Caller, method: Method, arguments: Sequence[Any], error: str) -> None:
+        now, owner = int(self._sources.wall()), partial(self._owner, lambda *_: None)
+        record = describing.describe(caller, method, arguments, now=now, owner=owner, error=error)
+        log([record])
+        if len(self.waiting) < WAITING_MAX:
+            self.waiting.append(record)
+        else:
+            self._unstored += 1
+
+    def _owner(self, peek: Peek, kind: Kind, oid: int) -> int:
+        """Take the owner from the row that the decision has read, as nearly all do."""
+        found = peek(kind.rows.select_one, oid)
+        if found is None:
+            with suppress(StorageError):
+                found = self._database.reader.rows(kind.rows.select_one, (oid,))
+        return int(found[0][3]) if found else NOBODY
+
+
+def _deed(call: Call, method: Method) -> Deed | None:
+    """Of the leader's own decisions, only those about accounts have a record by default."""
+    if call.author is not SERVER:
+        return None if method.name == REPORT else Deed(call.author)
+    if not call.replicates and describing.changes_accounts(call.changes):
+        return Deed(SERVER)
+    return Deed(SERVER) if method.name.startswith("one.") else None
+
+
+def log(found: Sequence[Record]) -> None:
+    """Write records to this server's log."""
+    logs.write_json("audit", [records.line(records.shown(each)) for each in found])

@@ -1,0 +1,51 @@
+"""A change has its audit record in the zone that has made it."""
+
+import json
+import xmlrpc.client
+
+from oned.api.steps.request import Envelope
+from oned.transactions.fair_scheduling import Work
+from tests.oned.federation.scenarios import ALICE, add_user, scenario
+
+
+async def trail(zone, *, session=None):
+    return [json.loads(it) for it in (await zone("zone.audit", session=session)).split("\n")[1:]]
+
+
+@scenario
+async def test_the_master_records_a_forwarded_call_with_its_zone_and_address(world):
+    master, slave = await world.federate(2)
+    before = [len(await trail(it)) for it in (master, slave)]
+    body = xmlrpc.client.dumps((slave.session, "shop"), "one.group.allocate").encode()
+    work = Work(slave.services.turns.account(None), address="127.0.0.9")
+    await slave.dispatcher.answer(Envelope(body, work))
+    await world.settle()
+    (record,) = (await trail(master))[before[0] :]
+    assert (record["call"], record["address"]) == ("one.group.allocate", "127.0.0.9")
+    assert record["from_zone"] == slave.services.zone_id
+    assert len(await trail(slave)) == before[1]
+
+
+@scenario
+async def test_a_denial_is_recorded_where_it_is_made_and_where_it_arrives(world):
+    master, slave = await world.federate(2)
+    await add_user(master, "alice")
+    await world.settle()
+    world.isolate(slave)
+    await slave("user.enable", 2, False)
+    await world.settle()
+    made, arrived = [(await trail(it))[-1] for it in (slave, master)]
+    assert (made["call"], made["user"]) == ("one.user.enable", "oneadmin")
+    assert (arrived["call"], arrived["via"]) == ("federation.denial", "server")
+    assert made["objects"] == arrived["objects"] == [{"type": "user", "id": 2, "owner": 2}]
+
+
+@scenario
+async def test_after_a_join_no_tenant_sees_the_records_of_a_former_user_with_their_id(world):
+    master, slave = world.add(), world.add()
+    await add_user(master, "alice")
+    await add_user(slave, "former")
+    await slave.join(master)
+    await world.settle()
+    assert (await trail(slave))[0]["parameters"]["username"] == "former"
+    assert await trail(slave, session=ALICE) == []
