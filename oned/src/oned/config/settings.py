@@ -329,9 +329,6 @@ class Config:
     port: int = per_server(single("PORT", kinds.PORT, RPC_PORT))
     listen_address: str = per_server(single("LISTEN_ADDRESS", kinds.Host(), "0.0.0.0"))  # noqa: S104
     shared_port: int = per_server(single("SHARED_PORT", types.Integer(0, 65535), 0))
-    trusted_proxies: tuple[IPv4Network | IPv6Network, ...] = lenient(
-        "TRUSTED_PROXIES", kinds.Networks(), ()
-    )
     session_expiration_time_seconds: int = single("SESSION_EXPIRATION_TIME", types.Integer(0), 900)
     default_auth: str = single("DEFAULT_AUTH", kinds.Text(required=True), "default")
     onegate: OneGateSettings = group(OneGateSettings)
@@ -401,6 +398,9 @@ class Config:
     hazards: tuple[str, ...] = field(default=(), compare=False)
     warnings: tuple[str, ...] = field(default=(), compare=False)
     path: Path = field(default=Path("oned.conf"), compare=False)
+    trusted_proxies: tuple[IPv4Network | IPv6Network, ...] = lenient(
+        "TRUSTED_PROXIES", kinds.Networks(), ()
+    )
     audit: AuditSettings = section("AUDIT", AuditSettings)
 
     @property
