@@ -192,7 +192,7 @@ def leave(call: Call) -> None:
         credentials=own.credentials,
         block=block,
         left=own.epoch if own.is_slave else None,
-        expelled=own.expelled,
+        expelled=own.expelled if own.is_slave else (),  # A master had to expel all others.
     )
     settling.replace_plan(draft, None)
     partings.store(draft)
