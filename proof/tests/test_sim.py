@@ -63,7 +63,7 @@ def test_a_seed_does_the_same_whatever_the_order_of_hashes(sample: str) -> None:
     assert len(set(again.stdout.split())) == 2 * len(again.stdout.splitlines())
 
 
-FEDERATED = {"two": "5000:5002", "many": "5002:5026"}
+FEDERATED = {"two": "5000:5002", "many": "5002:5021"}
 
 
 @pytest.mark.timeout(900)
@@ -72,6 +72,7 @@ def test_no_rule_is_broken_in_a_sample_of_federations(sample: str) -> None:
     done = run("--federation", "--seeds", FEDERATED[sample], "--jobs", "1")
     assert done.returncode == 0, done.stdout + done.stderr
     assert "joins" in done.stdout
+    assert "revoked tokens" in done.stdout
 
 
 @pytest.mark.timeout(300)

@@ -31,7 +31,12 @@ _SHARED = (
 """Written out here, and not taken from the source that is judged."""
 
 JOIN, SNAPSHOT, HANDOVER, TAKEOVER = "joins", "snapshots", "handovers", "takeovers"
-DEPOSED, LOST, REVOKED, RECOVERY = "deposed masters", "reported losses", "revocations", "recoveries"
+DEPOSED, LOST, REVOKED, RECOVERY = (
+    "deposed masters",
+    "reported losses",
+    "revoked tokens",
+    "recoveries",
+)
 RESUMED, ROLLED_BACK, REJOINED, CHOWNED = "resumes", "rollbacks", "rejoins", "chowns"
 SUCCEEDED = "promoted standbys"
 EVENTS = (

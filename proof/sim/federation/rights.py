@@ -55,7 +55,7 @@ class Accounts:
         self._revoked: dict[ZoneWorld, set[_Login]] = defaultdict(set)
 
     def check(self, zone: ZoneWorld, *, may_go_back: bool) -> int:
-        """Return the number of logins that have just stopped working."""
+        """Return the number of tokens that have just stopped working."""
         working, revoked = logins(zone), self._revoked[zone]
         for oid, name, token in sorted(working & revoked):
             if not may_go_back and (token or oid not in self.enabled):
@@ -63,7 +63,7 @@ class Accounts:
                 zone.rules.broken("nothing revoked works again", f"{zone} accepts {what}")
         ended, self._working[zone] = self._working[zone] - working, working
         self._revoked[zone] = revoked - working | ended
-        return len(ended)
+        return sum(bool(token) for _, _, token in ended)
 
 
 def digest(certificate: object) -> str:

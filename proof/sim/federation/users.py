@@ -77,7 +77,7 @@ class Person:
             return
         user, name = self._chance.choice(users), self._world.token(6)
         self._tokens.append((user, f"token-{name}"))
-        await self._call(zone, "one.user.login", user.mark, f"token-{name}", NEVER, NO_EGID)
+        await self._call(zone, "one.user.login", user.mark, f"token-{name}", NEVER, USERS_GROUP)
         server = self._chance.choice(list(zone.machines.values()))
         answer = await SimCaller(self._world, f"{user.mark}:{_PASSWORD}").call(
             server.endpoint, "one.document.allocate", f"NAME = owned-{name}", DOCUMENT_TYPE
