@@ -137,17 +137,18 @@ async def test_a_deposed_master_that_all_refuse_comes_back(world):
     assert (master.status.master_id, await owner_of(master, vm)) == (EAST, "2 alice 1 users")
 
 
-@pytest.mark.parametrize("leaves_first", [True, False])
 @scenario
-async def test_a_zone_that_expelled_the_others_while_out_expels_nobody_later(world, leaves_first):
+async def test_a_master_that_expelled_the_others_in_order_to_leave_expels_nobody_later(world):
     master, zone, other = await world.federate(3)
     await master("federation.expel", EAST)
     await asyncio.sleep(15)
     await zone("federation.promote", True)
     await zone("federation.expel", EAST + 1)
-    if leaves_first:
-        await zone("federation.expel", 0)
-        await zone("federation.leave")
+    await asyncio.sleep(15)
+    with pytest.raises(Refused, match=r"this zone has expelled .*\n +zone 101"):
+        await rejoin(world, zone, master)
+    await zone("federation.expel", 0)
+    await zone("federation.leave")
     await asyncio.sleep(15)
     await rejoin(world, zone, master)
     await asyncio.sleep(15)

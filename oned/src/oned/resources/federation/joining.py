@@ -8,7 +8,7 @@ from oned.model.calls.failures import Code, action_error, transient
 from oned.model.common import sealing
 from oned.model.federation import log, membership
 from oned.model.federation.log import Replica, Scan
-from oned.model.federation.membership import Credentials, Membership, Role
+from oned.model.federation.membership import Credentials, Membership
 from oned.model.federation.messages import Admission, FormerSlave, Past
 from oned.model.pools import objects
 from oned.model.tables import attributes, rows
@@ -73,15 +73,13 @@ def join(
     if plan and plan.last_ids != comparison.last_ids(call):
         raise transient("An account was created meanwhile. Repeat the join", Code.ACTION)
     master = {membership.digest(epoch.master.certificate), *admission.lineage}
-    # A master that the others refuse may have expelled them. That must not spread with its return.
-    known = () if own.role is Role.MASTER else own.expelled
     new = Membership(
         zone_id=admission.zone_id,
         epoch=epoch,
         credentials=credentials,
         block=own.block,
         # An administrator has chosen this master, even if the zone once expelled it as lost.
-        expelled=tuple(it for it in known if it not in master),
+        expelled=tuple(it for it in own.expelled if it not in master),
     )
     draft = Draft(call)
     roles.store(draft, new)
