@@ -138,6 +138,25 @@ async def test_a_deposed_master_that_all_refuse_comes_back(world):
 
 
 @scenario
+async def test_a_master_that_expelled_the_others_in_order_to_leave_expels_nobody_later(world):
+    master, zone, other = await world.federate(3)
+    await master("federation.expel", EAST)
+    await asyncio.sleep(15)
+    await zone("federation.promote", True)
+    await zone("federation.expel", EAST + 1)
+    await asyncio.sleep(15)
+    with pytest.raises(Refused, match=r"this zone has expelled .*\n +zone 101"):
+        await rejoin(world, zone, master)
+    await zone("federation.expel", 0)
+    await zone("federation.leave")
+    await asyncio.sleep(15)
+    await rejoin(world, zone, master)
+    await asyncio.sleep(15)
+    await world.settle()
+    assert len(other.status.members) == 3
+
+
+@scenario
 async def test_the_founder_comes_back_from_a_backup_that_knows_no_federation(world):
     founder, successor = world.add(), world.add()
     await add_user(founder, "alice")
