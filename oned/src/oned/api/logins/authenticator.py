@@ -192,6 +192,8 @@ class Authenticator:
         Raises:
             TooManyGuesses: no seat is free, and the name has failed from this address.
         """
+        if not address:  # The call did not come over the network.
+            return
         network, now = network_of(address), self._clock()
         if not self._suspects.is_suspect(network, now) or not self._is_guess(session, reader):
             return
