@@ -19,7 +19,7 @@ MUTANTS = (
         from oned.errors import ProposalError
         from oned.model.tables.entry import Change
 
-        database, own = self._services.database, Change((records.insert(call, record),))
+        database, own = self._database, Change((records.insert(call, record),))
 
         def propose(term=database.term):
             with suppress(ProposalError):
