@@ -240,3 +240,12 @@ async def test_a_list_of_large_objects_is_complete(alice, as_user, monkeypatch):
         await as_user("alice:secret")("template.allocate", f"NAME={name} NOTE={'x' * 60_000}")
     shown = (await alice.view(view="templates", search="web", limit=3))["data"]
     assert (shown["total"], [it["name"] for it in shown["rows"]]) == (4, ["web1", "web2", "web3"])
+
+
+async def test_a_login_with_a_token_for_one_group_records_its_logout(serve, alice, one):
+    await alice.log_in("alice", await one("user.login", "alice", "", 600, 1))
+    other = await serve()
+    other.ticket = alice.ticket
+    assert await other.is_in()
+    await alice.send("DELETE", "session")
+    assert not await other.is_in()

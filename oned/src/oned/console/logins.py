@@ -114,8 +114,10 @@ class Logins:
         if ticket and (holder := services.tickets.check(session, services.database.reader)):
             services.tickets.end(ticket)
             if len(self._unrecorded) < UNRECORDED_MAX:
-                # The ended ticket cannot record its own logout, so use an internal one.
-                own = services.tickets.issue(holder, ticket.expires - services.now())
+                # The ended ticket cannot record its own logout, so use an internal one. It has no
+                # token, since one for a group may not end logins.
+                seconds = ticket.expires - services.now()
+                own = services.tickets.issue(holder._replace(token=None), seconds)
                 address = services.clients.address(request)
                 task = asyncio.create_task(self._record(own, ticket.login_id, address))
                 self._unrecorded.add(task)

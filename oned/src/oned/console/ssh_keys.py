@@ -9,7 +9,9 @@ from typing import NamedTuple
 
 from oned.template import types
 
-_EXPORT = re.compile(r"(?s)---- BEGIN SSH2 PUBLIC KEY ----\n(.*?)\n---- END SSH2 PUBLIC KEY ----")
+_BEGIN = "---- BEGIN SSH2 PUBLIC KEY ----"
+_EXPORT = re.compile(rf"(?s){_BEGIN}\n((?:(?!{_BEGIN}).)*?)\n---- END SSH2 PUBLIC KEY ----")
+"""A search ends at the next beginning, or many beginnings would take quadratic time."""
 _KEY = re.compile(r"(?:^|\s)((?:ssh|ecdsa|sk)-\S+)\s+(AAAA\S+)(?:\s+(.*))?$")
 _LENGTH = 4
 _CERTIFICATE = "-cert-"

@@ -20,6 +20,7 @@ T = TypeVar("T")
 D = TypeVar("D")
 
 INT_MAX = 2**31 - 1
+LIST_LENGTH_MAX = 256 * 1024
 
 _BLANKS = " \t\r\n\u00a0\u2009\u200b\u202f\u3000\ufeff"
 _QUOTES = "\"'\u2018\u2019\u201a\u201c\u201d\u201e\u00ab\u00bb"
@@ -386,6 +387,8 @@ class ListOf(Type[tuple[T, ...]]):
     most: int = 1024
 
     def parse(self, text: str) -> tuple[T, ...]:
+        if len(text) > LIST_LENGTH_MAX:
+            raise BadValue(f"a list of at most {LIST_LENGTH_MAX} characters")
         words = [word for word in re.split(r"[\s,;]+", bare(text), maxsplit=self.most + 1) if word]
         if len(words) > self.most:
             raise BadValue(f"a list of at most {self.most} items")

@@ -81,10 +81,12 @@ class CreateVm(Form):
                 hint += " Set yours on your account's page, and they appear here."
             keys = Field(_KEY, "SSH public keys", ssh_keys.Keys(), self._own_key, hint)
             yield replace(keys, control="lines", section="Access")
+        lists = sum(it.kind.startswith("list") for it in self._questions.values())
+        most = vm_inputs.CHOICES_MAX // max(lists, 1)
         for name, question in self._questions.items():
             if name not in SIZES:
                 default = question.default or (self._own_key if name == _KEY else "")
-                yield vm_inputs.field(name, question._replace(default=default), "Template")
+                yield vm_inputs.field(name, question._replace(default=default), "Template", most)
         yield Field("HOLD", "Hold it: do not start it yet", types.BOOLEAN, "NO", section="Start")
 
     def _size_fields(self) -> Iterator[Field]:
@@ -106,7 +108,7 @@ class CreateVm(Form):
             )
             given = self._chosen_disk(self.typed.get("IMAGE_ID", ""))
         shown = Template()
-        for disk in given:
+        for disk in given[: attributes.DISKS_MAX]:
             shown.add("DISK", disk)
         template_details.extend(self.viewer.call(), shown, self.source.uid)
         for number, disk in enumerate(shown.vectors("DISK")):

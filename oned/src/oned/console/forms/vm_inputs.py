@@ -14,6 +14,9 @@ from oned.model.calls.failures import wrong_parameter
 from oned.template import types
 from oned.template.user_inputs import UserInput
 
+CHOICES_MAX = 4096
+"""Choices that are offered for all of a template's questions. The longest lists are typed."""
+
 _CONTROLS = {
     "fixed": "fixed",
     "password": "password",
@@ -45,12 +48,13 @@ def _bounds(question: UserInput) -> str:
     return f"from {question.choices.replace('..', ' to ')}" if is_range else ""
 
 
-def field(name: str, question: UserInput, section: str) -> Field:
+def field(name: str, question: UserInput, section: str, most: int = CHOICES_MAX) -> Field:
     """Its name has a blank, so that it is not that of another field."""
     options, default = None, question.default
+    is_typed = question.kind.startswith("list") and question.choices.count(",") >= most
     if question.kind == "boolean":
         options, default = [Option("YES", "Yes"), Option("NO", "No")], default.upper()
-    elif question.kind.startswith("list"):
+    elif question.kind.startswith("list") and not is_typed:
         options = [Option(it.strip(), it.strip()) for it in question.choices.split(",")]
         known = {it.value for it in options}
         default = ",".join(it.strip() for it in default.split(",") if it.strip() in known)
@@ -67,7 +71,7 @@ def field(name: str, question: UserInput, section: str) -> Field:
         " · ".join(filter(None, hints)),
         is_required=question.is_mandatory and question.kind != "fixed",
         options=options,
-        control=_CONTROLS.get(question.kind, ""),
+        control="" if is_typed else _CONTROLS.get(question.kind, ""),
         supplies=(name,),
         section=section,
     )

@@ -18,6 +18,8 @@ from oned.model.accounts.users import User
 SERVICE_DRIVERS = "server"
 """The prefix of the drivers whose users act for others (``server_cipher``, ``server_x509``)."""
 
+RESTRICTED = "this session is restricted to one group"
+
 _CHANGES = Right.MANAGE | Right.ADMIN
 
 
@@ -31,6 +33,8 @@ def refusal(caller: Caller, right: Right, kind: ObjectType, target: object, rule
         target: the object as a model; None when the right is on the whole type.
         rules: all of the zone.
     """
+    if kind is ObjectType.USER and caller.restricted and right & (_CHANGES | Right.CREATE):
+        return RESTRICTED
     if not right & _CHANGES or target is None:
         return ""
     if kind is ObjectType.GROUP:
@@ -39,8 +43,6 @@ def refusal(caller: Caller, right: Right, kind: ObjectType, target: object, rule
     if kind is not ObjectType.USER:
         return ""
     assert isinstance(target, User), "a change of a user is decided from all of it"
-    if caller.restricted:
-        return "this session is restricted to one group"
     if target.oid == caller.uid:
         return ""
     if ONEADMIN in (target.oid, *target.groups):

@@ -14,6 +14,9 @@ from oned.template.schema import Repeated, Schema
 
 RULES = Attached("group_vlans", OfGroup, level=Level.HOSTS, shared=False)
 
+SPANS_MAX = 4096
+"""IDs and ranges in the rules of one group. A member's new network is compared with each."""
+
 _ROOT = "VLAN_RULES"
 _SCOPES = frozenset({"VLAN_ID", "OUTER_VLAN_ID", "CVLAN", "VLAN_TAGGED_ID", "ANY"})
 _ANY_TEMPLATE = "-1"
@@ -33,6 +36,9 @@ def written(oid: int, template: Template) -> str:
         VlanError, InvalidAttribute: one is malformed.
     """
     _SCHEMA.check(template)
+    texts = [it.get(name, "") for it in template.vectors("RULE") for name in ("ID", "VNTEMPLATE")]
+    if sum(text.count(",") for text in texts) + len(texts) // 2 > SPANS_MAX:
+        raise VlanError(f"The VLAN rules of a group name {SPANS_MAX} IDs and ranges at most.")
     rules = Template()
     rules.set("ID", str(oid))
     for vector in template.vectors("RULE"):

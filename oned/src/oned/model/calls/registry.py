@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final, TypeAlias
 
+from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 
 Handler: TypeAlias = Callable[..., Any]
@@ -37,6 +38,12 @@ class _Required:
 
 REQUIRED: Final = _Required()
 
+LENGTH_MAX = 8192
+"""Characters of a string, unless its parameter declares another limit."""
+
+WHOLE_REQUEST = 2 * 2**20
+"""The limit of a parameter that may fill its request."""
+
 
 @dataclass(frozen=True, slots=True)
 class Parameter:
@@ -44,6 +51,7 @@ class Parameter:
 
     Attributes:
         is_template: the handler gets a ``TemplateArgument``. Only for methods that write.
+        most: characters of a string. The codec limits all arrays alike.
     """
 
     name: str
@@ -51,18 +59,19 @@ class Parameter:
     default: Any = REQUIRED
     secret: bool = False
     is_template: bool = False
+    most: int = LENGTH_MAX
 
     @property
     def is_required(self) -> bool:
         return self.default is REQUIRED
 
 
-def string(name: str, *, secret: bool = False) -> Parameter:
-    return Parameter(name, Type.STRING, secret=secret)
+def string(name: str, *, secret: bool = False, most: int = LENGTH_MAX) -> Parameter:
+    return Parameter(name, Type.STRING, secret=secret, most=most)
 
 
-def template(name: str, *, secret: bool = False) -> Parameter:
-    return Parameter(name, Type.STRING, secret=secret, is_template=True)
+def template(name: str, *, secret: bool = False, most: int = WHOLE_REQUEST) -> Parameter:
+    return Parameter(name, Type.STRING, secret=secret, is_template=True, most=most)
 
 
 def integer(name: str) -> Parameter:
@@ -142,6 +151,7 @@ class Method:
 
         Raises:
             Fault: TYPE, when one is missing or of the wrong type.
+            Failure: one is longer than its limit.
         """
         bound = []
         for position, parameter in enumerate(self.parameters):
@@ -193,6 +203,12 @@ def _typed(parameter: Parameter, position: int, value: Value) -> Any:
             FaultCode.TYPE,
             f"Parameter that is supposed to be {_SUPPOSED[parameter.type]} is not: parameter"
             f" {position}, {parameter.name}, is {_kind(value)}",
+        )
+    if isinstance(value, str) and len(value) > parameter.most:
+        raise wrong_parameter(
+            f"Parameter {position}, {parameter.name}, has {parameter.most} characters at most",
+            attribute=parameter.name,
+            reason=f"Use at most {parameter.most} characters",
         )
     return value
 

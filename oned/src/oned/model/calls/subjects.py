@@ -6,7 +6,10 @@ Code that refuses something seldom knows the method. It names an attribute, such
 
 from __future__ import annotations
 
-from oned.model.calls.registry import Method
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from oned.model.calls.registry import Method
 
 OWN = "id"
 """The parameter for the object that a method acts on."""

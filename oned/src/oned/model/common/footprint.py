@@ -66,12 +66,13 @@ def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], 
     """
     quota = call.config.document_quota
     is_limited = quota.documents >= 0 or quota.size_mb >= 0
-    if not is_limited or call.caller.is_admin or uid == ONEADMIN:
+    if not is_limited or call.caller.is_admin:
         return lambda _found: None
 
     def check(found: PoolObject) -> None:
         now = len(found.body().encode())
-        check_owner("user", uid, _OF_USER, 1, now)
+        if uid != ONEADMIN:
+            check_owner("user", uid, _OF_USER, 1, now)
         if quota.group_factor >= 0 and found.gid != ONEADMIN:
             check_owner("group", found.gid, _OF_GROUP, quota.group_factor, now)
 

@@ -18,7 +18,7 @@ from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure, wrong_parameter
-from oned.model.calls.registry import Method, string
+from oned.model.calls.registry import WHOLE_REQUEST, Method, string
 from oned.model.pools import search
 from oned.model.tables.entry import Reader
 from oned.resources.accounts import acls, administrators, memberships
@@ -97,7 +97,9 @@ def _synchronize_encoded(call: Call, account: str) -> bool:
 
 
 SYNCHRONIZE = replace(
-    Method.internal("login", _synchronize_encoded), parameters=(string("account"),), at_master=True
+    Method.internal("login", _synchronize_encoded),
+    parameters=(string("account", most=WHOLE_REQUEST),),
+    at_master=True,
 )
 """The server's own method, which takes an ``Account`` as JSON."""
 

@@ -11,6 +11,8 @@ from oned.model.calls.failures import not_found, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
 from oned.resources.accounts import revocations
+from oned.resources.accounts.users import BODY_MAX
+from oned.template.compat import ceiling
 
 TIME_MAX = {"ldap": 86400, "saml": 86400}
 """Seconds that a login token may be valid, by driver; others have no bound."""
@@ -59,7 +61,7 @@ def _subject(user: User, token: str) -> str:
 
 def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     """Add a token to ``user`` and return it; one that is renewed keeps its group."""
-    caller = call.caller
+    caller, before = call.caller, len(user.body())
     if egid == users.NO_EGID:
         egid = next((known.egid for known in user.tokens if known.token == token), egid)
     if egid != users.NO_EGID and not caller.is_admin:
@@ -78,4 +80,8 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
             serial = known.serial  # Its logins go on.
     if not user.add_token(LoginToken(token, expires, egid, serial), expired_by):
         raise wrong_parameter("Max number of tokens limit reached.")
+    if len(user.body()) > ceiling(before, BODY_MAX):
+        raise wrong_parameter(
+            f"A user has {BODY_MAX >> 10} KiB at most: delete a token, or shorten its template"
+        )
     return token

@@ -8,10 +8,11 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
+from oned.model.accounts import delegation
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
-from oned.model.calls.failures import wrong_parameter
+from oned.model.calls.failures import unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, string
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
@@ -60,6 +61,8 @@ def end_all(draft: Draft, uid: int) -> None:
 
 
 def _logout(call: Call, login_id: str) -> int:
+    if call.caller.restricted and not call.caller.is_admin:
+        raise unauthorized(call.caller.uid, f"Cannot end a login: {delegation.RESTRICTED}")
     if not re.fullmatch(LOGIN_ID, login_id):
         raise wrong_parameter("This is not the ID of a console login")
     uid = call.load(User, call.caller.uid).oid

@@ -34,6 +34,8 @@ _DRIVER = types.Choice(*sorted(PASSWORD_CHANGE), "public", "x509", "server_ciphe
 
 _AUTH_WARNING = "AUTH_WARNING"
 
+_NAME = names.NAME_LENGTH_MAX
+
 BODY_MAX = 256 * 1024
 """Characters in a user's body, which is read for each of the user's calls."""
 
@@ -78,7 +80,7 @@ def register(registry: Registry) -> None:
     registry.write(
         "one.user.allocate",
         _allocate,
-        *(string("username"), string("password", secret=True), string("auth_driver")),
+        *(string("username"), string("password", secret=True), string("auth_driver", most=_NAME)),
         Parameter("group_ids", Type.INTEGERS, default=()),
         at_master=True,
         rights=verbs.needed(Right.CREATE, User.KIND),
@@ -95,7 +97,7 @@ def register(registry: Registry) -> None:
     registry.write(
         "one.user.chauth",
         _chauth,
-        *(integer("id"), string("driver"), string("password", secret=True)),
+        *(integer("id"), string("driver", most=_NAME), string("password", secret=True)),
         at_master=True,
         rights=verbs.needed(Right.ADMIN, User.KIND),
         summary="Change a user's authentication driver, and its password unless that is empty",

@@ -12,7 +12,7 @@ from dataclasses import replace
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
-from oned.model.calls.registry import Method, integer, string
+from oned.model.calls.registry import WHOLE_REQUEST, Method, integer, string
 from oned.model.federation import log, membership
 from oned.model.federation.app_jobs import DETAIL_MAX, DONE, FAILED, JOBS, PROGRESS, Job, Progress
 from oned.model.tables import orders
@@ -152,7 +152,12 @@ def _report(call: Call, oid: int, ticket: str, outcome: str, detail: str) -> boo
 
 REPORT = replace(
     Method.internal("report_app", _report),
-    parameters=(integer("id"), string("ticket"), string("outcome"), string("detail")),
+    parameters=(
+        integer("id"),
+        string("ticket"),
+        string("outcome"),
+        string("detail", most=WHOLE_REQUEST),
+    ),
     at_master=True,
 )
 """The server's own method, which takes a ``Progress``."""

@@ -7,7 +7,16 @@ from typing import Any
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, unauthorized
-from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer, string
+from oned.model.calls.registry import (
+    WHOLE_REQUEST,
+    Parameter,
+    Registry,
+    Type,
+    Where,
+    boolean,
+    integer,
+    string,
+)
 from oned.model.federation import membership
 from oned.model.federation.joining import Accounts, Token
 from oned.model.federation.membership import Role
@@ -29,7 +38,7 @@ TOKEN_SECONDS_MAX = roles.TOKEN_SECONDS_MAX
 
 _RIGHTS = ("group oneadmin",)
 _JOINING = (
-    string("token", secret=True),
+    string("token", secret=True, most=WHOLE_REQUEST),
     string("password", secret=True),
     *(
         Parameter(name, Type.BOOLEAN, default=False)

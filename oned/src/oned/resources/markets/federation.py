@@ -5,14 +5,14 @@ from __future__ import annotations
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
-from oned.model.calls.registry import Registry, integer, string
+from oned.model.calls.registry import WHOLE_REQUEST, Registry, integer, string
 from oned.model.federation.app_jobs import JOBS, PROGRESS, Job, Progress
 from oned.model.federation.membership import Membership
 from oned.model.tables import orders, rows
 from oned.resources.markets.model import App, Marketplace
 
 _ORDERS = rows.search(orders.TABLE, "SELECT body FROM open_orders WHERE name LIKE ?")
-_XML = string("xml", secret=True)
+_XML = string("xml", secret=True, most=WHOLE_REQUEST)
 _METHODS = {
     "market.allocatedb": (_XML,),
     "market.updatedb": (integer("id"), _XML),

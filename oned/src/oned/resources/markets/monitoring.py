@@ -12,7 +12,7 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import wrong_parameter
-from oned.model.calls.registry import Method, integer, string
+from oned.model.calls.registry import WHOLE_REQUEST, Method, integer, string
 from oned.model.pools import objects, xml
 from oned.model.pools.objects import NO_OID
 from oned.resources.markets import attributes, records
@@ -72,7 +72,7 @@ def _report(call: Call, oid: int, space: str, error: str) -> bool:
 
 REPORT = replace(
     Method.internal("report_market", _report),
-    parameters=(integer("id"), string("space"), string("error")),
+    parameters=(integer("id"), string("space"), string("error", most=WHOLE_REQUEST)),
     at_master=True,
 )
 """The server's own method for a slave's round. It takes a ``Space`` as JSON, or an empty text."""

@@ -11,7 +11,15 @@ from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, referenced, unauthorized
-from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.registry import (
+    WHOLE_REQUEST,
+    Parameter,
+    Registry,
+    Type,
+    integer,
+    string,
+    template,
+)
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import acting, authorship, checks, footprint, sealing, verbs
 from oned.model.common.authorship import Authorship
@@ -106,7 +114,9 @@ def register(registry: Registry) -> None:
         *(
             integer("id"),
             string("name"),
-            Parameter("extra", Type.STRING, default="", secret=True, is_template=True),
+            Parameter(
+                "extra", Type.STRING, default="", secret=True, is_template=True, most=WHOLE_REQUEST
+            ),
         ),
         rights=verbs.needed(Right.USE, KIND),
         summary="Create a virtual network from a template",

@@ -15,7 +15,16 @@ from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
-from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
+from oned.model.calls.registry import (
+    WHOLE_REQUEST,
+    Parameter,
+    Registry,
+    Type,
+    Where,
+    integer,
+    string,
+    template,
+)
 from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import (
@@ -138,7 +147,9 @@ def _flag(name: str) -> Parameter:
 
 def register(registry: Registry) -> None:
     use, manage = verbs.needed(Right.USE, KIND), verbs.needed(Right.MANAGE, KIND)
-    extra = Parameter("extra", Type.STRING, default="", secret=True, is_template=True)
+    extra = Parameter(
+        "extra", Type.STRING, default="", secret=True, is_template=True, most=WHOLE_REQUEST
+    )
     registry.write(
         "one.template.allocate",
         _allocate,
@@ -157,7 +168,11 @@ def register(registry: Registry) -> None:
     registry.read(
         "one.template.dryrun",
         _dry_run,
-        *(integer("id"), string("name"), Parameter("extra", Type.STRING, default="", secret=True)),
+        *(
+            integer("id"),
+            string("name"),
+            Parameter("extra", Type.STRING, default="", secret=True, most=2 * spec.SIZE_MAX),
+        ),
         _flag("persistent"),
         where=Where.LEADER,
         rights=use,

@@ -9,7 +9,7 @@ from oned.model import activation, takeover
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, unauthorized
-from oned.model.calls.registry import Registry, integer, long, string
+from oned.model.calls.registry import WHOLE_REQUEST, Registry, integer, long, string
 from oned.model.common import verbs
 from oned.model.pools import xml
 from oned.model.zones import LOCAL_ZONE, Zone
@@ -20,14 +20,14 @@ _REPLICATION = {
     "replicate": (
         *(integer("leader_id"), long("leader_commit"), integer("leader_term")),
         *(long("index"), integer("term"), long("prev_index"), integer("prev_term")),
-        *(long("fed_index"), string("sql", secret=True)),
+        *(long("fed_index"), string("sql", secret=True, most=WHOLE_REQUEST)),
     ),
     "voterequest": (
         *(integer("term"), integer("server_id")),
         *(long("log_index"), integer("log_term")),
     ),
-    "fedreplicate": (long("index"), long("prev"), string("sql", secret=True)),
-    "updatedb": (integer("id"), string("xml", secret=True)),
+    "fedreplicate": (long("index"), long("prev"), string("sql", secret=True, most=WHOLE_REQUEST)),
+    "updatedb": (integer("id"), string("xml", secret=True, most=WHOLE_REQUEST)),
 }
 _BETWEEN_ZONES = ("fedreplicate", "updatedb")
 

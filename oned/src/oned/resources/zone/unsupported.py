@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
-from oned.model.calls.registry import Registry, boolean, string
+from oned.model.calls.registry import WHOLE_REQUEST, Registry, boolean, string
 
-_SQL = string("sql", secret=True)
+_SQL = string("sql", secret=True, most=WHOLE_REQUEST)
 
 
 def register(registry: Registry) -> None:

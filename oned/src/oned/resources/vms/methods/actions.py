@@ -7,7 +7,15 @@ from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, referenced
-from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.registry import (
+    WHOLE_REQUEST,
+    Parameter,
+    Registry,
+    Type,
+    integer,
+    string,
+    template,
+)
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import acting, sealing, verbs
 from oned.model.vm_states import State
@@ -63,7 +71,7 @@ def register(registry: Registry) -> None:
         _deploy,
         *(integer("id"), integer("host_id"), Parameter("enforce", Type.BOOLEAN, default=False)),
         Parameter("datastore_id", Type.INT, default=-1),
-        Parameter("extra", Type.STRING, default=""),
+        Parameter("extra", Type.STRING, default="", most=WHOLE_REQUEST),
         rights=("ADMIN VM", "MANAGE HOST"),
         summary="Start a pending, stopped or undeployed virtual machine on a host",
     )

@@ -9,6 +9,7 @@ from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.vms import attributes, callers
 from oned.resources.vms.capacity.dedicated import pci
+from oned.resources.vms.definition.spec import SIZE_MAX
 from oned.resources.vms.network import nics, routers
 from oned.resources.vms.operations import pci_devices
 from oned.resources.vms.operations.nic_attach import AttachNic
@@ -17,7 +18,7 @@ from oned.resources.vms.steps.hotplug import devices, methods
 
 
 def register(registry: Registry) -> None:
-    nic = template("template", secret=True)
+    nic = template("template", secret=True, most=SIZE_MAX)
     methods.declare(registry, "one.vm.attachnic", _attach, nic, "Add a NIC to a virtual machine")
 
 

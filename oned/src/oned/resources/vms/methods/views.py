@@ -11,7 +11,15 @@ from oned.model.calls import access
 from oned.model.calls.access import Condition
 from oned.model.calls.call import Call
 from oned.model.calls.failures import not_found, wrong_parameter
-from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
+from oned.model.calls.registry import (
+    WHOLE_REQUEST,
+    Parameter,
+    Registry,
+    Type,
+    boolean,
+    integer,
+    string,
+)
 from oned.model.common import lists, sealing, verbs
 from oned.model.common.lists import Listing, Parts, Stream
 from oned.model.pools import objects
@@ -43,7 +51,7 @@ def register(registry: Registry) -> None:
     registry.read(
         "one.vmpool.infoset",
         _set,
-        *(string("ids"), boolean("extended")),
+        *(string("ids", most=WHOLE_REQUEST), boolean("extended")),
         summary="Virtual machines by their IDs, separated by commas, as XML",
     )
     registry.read(

@@ -7,6 +7,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
+from oned.resources.vms.definition.spec import SIZE_MAX
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -107,7 +108,7 @@ class AttachDisk(Operation):
 
 
 def register(registry: Registry) -> None:
-    disk = template("template", secret=True)
+    disk = template("template", secret=True, most=SIZE_MAX)
     methods.declare(registry, "one.vm.attach", _attach, disk, "Add a disk to a virtual machine")
 
 

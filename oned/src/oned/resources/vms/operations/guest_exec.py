@@ -127,7 +127,8 @@ def register(registry: Registry) -> None:
         registry.write(
             "one.vm.exec",
             _exec,
-            *(vm, string("command", secret=True), Parameter("stdin", Type.STRING, "", secret=True)),
+            *(vm, string("command", secret=True, most=2 * COMMAND_BYTES)),
+            Parameter("stdin", Type.STRING, "", secret=True, most=4 * STDIN_BYTES),
             rights=rights,
             summary="Run a command through the guest agent; stdin is in base64",
         )

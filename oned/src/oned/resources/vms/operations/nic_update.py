@@ -17,6 +17,7 @@ from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.networks import bandwidth
 from oned.resources.vms import attributes, lifecycle
+from oned.resources.vms.definition.spec import SIZE_MAX
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links
@@ -92,7 +93,7 @@ def register(registry: Registry) -> None:
         registry.write(
             "one.vm.updatenic",
             _update,
-            *(integer("id"), integer("nic_id"), template("template", secret=True)),
+            *(integer("id"), integer("nic_id"), template("template", secret=True, most=SIZE_MAX)),
             Parameter("append", Type.INT, default=verbs.REPLACE),
             rights=verbs.needed(Right.MANAGE, Vm.KIND),
             summary="Change the bandwidth limits of a NIC",

@@ -7,6 +7,7 @@ from oned.model.calls.failures import action_error, referenced
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
+from oned.resources.vms.definition.spec import SIZE_MAX
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run
 from oned.resources.vms.steps.hotplug import devices, methods
 from oned.template import Vector
@@ -48,7 +49,7 @@ class DetachPci(Operation):
 
 
 def register(registry: Registry) -> None:
-    device, number = template("template", secret=True), integer("pci_id")
+    device, number = template("template", secret=True, most=SIZE_MAX), integer("pci_id")
     methods.declare(registry, "one.vm.attachpci", attach, device, "Add a PCI device to a VM")
     methods.declare(registry, "one.vm.detachpci", detach, number, "Remove a PCI device from a VM")
 

@@ -13,7 +13,7 @@ from oned.model.activation import Copy, Import, Phase
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, unauthorized
-from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
+from oned.model.calls.registry import WHOLE_REQUEST, Parameter, Registry, Type, boolean, integer
 from oned.model.common import checks, verbs
 from oned.model.pools import search, xml
 from oned.model.tables import attributes, rows
@@ -66,7 +66,11 @@ def register(registry: Registry) -> None:
     registry.write(
         "one.zone.activate",
         _activate,
-        *(integer("id"), boolean("check_only"), Parameter("options", Type.STRING, default="")),
+        *(
+            integer("id"),
+            boolean("check_only"),
+            Parameter("options", Type.STRING, default="", most=WHOLE_REQUEST),
+        ),
         when_disabled=True,
         rights=verbs.needed(Right.ADMIN, Zone.KIND),
         summary="Activate an imported or restored zone, or only check, as XML (not in OpenNebula)",

@@ -8,7 +8,7 @@ from contextlib import closing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, not_found, wrong_parameter
-from oned.model.calls.registry import Registry, integer, string
+from oned.model.calls.registry import WHOLE_REQUEST, Registry, integer, string
 from oned.model.pools import objects
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import repairs
@@ -33,7 +33,12 @@ def register(registry: Registry) -> None:
     registry.write(
         "one.zone.setbody",
         _set_body,
-        *(string("object"), integer("id"), string("digest"), string("xml", secret=True)),
+        *(
+            string("object"),
+            integer("id"),
+            string("digest"),
+            string("xml", secret=True, most=WHOLE_REQUEST),
+        ),
         when_disabled=True,
         rights=access.RIGHTS,
         summary="Replace a stored object, and answer 0 if its digest differs (not in OpenNebula)",

@@ -12,7 +12,7 @@ from oned.model.accounts.quotas import GROUPS, USERS
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, wrong_parameter
-from oned.model.calls.registry import Registry, string
+from oned.model.calls.registry import WHOLE_REQUEST, Registry, string
 from oned.model.common import usage_rows
 from oned.model.pools import objects
 from oned.model.tables import attributes, counters, repairs, rows
@@ -31,7 +31,7 @@ def register(registry: Registry) -> None:
     registry.write(
         "one.zone.repair",
         _repair,
-        *(string("token"), string("repairs", secret=True)),
+        *(string("token"), string("repairs", secret=True, most=WHOLE_REQUEST)),
         when_disabled=True,
         rights=access.RIGHTS,
         summary="Apply repairs that onedb fsck has worked out (not in OpenNebula)",
