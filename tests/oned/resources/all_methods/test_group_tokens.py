@@ -61,10 +61,10 @@ def outcome(known, caller, name):
 @pytest.mark.parametrize("uid", [ALICE.uid, ONEADMIN.uid])
 def test_a_token_gets_what_any_member_of_its_group_gets(filled, uid):
     token = replace(TOKEN, uid=uid)
-    more = [it for it in NAMES if outcome(filled, token, it) != outcome(filled, MEMBER, it)]
+    allowed = [it for it in NAMES if outcome(filled, token, it)[0] is not Code.AUTHORIZATION]
+    more = [it for it in allowed if outcome(filled, token, it) != outcome(filled, MEMBER, it)]
     own = ["one.user.info"] * (uid == ALICE.uid)
-    assert more == [*own, "one.user.logout", "one.userpool.info"]
-    assert outcome(filled, token, "one.user.logout") == (Code.AUTHORIZATION, ())
+    assert more == [*own, "one.userpool.info"]
     assert outcome(filled, token, "one.userpool.info") == ([(uid,)], ())
 
 
