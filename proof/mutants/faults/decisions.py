@@ -66,7 +66,7 @@ MUTANTS = (
     Mutant(
         "room-not-given-back",
         "A change that has an outcome is no longer in flight.",
-        (Edit(HOLDS, "lambda _: self._budget.give(uid, size)", "lambda _: None"),),
+        (Edit(HOLDS, "lambda _: self._budget.give(self._payer, size)", "lambda _: None"),),
         runs=f"{_TEST}bytes_in_flight_are_bounded",
     ),
 )
