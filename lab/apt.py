@@ -30,6 +30,7 @@ PACKAGE_OF = {
     "mariadbd": "mariadb-server-core",
     "mmdebstrap": "mmdebstrap",
     "/usr/share/novnc/core/rfb.js": "novnc",
+    "npm": "npm",
     "openssl": "openssl",
     "ping": "iputils-ping",
     "promtool": "prometheus",

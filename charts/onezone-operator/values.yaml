@@ -34,7 +34,7 @@ watchNamespaces: []
 allowed:
   # allowed.images: images of FireEdge, OneFlow and servers. Servers may always run onedImage, in every version.
   images: []
-  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, spec.pods, LDAP, imports, S3 and SSH keys and pulling images.
+  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, spec.pods, LDAP, single sign-on, imports, S3 and SSH keys and pulling images.
   secrets: ["onezone-*"]
   # allowed.configMaps: ConfigMaps of the zone's namespace, for spec.pods and for hook scripts, which run in the servers' pods.
   configMaps: ["onezone-*"]
@@ -47,6 +47,8 @@ allowed:
   databases: []
   # allowed.proxies: URLs of HTTP proxies, which see what the servers send to S3 and to marketplaces.
   proxies: []
+  # allowed.oidcIssuers: URLs of OpenID Connect providers, which get the client's Secret and say who a zone's users are.
+  oidcIssuers: []
   # allowed.issuers: issuers of cert-manager, as Issuer/<name> or ClusterIssuer/<name>.
   issuers: []
   # allowed.certificateNames: DNS names and IP addresses in certificates of these issuers, beside the zone's own Services.

@@ -515,6 +515,81 @@ spec:
                       maximum: 65535
                       minimum: 1
                       type: integer
+              oidc:
+                description: Single sign-on to the console by OpenID Connect.
+                required:
+                - issuer
+                type: object
+                properties:
+                  issuer:
+                    description: The provider's URL, exactly as in its tokens. allowed.oidcIssuers must
+                      list it.
+                    maxLength: 512
+                    pattern: ^https://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[1-9][0-9]{0,4})?(/[A-Za-z0-9._~%/-]*)?$
+                    type: string
+                  clientId:
+                    default: onezone
+                    description: The name that the provider has for the console.
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[^"\\\x00-\x1f]+$
+                    type: string
+                  secretRef:
+                    description: 'Secret with the key clientSecret, which allowed.secrets must list. Its
+                      content may change without a restart. Absent: the client is public.'
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                  scopes:
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[^"\\\x00-\x1f]+$
+                    type: string
+                    description: Asked for in addition to openid, separated by blanks; "profile email"
+                      when absent.
+                  userClaim:
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[^"\\\x00-\x1f]+$
+                    type: string
+                    description: The claim with the name of a new user; preferred_username when absent.
+                  groupsClaim:
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[^"\\\x00-\x1f]+$
+                    type: string
+                    description: The claim with the values that OIDC_GROUP names in groups' templates;
+                      groups when absent.
+                  defaultGroup:
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[^"\\\x00-\x1f]+$
+                    type: string
+                    description: 'The group for users without such a value; never oneadmin. Absent: they
+                      are refused.'
+                  label:
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[^"\\\x00-\x1f]+$
+                    type: string
+                    description: Follows "Log in with" on the login page.
+                  ports:
+                    description: TCP ports that spec.networkPolicy lets the servers reach at any address,
+                      in addition to the issuer's. For a provider in the cluster, give the port of its
+                      pods.
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
               hooks:
                 description: Scripts for hooks.
                 type: object

@@ -14,11 +14,14 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 {{- if and $spec.image (ne (include "onezone-operator.repository" $spec.image) (include "onezone-operator.repository" .image)) }}
 - [images, {{ toJson $spec.image }}]
 {{- end }}
-{{- range concat ($spec.imagePullSecrets | default list) (list $spec.credentialsSecretRef ($spec.tls).secretRef ($spec.ldap).secretRef ($spec.federation).tokenSecretRef ($spec.outbound).caSecretRef) | compact }}
+{{- range concat ($spec.imagePullSecrets | default list) (list $spec.credentialsSecretRef ($spec.tls).secretRef ($spec.ldap).secretRef ($spec.oidc).secretRef ($spec.federation).tokenSecretRef ($spec.outbound).caSecretRef) | compact }}
 - [secrets, {{ toJson .name }}]
 {{- end }}
 {{- with ($spec.outbound).proxy }}
 - [proxies, {{ toJson . }}]
+{{- end }}
+{{- with ($spec.oidc).issuer }}
+- [oidcIssuers, {{ toJson . }}]
 {{- end }}
 {{- with ($spec.hooks).configMapRef }}
 - [configMaps, {{ toJson .name }}]

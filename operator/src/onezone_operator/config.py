@@ -52,6 +52,8 @@ class Allowed(BaseModel):
 
     proxies: Patterns = ()
     """URLs of HTTP proxies. A proxy sees what the servers send to S3 and to marketplaces."""
+    oidc_issuers: Patterns = ()
+    """URLs of OpenID Connect providers. They get the client's Secret, and say who users are."""
 
     issuers: Patterns = ()
     """Issuers of cert-manager, as Issuer/name or ClusterIssuer/name."""

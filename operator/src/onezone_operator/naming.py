@@ -146,6 +146,7 @@ TLS_KEYS: Final = (TLS_CERTIFICATE_KEY, TLS_PRIVATE_KEY, AUTHORITY_KEY)
 """The keys that a server reads from the Secret of the API's certificate."""
 
 LDAP_DIRECTORY: Final = "/etc/one/ldap"
+OIDC_SECRET_KEY: Final = "clientSecret"  # noqa: S105
 TLS_DIRECTORY: Final = "/etc/one/tls"
 
 SSH_PRIVATE_KEY: Final = "id_ed25519"

@@ -36,6 +36,7 @@ NAMED = {
     "configMaps": {"hooks": {"configMapRef": {"name": "scripts"}}},
     "buckets": {"backup": {"storage": {"s3": S3}}},
     "databases": {"bootstrap": {"import": MYSQL}},
+    "oidcIssuers": {"oidc": {"issuer": "https://localhost/staff"}},
     "proxies": {"outbound": {"proxy": "http://proxy:3128"}},
     "issuers": {"tls": {"enabled": True, "issuerRef": {"kind": "ClusterIssuer", "name": "public"}}},
     "certificateNames": {
@@ -185,6 +186,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.credentialsSecretRef",
         "spec.hooks.configMapRef",
         "spec.ldap.secretRef",
+        "spec.oidc.secretRef",
         "spec.fireEdge.image",
         "spec.oneFlow.image",
         "spec.serverAdminSecretRef",

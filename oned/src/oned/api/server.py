@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import structlog
 from aiohttp import web
 
-from oned.api import ldap_logins, simple_http
+from oned.api import ldap_logins, oidc_logins, simple_http
 from oned.api.bodies import SMALL
 from oned.api.channels import backups, tunnels, uploads
 from oned.api.channels.onegate import routes
@@ -114,6 +114,10 @@ class ApiServer:
             directory = ldap_logins.DirectoryLogins(services, self.changes, self._dispatcher.leader)
             services.ask_directory = directory.prepare
             self._routes[ldap_logins.PATH] = directory.answer_follower
+        self.provider_logins = oidc_logins.ProviderLogins(
+            services, self.changes, self._dispatcher.leader
+        )
+        self._routes[oidc_logins.PATH] = self.provider_logins.answer_follower
         self.internals = Internals(
             services, registry, self._dispatcher, self._forwarder, self._tunnels, uploading
         )

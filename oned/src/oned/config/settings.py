@@ -47,6 +47,7 @@ from oned.config.declarations import (
     section,
     single,
 )
+from oned.config.oidc import OidcSettings
 from oned.constants import ADMIN_PORT, FEDERATION_PORT, PEER_PORT, RPC_PORT
 from oned.template import Template, Vector, types
 
@@ -402,6 +403,7 @@ class Config:
         "TRUSTED_PROXIES", kinds.Networks(), ()
     )
     audit: AuditSettings = section("AUDIT", AuditSettings)
+    oidc: OidcSettings = section("OIDC", OidcSettings)
 
     @property
     def api_scheme(self) -> str:

@@ -71,12 +71,14 @@ class Logins:
         holder = await turns.run(Work(turns.account(address)), self._check(given, address))
         return self.admit(request, holder)
 
-    def admit(self, request: web.BaseRequest, holder: Holder) -> web.Response:
+    def admit(
+        self, request: web.BaseRequest, holder: Holder, way: str = "password"
+    ) -> web.Response:
         """Answer a POST that has proved who the user is. Every way to log in ends here."""
         ticket = self._services.tickets.issue(holder, self._services.config.console.session_seconds)
         address = self._services.clients.address(request)
         _log.info("console login", uid=ticket.uid, address=address)
-        self._services.audit.login(holder.user.name, address, via="console")
+        self._services.audit.login(holder.user.name, address, via="console", way=way)
         response = guards.json_response({"user": holder.user.name})
         response.set_cookie(
             COOKIE,

@@ -52,6 +52,12 @@ class Console:
             "outcome": self._find_outcome,
             "peer": self._answer_peer,
         }
+        self._sign_on = None
+        if (oidc := api.services.config.oidc).issuer:
+            from oned.console.sign_on import SignOn  # noqa: PLC0415 - most zones never need it
+
+            self._sign_on = sign_on = SignOn(api, oidc, self._logins, server.provider_logins)
+            self._posts |= {"sign-on/begin": sign_on.begin, "sign-on/finish": sign_on.finish}
         self._is_stopping = False
         if settings.enabled:
             server.add_route("/", self._answer)
@@ -62,6 +68,8 @@ class Console:
         self._is_stopping = True
         self._pages.stop()
         self._logins.stop()
+        if self._sign_on:
+            self._sign_on.stop()
         self._shared.survey.stop()
         self._shared.cache.clear()
 
@@ -96,6 +104,9 @@ class Console:
                 return await self._logins.log_in(request)
             case "DELETE", "session":
                 return await self._logins.log_out(request)
+            case "GET", "sign-on":
+                label = self._api.services.config.oidc.label
+                return json_response({"label": label if self._sign_on else ""})
             case "POST", _ if name in self._posts:
                 return await self._posts[name](request)
             case "GET", "live":

@@ -44,7 +44,7 @@ from oned.model.federation.messages import (
     Survey,
 )
 from oned.model.federation.scopes import Deleted
-from oned.resources.accounts import directory_users
+from oned.resources.accounts import directory_users, provider_users
 from oned.resources.apps import jobs
 from oned.resources.catalogue import all_methods
 from oned.resources.federation import (
@@ -68,7 +68,15 @@ WAIT_SECONDS = 3.0
 HOLD_SECONDS = 1.0
 """How long shared writes wait after a successor's pull, so that it can catch up."""
 
-_INTERNAL = {it.name: it for it in (directory_users.SYNCHRONIZE, jobs.REPORT, monitoring.REPORT)}
+_INTERNAL = {
+    it.name: it
+    for it in (
+        directory_users.SYNCHRONIZE,
+        provider_users.SYNCHRONIZE,
+        jobs.REPORT,
+        monitoring.REPORT,
+    )
+}
 """The methods that a slave's server calls for itself."""
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 
 import aiohttp
 from yarl import URL
@@ -31,12 +32,19 @@ async def fetch(
     Raises:
         FetchError: the request failed, exceeded a limit, or was redirected to another site.
     """
+    async with limited(seconds), aiohttp.ClientSession(headers=_HEADERS, trust_env=True) as session:
+        status, body = await _follow(session, URL(url, encoded=True), bytes_max)
+    if status != 200:  # noqa: PLR2004
+        raise FetchError(f"the site answered {status} {explain(body)}".rstrip())
+    return body
+
+
+@asynccontextmanager
+async def limited(seconds: float) -> AsyncIterator[None]:
+    """Give requests a deadline, and raise ``FetchError`` for their failures."""
     try:
-        async with (
-            asyncio.timeout(seconds),
-            aiohttp.ClientSession(headers=_HEADERS, trust_env=True) as session,
-        ):
-            status, body = await _follow(session, URL(url, encoded=True), bytes_max)
+        async with asyncio.timeout(seconds):
+            yield
     except TimeoutError:
         raise FetchError(f"no complete answer within {seconds:g} seconds") from None
     except aiohttp.ClientSSLError:
@@ -47,9 +55,6 @@ async def fetch(
         raise FetchError(f"cannot connect to {error.host}:{error.port}: {reason}") from None
     except (aiohttp.ClientError, OSError, ValueError) as error:
         raise FetchError(f"the request failed with {type(error).__name__}") from None
-    if status != 200:  # noqa: PLR2004
-        raise FetchError(f"the site answered {status} {explain(body)}".rstrip())
-    return body
 
 
 async def _follow(session: aiohttp.ClientSession, url: URL, bytes_max: int) -> tuple[int, bytes]:
@@ -57,7 +62,7 @@ async def _follow(session: aiohttp.ClientSession, url: URL, bytes_max: int) -> t
         async with session.get(url, allow_redirects=False) as response:
             location = response.headers.get("Location")
             if location is None or response.status // 100 != 3:  # noqa: PLR2004
-                return response.status, await _read(response, bytes_max)
+                return response.status, await read(response, bytes_max)
         following = url.join(URL(location))
         secured = URL.build(scheme="https", host=url.host or "")
         if not following.host or following.origin() not in (url.origin(), secured):
@@ -66,7 +71,7 @@ async def _follow(session: aiohttp.ClientSession, url: URL, bytes_max: int) -> t
     raise FetchError(f"the site redirects more than {_REDIRECTS_MAX} times")
 
 
-async def _read(response: aiohttp.ClientResponse, bytes_max: int) -> bytes:
+async def read(response: aiohttp.ClientResponse, bytes_max: int) -> bytes:
     body = bytearray()
     async for block in response.content.iter_chunked(1 << 16):
         body += block

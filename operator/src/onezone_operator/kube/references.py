@@ -29,10 +29,16 @@ async def find_missing_reference(kube: KubeApi, zone: OneZone) -> str:
     return ""
 
 
-def _references(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
-    """Yield the field, the object's kind and name, and the key that it needs, if any."""
+def _of_logins(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
     if spec.ldap is not None:
         yield "spec.ldap.secretRef", "Secret", spec.ldap.secret_ref.name, "ldap_auth.conf"
+    if spec.oidc is not None and (client := spec.oidc.secret_ref) is not None:
+        yield "spec.oidc.secretRef", "Secret", client.name, naming.OIDC_SECRET_KEY
+
+
+def _references(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
+    """Yield the field, the object's kind and name, and the key that it needs, if any."""
+    yield from _of_logins(spec)
     if (scripts := spec.hooks.config_map_ref) is not None:
         yield "spec.hooks.configMapRef", "ConfigMap", scripts.name, ""
     if (authorities := spec.outbound.ca_secret_ref) is not None:

@@ -29,6 +29,7 @@ from onezone_operator.models.federation import Federation
 from onezone_operator.models.hooks import Events, Hooks
 from onezone_operator.models.ldap import Ldap
 from onezone_operator.models.networkpolicy import Cidr, NetworkPolicy
+from onezone_operator.models.oidc import Oidc
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.pods import Pods
@@ -123,6 +124,9 @@ class OneZoneSpec(Model):
 
     ldap: Ldap | None = None
     """Logins with the passwords and groups of an LDAP directory."""
+
+    oidc: Oidc | None = None
+    """Single sign-on to the console by OpenID Connect."""
 
     hooks: Hooks = Field(default_factory=Hooks)
     """Scripts for hooks."""

@@ -101,6 +101,7 @@ def _uses(spec: OneZoneSpec, default_image: str, namespace: str) -> Iterator[Use
         yield Use("spec.hooks.configMapRef", spec.hooks.config_map_ref.name, "config_maps")
     yield from _companion_uses(spec)
     yield from _federation_uses(spec)
+    yield from _oidc_uses(spec)
     yield from _outbound_uses(spec)
     yield from _tls_uses(spec)
     yield from _endpoint_uses(spec)
@@ -175,6 +176,13 @@ def _companion_uses(spec: OneZoneSpec) -> Iterator[Use]:
 def _federation_uses(spec: OneZoneSpec) -> Iterator[Use]:
     if spec.federation is not None and (token := spec.federation.token_secret_ref) is not None:
         yield Use("spec.federation.tokenSecretRef", token.name, "secrets")
+
+
+def _oidc_uses(spec: OneZoneSpec) -> Iterator[Use]:
+    if spec.oidc is not None:
+        yield Use("spec.oidc.issuer", spec.oidc.issuer, "oidc_issuers")
+        if spec.oidc.secret_ref is not None:
+            yield Use("spec.oidc.secretRef", spec.oidc.secret_ref.name, "secrets")
 
 
 def _outbound_uses(spec: OneZoneSpec) -> Iterator[Use]:

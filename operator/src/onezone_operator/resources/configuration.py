@@ -13,6 +13,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.zone_config import Setting, parse_settings
 from onezone_operator.resources.archive import render_archive
 from onezone_operator.resources.metadata import build_metadata, digest
+from onezone_operator.resources.oidc import render_oidc
 from onezone_operator.resources.standby import render_standby
 
 _LOG_LEVELS = {"error": 0, "warning": 1, "info": 2, "debug": 3}
@@ -92,6 +93,7 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_api_tls(zone)}\
 {_onegate(zone)}\
 {_proxies(zone)}\
+{render_oidc(zone)}\
 {_retention(zone)}\
 {_audit(zone)}\
 {render_archive(zone)}\

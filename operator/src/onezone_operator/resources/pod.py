@@ -22,6 +22,7 @@ from onezone_operator.resources.importing import (
     build_import_container,
     build_import_volumes,
 )
+from onezone_operator.resources.oidc import oidc_mounts, oidc_volumes
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.pod_settings import adapt_pod, build_affinity, build_spread
 from onezone_operator.resources.services import service_account_name
@@ -108,6 +109,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *_tls_mounts(zone),
             *_hook_mounts(zone),
             *_ldap_mounts(zone),
+            *oidc_mounts(zone),
             *access.mounts,
             {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
             {
@@ -200,6 +202,7 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
         *_tls_volumes(zone),
         *_hook_volumes(zone),
         *_ldap_volumes(zone),
+        *oidc_volumes(zone),
         # Optional: a server that cannot reach hosts still has to vote and answer.
         {"name": "ssh", "secret": {"secretName": ssh, "defaultMode": 0o440, "optional": True}},
         {"name": "token", "projected": {"defaultMode": 0o440, "sources": _token_sources()}},

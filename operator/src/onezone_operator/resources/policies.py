@@ -79,6 +79,7 @@ def build_policies(
             *_to_import(zone),
             *_from_hooks(zone),
             *_to_marketplaces(zone),
+            *_to_provider(zone),
             *([_rule(tuple(zone.spec.ldap.ports))] if zone.spec.ldap else []),
             # Only the zone's database knows the other zones' addresses.
             *([_rule(tuple(zone.spec.federation.ports))] if zone.spec.federation else []),
@@ -185,6 +186,11 @@ def _to_marketplaces(zone: OneZone) -> list[dict[str, Any]]:
     outbound = zone.spec.outbound
     ports = {*outbound.ports, *([_url_port(outbound.proxy)] if outbound.proxy else [])}
     return [_rule(tuple(sorted(ports)))] if ports else []
+
+
+def _to_provider(zone: OneZone) -> list[dict[str, Any]]:
+    oidc = zone.spec.oidc
+    return [_rule(tuple(sorted({_url_port(oidc.issuer), *oidc.ports})))] if oidc else []
 
 
 def _from_hooks(zone: OneZone) -> list[dict[str, Any]]:

@@ -424,6 +424,7 @@ class Authenticator:
             address=address,
             via=via,
             service=accepted.service,
+            gets_tokens=not (accepted.token and user.driver == users.OIDC_DRIVER),
         )
 
 

@@ -2,6 +2,7 @@
 
 import { live, request } from "./connection.js";
 import { h } from "./dom.js";
+import { signOnChoice } from "./sign_on.js";
 
 let problem = "";
 
@@ -22,5 +23,6 @@ export function loginForm(brand, redraw) {
     field("User", { name: "user", autocomplete: "username", autocapitalize: "none", autofocus: true }),
     field("Password or login token", { name: "password", type: "password", autocomplete: "current-password" }),
     h("p.problem", { role: "alert" }, problem),
-    h("button.primary", "Log in"));
+    h("button.primary", "Log in"),
+    signOnChoice());
 }

@@ -26,6 +26,8 @@ class Caller:
         address: the client's. Like the next two, it is only for the audit trail.
         via: the way in.
         service: the account that acts for the user, such as serveradmin.
+        gets_tokens: False for a provider's user with a login token, who could otherwise keep
+            access forever without the provider.
     """
 
     uid: int
@@ -41,6 +43,7 @@ class Caller:
     address: str = field(default="", compare=False)
     via: str = field(default="api", compare=False)
     service: str = field(default="", compare=False)
+    gets_tokens: bool = True
 
     @property
     def egid(self) -> int:

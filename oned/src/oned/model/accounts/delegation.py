@@ -13,7 +13,7 @@ from oned.model.access.callers import ONEADMIN, Caller
 from oned.model.access.permissions import Right
 from oned.model.access.rules import Rules
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import User
+from oned.model.accounts.users import OIDC_DRIVER, User
 
 SERVICE_DRIVERS = "server"
 """The prefix of the drivers whose users act for others (``server_cipher``, ``server_x509``)."""
@@ -60,8 +60,8 @@ def may_appoint(caller: Caller, given: tuple[Rule, ...], rules: Rules) -> bool:
 
 
 def may_set_driver(caller: Caller, driver: str) -> bool:
-    """Whether ``caller`` may give a user this driver."""
-    return caller.is_admin or not driver.startswith(SERVICE_DRIVERS)
+    """Whether ``caller`` may give a user this driver, which acts for or as somebody else."""
+    return caller.is_admin or not (driver.startswith(SERVICE_DRIVERS) or driver == OIDC_DRIVER)
 
 
 def may_limit(caller: Caller, uid: int, rules: Rules) -> bool:

@@ -15,7 +15,8 @@ from oned.model.tables.entry import Reader
 
 CORE_DRIVER = "core"
 LDAP_DRIVER = "ldap"
-WORKING_DRIVERS = frozenset({CORE_DRIVER, LDAP_DRIVER, "server_cipher", "public"})
+OIDC_DRIVER = "oidc"
+WORKING_DRIVERS = frozenset({CORE_DRIVER, LDAP_DRIVER, OIDC_DRIVER, "server_cipher", "public"})
 """Users with any other driver can log in only with a token."""
 TOKENS_MAX = 10
 """Login tokens a user may have at a time."""

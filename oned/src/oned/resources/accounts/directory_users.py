@@ -104,10 +104,10 @@ SYNCHRONIZE = replace(
 """The server's own method, which takes an ``Account`` as JSON."""
 
 
-def synchronize(call: Call, account: Account) -> bool:
+def synchronize(call: Call, account: Account, driver: str = LDAP_DRIVER) -> bool:
     """Write the user, its groups and its roles in one log entry."""
     user = users.by_name(call.reader, account.name)
-    if user and user.driver != LDAP_DRIVER:
+    if user and user.driver != driver:
         raise Failure(Code.AUTHENTICATION, UNAUTHENTICATED)
     if is_current(call.reader, account):
         return False
@@ -116,7 +116,7 @@ def synchronize(call: Call, account: Account) -> bool:
         # A full group must not keep the directory from taking other groups away from a user.
         for group in () if user else groups:
             memberships.check_room(call, group)
-        user = draft.update(user) if user else _create(draft, account, groups[0])
+        user = draft.update(user) if user else _create(draft, account, groups[0], driver)
         if user.gid not in account.gids:
             user.gid, user.gname = groups[0].oid, groups[0].name
         if account.gids - user.groups:
@@ -131,14 +131,14 @@ def synchronize(call: Call, account: Account) -> bool:
     return True
 
 
-def _create(draft: Draft, account: Account, group: Group) -> User:
+def _create(draft: Draft, account: Account, group: Group, driver: str) -> User:
     user = User(
         gid=group.oid,
         gname=group.name,
         name=account.name,
         groups=set(account.gids),
-        password=quote(account.dn, safe="=,"),
-        driver=LDAP_DRIVER,
+        password=quote(account.dn, safe="=,") if driver == LDAP_DRIVER else account.dn,
+        driver=driver,
     )
     user.template.set(disclosure.TOKEN_PASSWORD, draft.call.fresh)
     user.uid = draft.insert(user).oid

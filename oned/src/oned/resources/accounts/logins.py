@@ -7,14 +7,14 @@ from oned.model.accounts import denials, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
-from oned.model.calls.failures import not_found, wrong_parameter
+from oned.model.calls.failures import action_error, not_found, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
 from oned.resources.accounts import revocations
 from oned.resources.accounts.users import BODY_MAX
 from oned.template.compat import ceiling
 
-TIME_MAX = {"ldap": 86400, "saml": 86400}
+TIME_MAX = {"ldap": 86400, "oidc": 86400, "saml": 86400}
 """Seconds that a login token may be valid, by driver; others have no bound."""
 
 _LENGTH_MAX = 1024
@@ -27,13 +27,24 @@ def register(registry: Registry) -> None:
         *(string("username"), string("token", secret=True), integer("valid_period")),
         Parameter("egid", Type.INT, default=users.NO_EGID),
         at_master=True,
-        prepare=revocations.new_stamp,
+        prepare=_prepare,
         rights=verbs.needed(Right.MANAGE, User.KIND),
         summary="Make, keep or (period 0) delete a login token",
     )
 
 
+def _prepare(call: Call, name: str, _token: str, period: int, _egid: int) -> str:
+    _check_session(call, name, period)  # The master does not learn how the caller has logged in.
+    return revocations.new_stamp(call)
+
+
+def _check_session(call: Call, name: str, period: int) -> None:
+    if period != 0 and name == call.caller.uname and not call.caller.gets_tokens:
+        raise action_error("For a new token, log in to the console by single sign-on")
+
+
 def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepared: str = "") -> str:
+    _check_session(call, name, period)
     known = users.by_name(call.reader, name)
     if known is None:
         raise not_found(User.KIND.word, -1)

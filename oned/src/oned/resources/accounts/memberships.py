@@ -14,7 +14,7 @@ from oned.model.calls.failures import action_error, internal_error, unauthorized
 from oned.model.calls.registry import Registry, integer
 from oned.resources.accounts import administrators
 
-DRIVER_MANAGED = frozenset({"ldap", "saml"})
+DRIVER_MANAGED = frozenset({"ldap", "oidc", "saml"})
 """Authentication drivers that decide a user's groups."""
 
 

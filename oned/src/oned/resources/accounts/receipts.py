@@ -87,14 +87,15 @@ def once(method: Method, key: str) -> Method:
             raise AlreadyDone(earlier)
         answer = method.handler(call, *arguments)
         if call.changes:
-            _record(call, key, first_id(answer))
+            record(call, call.author.uid, key, first_id(answer))
         return answer
 
     return replace(method, handler=handle)
 
 
-def _record(call: Call, key: str, answer: int) -> None:
-    draft, uid = Draft(call), call.author.uid
+def record(call: Call, uid: int, key: str, answer: int) -> None:
+    """Add a user's receipt to the call's changes."""
+    draft = Draft(call)
     row = _at(draft.get(RECEIPTS, uid) or Receipts(uid), call.now)
     answers, horizon = json.loads(row.body) | {key: answer}, row.horizon
     if len(answers) > KEPT:

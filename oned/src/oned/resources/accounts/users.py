@@ -10,6 +10,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import (
     CORE_DRIVER,
     LDAP_DRIVER,
+    OIDC_DRIVER,
     WORKING_DRIVERS,
     User,
     stored_password,
@@ -29,8 +30,10 @@ from oned.template import Template, types
 PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", LDAP_DRIVER, "saml"})
 """Drivers whose users may change their own password (AUTH_MAD_CONF)."""
 
-_DRIVER = types.Choice(*sorted(PASSWORD_CHANGE), "public", "x509", "server_cipher", "server_x509")
-"""OpenNebula's drivers. "Core" must not count as another one: its password would not be hashed."""
+_DRIVER = types.Choice(
+    *sorted(PASSWORD_CHANGE), OIDC_DRIVER, "public", "x509", "server_cipher", "server_x509"
+)
+"""The known drivers. "Core" must not count as another one: its password would not be hashed."""
 
 _AUTH_WARNING = "AUTH_WARNING"
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.accounts.delegation import SERVICE_DRIVERS
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import LDAP_DRIVER, User
+from oned.model.accounts.users import LDAP_DRIVER, OIDC_DRIVER, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, wrong_parameter
@@ -87,7 +87,10 @@ class _Batch:
                 continue
             found = self._call.view(model, oid)
             drivers = {getattr(each, "driver", "") for each in (found, given)}
-            is_same_person = name == it.name and drivers == {LDAP_DRIVER}
+            passwords = {getattr(each, "password", "") for each in (found, given)}
+            is_same_person = name == it.name and (
+                drivers == {LDAP_DRIVER} or (drivers == {OIDC_DRIVER} and len(passwords) == 1)
+            )
             if is_same_person or (it.mark and found.template.get(ADOPTED) == it.mark):
                 return name, found
         if not free:

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import LDAP_DRIVER, User
+from oned.model.accounts.users import LDAP_DRIVER, OIDC_DRIVER, User
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
 from oned.model.common import sealing
@@ -165,9 +165,12 @@ class _Kind:
         return None if has_other_origin and own.password != other.password else other
 
     def _is_in_directory(self, own: Entry) -> bool:
-        """Whether the master knows this LDAP user too. One name is one person there."""
+        """Whether the master knows this person too: by name in LDAP, by subject at a provider."""
         other = self._by_name.get(own.name)
-        return other is not None and own.driver == other.driver == LDAP_DRIVER
+        if other is None or own.driver != other.driver:
+            return False
+        is_same_subject = own.driver == OIDC_DRIVER and own.password == other.password
+        return own.driver == LDAP_DRIVER or is_same_subject
 
     def _rivals(self, own: Entry) -> list[Entry]:
         found = (self._by_id.get(own.oid), self._by_name.get(own.name))

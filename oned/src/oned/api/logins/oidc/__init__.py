@@ -1,0 +1,1 @@
+"""The client of an OpenID Connect provider. ``oned.console.sign_on`` uses it."""

@@ -1,0 +1,55 @@
+"""The settings of single sign-on."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from ipaddress import ip_address
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from oned.config import kinds
+from oned.config.declarations import lenient, per_server
+
+
+def is_protected(url: str) -> bool:
+    """Whether what is sent to a URL is safe from the network: by HTTPS, or on this machine."""
+    with suppress(ValueError):
+        parts = urlsplit(kinds.Endpoint().parse(url))
+        if "@" not in parts.netloc and "#" not in url:
+            host = parts.hostname or ""
+            return parts.scheme == "https" or host == "localhost" or ip_address(host).is_loopback
+    return False
+
+
+class _Issuer(kinds.Text):
+    def parse(self, text: str) -> str:
+        if text and ("?" in text or not is_protected(text)):
+            raise ValueError("an https:// URL without a query; http:// only for loopback")
+        return text
+
+
+@dataclass(frozen=True, slots=True)
+class OidcSettings:
+    """OIDC: the OpenID Connect provider of the console's users.
+
+    Attributes:
+        issuer: the provider's URL, exactly as in its tokens. If empty, single sign-on is off.
+        client_secret_file: None for a public client. The secret itself is no setting, so that it
+            cannot be shown with them.
+        ca_file: replaces the system's CAs.
+        default_group: the name of the group of users without a mapped one, who are else refused.
+        label: names the provider on the login page.
+    """
+
+    issuer: str = lenient("ISSUER", _Issuer(), "")
+    client_id: str = lenient("CLIENT_ID", kinds.Text(required=True), "onezone")
+    client_secret_file: Path | None = per_server(
+        lenient("CLIENT_SECRET_FILE", kinds.OptionalPath(), None)
+    )
+    ca_file: Path | None = per_server(lenient("CA_FILE", kinds.OptionalPath(), None))
+    scopes: str = lenient("SCOPES", kinds.Text(), "profile email")
+    user_claim: str = lenient("USER_CLAIM", kinds.Text(required=True), "preferred_username")
+    groups_claim: str = lenient("GROUPS_CLAIM", kinds.Text(), "groups")
+    default_group: str = lenient("DEFAULT_GROUP", kinds.Text(), "")
+    label: str = lenient("LABEL", kinds.Text(required=True), "single sign-on")

@@ -1,0 +1,179 @@
+"""Single sign-on by OpenID Connect: the code flow with PKCE.
+
+No server keeps an attempt. Its state, nonce and verifier are derived with ``one_key`` from its ID
+and a cookie, so any server can finish it, but only for the browser that began it. The provider
+sends the browser back to the console's page, whose script posts the answer.
+"""
+
+from __future__ import annotations
+
+import hmac
+import re
+from collections import Counter, OrderedDict
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Annotated
+
+import structlog
+from aiohttp import web
+from msgspec import Meta, Struct
+
+from oned.api.channels.http_access import Refusal
+from oned.api.logins.oidc import claims
+from oned.api.logins.oidc.claims import Rejected
+from oned.api.logins.oidc.provider import Challenge, Provider, Unavailable, error_code
+from oned.api.logins.tickets import Holder
+from oned.api.oidc_logins import ATTEMPT_SECONDS, ProviderLogins
+from oned.api.server import Internals
+from oned.config.oidc import OidcSettings
+from oned.console import guards
+from oned.console.logins import Logins
+from oned.console.viewer import catch_up
+from oned.model.calls.failures import Failure
+from oned.resources.accounts import provider_users, receipts
+from oned.resources.accounts.provider_users import Person
+
+COOKIE = "onezone_sign_on"
+WAY = "oidc"
+
+WAITING_MAX = 64
+WAITING_EACH = 16
+"""Logins that wait for the provider or the leader, in total and from one address."""
+
+ANSWERED_MAX = 4096
+"""Finished attempts that a server remembers, because a standby cannot record them."""
+
+LOG_SECONDS = 5.0
+"""Strangers can cause failures, so one of each kind is logged in this time."""
+
+_BROWSER = re.compile("[0-9a-f]{32}")
+_STATE = re.compile(rf"({receipts.KEY})\.[0-9a-f]{{64}}")
+_Text = Annotated[str, Meta(max_length=8192)]
+
+_log = structlog.get_logger()
+
+
+class _Answer(Struct, forbid_unknown_fields=True):
+    state: _Text
+    code: _Text = ""
+    iss: _Text = ""
+    error: _Text = ""
+
+
+class SignOn:
+    def __init__(
+        self, api: Internals, settings: OidcSettings, logins: Logins, zone: ProviderLogins
+    ) -> None:
+        self._api, self._services, self._settings = api, api.services, settings
+        self._logins, self._zone = logins, zone
+        self._provider = Provider(settings, api.services.sources)
+        self._waiting: Counter[str] = Counter()
+        self._answered: OrderedDict[str, None] = OrderedDict()
+        self._logged_at: dict[str, float] = {}
+
+    def stop(self) -> None:
+        self._provider.stop()
+
+    async def begin(self, request: web.BaseRequest) -> web.Response:
+        """Answer with the provider's URL for a new attempt."""
+        services, sources = self._services, self._services.sources
+        self._api.dispatcher.changes.read(provider_users.check_level)
+        # The attempts of a browser's tabs share the cookie.
+        browser = request.cookies.get(COOKIE, "")
+        browser = browser if _BROWSER.fullmatch(browser) else sources.token(16)
+        challenge = self._challenge(request, browser, f"{services.now():010}-{sources.token(8)}")
+        with self._place(services.clients.address(request)):
+            response = guards.json_response({"url": await self._provider.login_url(challenge)})
+        response.set_cookie(
+            COOKIE,
+            browser,
+            max_age=ATTEMPT_SECONDS,
+            path=guards.PATH,
+            httponly=True,
+            samesite="Strict",
+            secure=challenge.redirect_uri.startswith("https:"),
+        )
+        return response
+
+    async def finish(self, request: web.BaseRequest) -> web.Response:
+        """Check the provider's answer, and log its user in."""
+        answer = await guards.read_json(request, _Answer)
+        services, settings, name = self._services, self._settings, ""
+        address = services.clients.address(request)
+        try:
+            with self._place(address):
+                attempt, challenge = self._attempt(request, answer)
+                found = await self._provider.redeem(answer.code, challenge)
+                self._note_answered(attempt)
+                await catch_up(self._api)  # The mapping of groups may be new.
+                reader, who = (
+                    services.database.reader,
+                    provider_users.identity(settings.issuer, found["sub"]),
+                )
+                name = known.name if (known := provider_users.find(reader, who)) else ""
+                claimed = claims.groups(found, settings)
+                gids = provider_users.map_groups(reader, claimed, settings.default_group)
+                person = Person(who, claims.user_name(found, settings)[:256], gids)
+                user = await self._zone.record(person, attempt)
+        except Failure as failure:
+            self._log_failure("a single sign-on was refused", failure.text, user=name)
+            services.audit.login(name, address, via="console", way=WAY, error=failure.code.name)
+            raise
+        except Refusal:
+            services.audit.login(name, address, via="console", way=WAY, error="UNAVAILABLE")
+            raise
+        return self._logins.admit(request, Holder(user, None), WAY)
+
+    def _challenge(self, request: web.BaseRequest, browser: str, attempt: str) -> Challenge:
+        # The origin is this console's, and the provider accepts only those that it knows.
+        target = f"{request.headers['Origin'].lower()}{guards.PATH}/"
+        facts = (self._settings.issuer, self._settings.client_id, target, browser, attempt)
+        state, nonce, verifier = (
+            self._zone.sign(it, *facts) for it in ("state", "nonce", "verifier")
+        )
+        return Challenge(target, f"{attempt}.{state}", nonce, verifier)
+
+    def _attempt(self, request: web.BaseRequest, answer: _Answer) -> tuple[str, Challenge]:
+        """Return the attempt that an answer with a code belongs to, or raise ``Rejected``."""
+        found, browser = _STATE.fullmatch(answer.state), request.cookies.get(COOKIE, "")
+        if found and not self._zone.is_open(found[1]):
+            raise Rejected("the login took too long")
+        is_formed = found and _BROWSER.fullmatch(browser)
+        challenge = self._challenge(request, browser, found[1]) if found and is_formed else None
+        if not (found and challenge and hmac.compare_digest(challenge.state, answer.state)):
+            raise Rejected("this browser did not begin the login")
+        if answer.iss not in {"", self._settings.issuer}:
+            raise Rejected("the answer is from another provider")
+        if answer.error or not answer.code:
+            raise Rejected(f"the provider reports the error {error_code(answer.error)}")
+        return found[1], challenge
+
+    def _note_answered(self, attempt: str) -> None:
+        if attempt in self._answered:
+            raise provider_users.refusal(provider_users.USED)
+        self._answered[attempt] = None
+        if len(self._answered) > ANSWERED_MAX:
+            self._answered.popitem(last=False)
+
+    @contextmanager
+    def _place(self, address: str) -> Iterator[None]:
+        """Count a login that waits, and turn the provider's faults into refusals."""
+        waiting = self._waiting
+        if waiting.total() >= WAITING_MAX or waiting[address] >= WAITING_EACH:
+            raise Refusal(429, "Too many logins wait for the provider. Try again")
+        waiting[address] += 1
+        try:
+            yield
+        except Rejected as error:
+            raise provider_users.refusal(f"Single sign-on failed: {error}") from None
+        except Unavailable as error:
+            self._log_failure("the OpenID Connect provider cannot be used", str(error))
+            raise Refusal(502, "Single sign-on is unavailable: see this server's log") from None
+        finally:
+            waiting -= Counter([address])
+
+    def _log_failure(self, event: str, error: str, **more: str) -> None:
+        now = self._services.sources.now()
+        if event not in self._logged_at or now - self._logged_at[event] >= LOG_SECONDS:
+            self._logged_at[event] = now
+            _log.warning(event, error=error, **more)

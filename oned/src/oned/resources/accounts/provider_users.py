@@ -1,0 +1,148 @@
+"""Finds or creates the account of a person whom an OpenID Connect provider has verified.
+
+An account belongs to an issuer and a subject, which its PASSWORD holds. A name decides nothing: a
+provider may let its users choose theirs, or give one to somebody else later.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import replace
+from urllib.parse import quote
+
+import msgspec
+from msgspec import Struct
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import denials, users
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import OIDC_DRIVER, User
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Code, Failure, action_error, wrong_parameter
+from oned.model.calls.registry import Method, string
+from oned.model.federation import membership
+from oned.model.pools import names, objects, search
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.resources.accounts import directory_users, receipts
+from oned.resources.accounts.directory_users import Account
+
+MAPPING_KEY = "OIDC_GROUP"
+"""The attribute of a group's template that names a group of the provider. It may be repeated."""
+
+USED = "This answer of the provider was used already. Log in again"
+
+
+class Person(Struct, frozen=True):
+    """A verified person. ``name`` is for a new account, and ``gids`` are the mapped groups."""
+
+    identity: str
+    name: str
+    gids: frozenset[int]
+
+
+def identity(issuer: str, subject: str) -> str:
+    """Return what PASSWORD holds. An issuer has no ``#``."""
+    return quote(f"{issuer}#{subject}", safe=":/#@|=+")
+
+
+def refusal(text: str) -> Failure:
+    return Failure(Code.AUTHENTICATION, text)
+
+
+def check_level(call: Call) -> None:
+    """Refuse single sign-on while a server or zone would take such users for local ones."""
+    call.require(Level.FITNESS, "Single sign-on")
+    if not membership.has_level(call.reader, membership.RECOVERY):
+        raise action_error("Single sign-on needs all zones of the federation to be upgraded")
+
+
+def map_groups(reader: Reader, claimed: frozenset[str], default: str) -> frozenset[int]:
+    """Return the groups whose templates name a claimed group, or else the default group.
+
+    Raises:
+        Failure: there is none.
+    """
+
+    def is_mapped(group: Group) -> bool:
+        values = group.template.values(MAPPING_KEY)
+        return any(isinstance(it, str) and it and it in claimed for it in values)
+
+    if gids := frozenset(it.oid for it in search.matching(reader, Group, MAPPING_KEY, is_mapped)):
+        return gids
+    gid = objects.named(reader, Group.KIND, default) if default else None
+    if gid is None or gid == ONEADMIN:
+        raise refusal("None of your groups may use this cloud. Ask its administrator")
+    return frozenset({gid})
+
+
+def find(reader: Reader, who: str) -> User | None:
+    """Return the account of an identity. oneadmin never belongs to a provider."""
+
+    def is_theirs(user: User) -> bool:
+        return (user.driver, user.password) == (OIDC_DRIVER, who) and user.oid != ONEADMIN
+
+    user = next(search.matching(reader, User, who, is_theirs), None)
+    return user and denials.add_to(reader, user)
+
+
+def check(reader: Reader, person: Person) -> User | None:
+    """Return a person's account, or None if it can be created.
+
+    Raises:
+        Failure: the person may not log in.
+    """
+    if user := find(reader, person.identity):
+        if not user.enabled:
+            raise refusal("Your account is disabled")
+        return user
+    if flaw := names.check_name(person.name, also_forbidden=" "):
+        raise refusal(f"The provider gives you no valid user name. {flaw.reason}")
+    if not person.name.isprintable():
+        raise refusal("The provider gives you a user name with invisible characters")
+    if users.body_of(reader, person.name):
+        raise refusal(f"The name {person.name} belongs to another account. Ask an administrator")
+    return None
+
+
+def _synchronize(call: Call, encoded: str) -> bool:
+    try:
+        person = msgspec.json.decode(encoded, type=Person)
+    except msgspec.MsgspecError:
+        raise wrong_parameter("This is no account of a provider's user") from None
+    check_level(call)
+    user = check(call.reader, person)
+    account = Account(user.name if user else person.name, person.identity, person.gids, None)
+    return directory_users.synchronize(call, account, OIDC_DRIVER)
+
+
+SYNCHRONIZE = replace(
+    Method.internal("sign-on", _synchronize), parameters=(string("person"),), at_master=True
+)
+"""The server's own method, which takes a ``Person`` as JSON."""
+
+
+def is_spent(call: Call, uid: int, attempt: str, request: str) -> bool:
+    """Whether this very request has recorded the attempt to log in.
+
+    Raises:
+        Failure: another request has, or may have.
+    """
+    try:
+        recorded = receipts.answer_to(call.reader, uid, attempt, call.now)
+    except Failure:
+        raise refusal(USED) from None
+    if recorded not in (None, _number(request)):
+        raise refusal(USED)
+    return recorded is not None
+
+
+def spend_sign_on(call: Call, uid: int, attempt: str, request: str) -> None:
+    """Record an attempt among the user's receipts, so that its answer works only once."""
+    call.load(User, uid)
+    if not is_spent(call, uid, attempt, request):
+        receipts.record(call, uid, attempt, _number(request))
+
+
+def _number(request: str) -> int:
+    return int.from_bytes(hashlib.sha256(request.encode()).digest()[:6])

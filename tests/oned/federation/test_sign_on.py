@@ -1,0 +1,40 @@
+"""A provider's users in a slave zone."""
+
+from __future__ import annotations
+
+import itertools
+
+import pytest
+
+from oned.api.oidc_logins import ProviderLogins
+from oned.model.calls.failures import Failure
+from oned.resources.accounts.provider_users import Person
+from tests.oned.federation.scenarios import scenario
+
+
+@scenario
+async def test_the_master_creates_them_and_only_a_lost_group_needs_it_again(world):
+    master, slave = await world.federate(2)
+    dev, ops = [await master("group.allocate", name) for name in ("dev", "ops")]
+    await world.settle()
+    logins, serial = (
+        ProviderLogins(slave.services, slave.changes, slave.dispatcher.leader),
+        itertools.count(),
+    )
+
+    async def log_in(name, *gids, attempt=""):
+        attempt = attempt or f"{slave.services.now():010}-{next(serial):016x}"
+        return (
+            await logins.record(Person(f"issuer#{name}", name, frozenset(gids)), attempt)
+        ).groups
+
+    first = f"{slave.services.now():010}-{'f' * 16}"
+    assert await log_in("carol", dev, attempt=first) == {dev}
+    assert "carol" in master.names()
+    with pytest.raises(Failure, match="used already"):
+        await log_in("carol", dev, attempt=first)
+    world.isolate(slave)
+    assert await log_in("carol", dev) == await log_in("carol", dev, ops) == {dev}
+    for name, gid in (("carol", ops), ("dave", dev)):
+        with pytest.raises(Failure, match="needs the master"):
+            await log_in(name, gid)
