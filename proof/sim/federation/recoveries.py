@@ -100,6 +100,20 @@ def _expel(trial: FederationTrial, chance: random.Random) -> None:
     trial.administer(trial.a_master(chance), "federation.expel", trial.a_slave(chance).zone_id)
 
 
+def _expel_and_forget(trial: FederationTrial, chance: random.Random) -> None:
+    """Often the master then loses its disk, so that only the other slave knows of it."""
+    master = trial.a_master(chance)
+    index = master.rules.ledger.last_committed
+
+    def restore() -> None:
+        if trial.may_copy and master in trial.zones:
+            trial.restore(master, index, has_former=False, rolls_back=False)
+
+    if trial.is_formed and chance.random() < 0.8:
+        trial.world.later(0.2, restore)
+    _expel(trial, chance)
+
+
 def _replace_key(trial: FederationTrial, chance: random.Random) -> None:
     trial.administer(chance.choice(trial.zones), "federation.replacekey")
 
@@ -170,7 +184,7 @@ KINDS: dict[str, Callable[[Any, random.Random], Stop | None]] = {
     "restore-in-a-partition": _restore_in_a_partition,
     "restore-twice": _restore_twice,
     "leave": _leave,
-    "expel": _expel,
+    "expel": _expel_and_forget,
     "replace-key": _replace_key,
     "undone-by-restore": _undone_by_restore,
     "missed-by-the-next-master": _missed_by_the_next_master,
