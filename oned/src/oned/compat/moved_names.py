@@ -166,6 +166,15 @@ NAMES = {
     "oned.resources.datastores.model:MOUNTED": "oned.compat.retired:MOUNTED",
     "oned.resources.datastores.space:measured": "oned.compat.retired:measured",
     "oned.resources.datastores:measured": "oned.compat.retired:measured",
+    "oned.resources.federation.imported:TEMPLATE_BYTES_MAX": (
+        "oned.resources.federation.joining:TEMPLATE_BYTES_MAX"
+    ),
+    "oned.resources.federation.imported:claim": "oned.resources.federation.joining:claim",
+    "oned.resources.federation.roles:admit": "oned.resources.federation.welcoming:admit",
+    "oned.resources.federation.roles:check_joinable": (
+        "oned.resources.federation.joining:check_joinable"
+    ),
+    "oned.resources.federation.roles:join": "oned.resources.federation.joining:join",
     "oned.resources.federation.shared:LOCAL": "oned.compat.federation:LOCAL",
     "oned.resources.images.attributes:check_read_only": "oned.compat.retired:check_read_only",
     "oned.resources.images.methods:MIGRATIONS": "oned.resources.compat.level4:IMAGES",
