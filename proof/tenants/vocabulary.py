@@ -123,6 +123,7 @@ VALUES: dict[str, Sequence[object]] = {
     "mark": ("",),
     "zone.activate options": ("",),
     "zone.promote mode": ("drill",),
+    **dict.fromkeys(("code", "secret", "recovery_digests"), ("123456",)),
     "login_id": ("170000000{n}-000000000000000{n}",),
     "action": _ACTIONS.split(),
     "increment_id": (-1, -1, 0),

@@ -11,6 +11,7 @@ from playwright.sync_api import expect
 
 from lab import openid
 from tests.console.visit import Visit
+from tests.oned.console.authenticator_app import code
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(400)]
 
@@ -145,3 +146,13 @@ def test_oneadmin_is_not_the_providers_and_logs_in_while_that_hangs(
         stranger.sees("Single sign-on is unavailable")
     finally:
         os.kill(provider.process.pid, SIGCONT)
+
+
+def test_a_group_still_gets_its_second_factor(demo, stranger):
+    demo.call("group.update", 100, "REQUIRE_SECOND_FACTOR=YES", 1)
+    stranger.go("account", BUTTON)
+    authorize(stranger, "carol")
+    secret = stranger.page.locator(".key").inner_text().replace(" ", "")
+    stranger.page.get_by_label("Code from").fill(code(secret))
+    stranger.button("Verify").click()
+    stranger.sees("Unused recovery codes: 10")

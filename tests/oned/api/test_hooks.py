@@ -119,6 +119,17 @@ async def test_events_have_no_secrets(one, server, database, tmp_path):
         assert secret not in "".join(events)
 
 
+async def test_events_have_no_second_factor(one, database):
+    uid = await one("user.allocate", "alice", "secret", "core", [])
+    for method in ("update", "delete"):
+        await on_call(one, f"one.user.{method}")
+    await one("user.update", uid, "fireedge=[two_factor_auth_secret=MFRGGZDFMZTWQ2LK]", 1)
+    await one("user.delete", uid)
+    updated, deleted = (etree.tostring(each).decode() for each in queued(database))
+    assert "TWO_FACTOR_AUTH_SECRET" in deleted
+    assert "MFRGGZDFMZTWQ2LK" not in updated + deleted
+
+
 async def test_the_log_keeps_the_latest_results(one, run, database, typed):
     command = '/bin/cat; echo \\"$ONE_EVENT_ID\\" >/dev/stderr; exit 3'
     text = f'NAME=h\n{ON_VERSION}COMMAND="{command}"\nARGUMENTS="a <b"\nARGUMENTS_STDIN=yes'

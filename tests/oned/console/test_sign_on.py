@@ -93,6 +93,12 @@ async def test_the_first_login_creates_the_user_and_later_ones_follow_the_groups
     assert (await carol.log_in("carol", user().password)).status == 401
 
 
+async def test_the_provider_does_not_replace_a_required_second_factor(carol, log_in, one):
+    await one("group.update", DEV, "REQUIRE_SECOND_FACTOR=YES", 1)
+    assert "second factor" in await log_in()
+    assert not await carol.is_in()
+
+
 @pytest.mark.parametrize("driver", ["core", "ldap", "oidc"])
 async def test_another_account_is_never_taken_over(log_in, one, user, driver, provider):
     password = f"{provider.issuer}#{'8' if driver == 'oidc' else '7'}"

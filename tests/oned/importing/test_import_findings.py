@@ -147,6 +147,14 @@ def test_a_damaged_database_is_refused_even_with_keep_unsupported(imported, clou
     assert re.search(problem, zone.findings("error")[0])
 
 
+@pytest.mark.parametrize("others", [{}, {"TWO_FACTOR_AUTH_SECRET": "MFRGGZDFMZTWQ2LK"}])
+def test_a_user_with_only_a_security_key_is_named(imported, cloud, others):
+    items = {"WEBAUTHN_CREDENTIALS": "{'cs':[{'id':'a'}]}", **others}
+    cloud.objects["USER"][2]["TEMPLATE"]["SUNSTONE"] = items
+    notes = [it for it in imported(cloud).findings("note") if "console refuses" in it]
+    assert [it[:6] for it in notes] == ([] if others else ["USER 2"])
+
+
 def test_encrypted_values_need_their_key(imported, cloud):
     context = {"PASSWORD": cloud.encrypt("hunter2"), "DISK_ID": 1, "TARGET": "hda"}
     cloud.objects["VM"][0]["TEMPLATE"]["CONTEXT"] = context

@@ -19,7 +19,7 @@ from aiohttp import web
 
 from oned.api.bodies import read_short
 from oned.api.leader import Leader
-from oned.api.logins.authenticator import TooManyGuesses
+from oned.api.logins.authenticator import NeedsToken, TooManyGuesses
 from oned.api.services import Services
 from oned.errors import ProposalError, StorageError
 from oned.model.access.callers import SERVER
@@ -92,6 +92,8 @@ class DirectoryLogins:
             await services.slow_down(session, address)
             await self.prepare(session, address, for_follower=True)
             caller = self._services.caller(session, address)  # This counts a wrong password.
+        except NeedsToken as error:  # That is for the follower to decide.
+            caller = error.caller
         except Failure as failure:
             return _failed(failure.text, failure.kind)
         except (StorageError, TooManyGuesses) as error:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from oned.api.clients import Clients
 from oned.api.freshness import Freshness
-from oned.api.logins.authenticator import Authenticator, TooManyGuesses
+from oned.api.logins.authenticator import Authenticator, NeedsToken, TooManyGuesses
 from oned.api.logins.tickets import Tickets
 from oned.api.metrics import Metrics
 from oned.api.xmlrpc import write_success
@@ -77,6 +77,11 @@ class Services(TransactionServices):
             caller = self.authenticator.caller(
                 session, reader=database.reader, version=version, address=address
             )
+        except NeedsToken as error:
+            if via == "console":  # It asks for the code itself.
+                return error.caller
+            self.audit.login(error.caller.uname, address, via=via, error="NEEDS_TOKEN")
+            raise
         except TooManyGuesses:
             self.audit.login(session.partition(":")[0], address, via=via, error="TOO_MANY_GUESSES")
             raise

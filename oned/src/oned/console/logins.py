@@ -11,13 +11,14 @@ from msgspec import Struct
 
 from oned.api.channels.http_access import Refusal, authenticate
 from oned.api.logins.authenticator import SERVER_CIPHER
-from oned.api.logins.tickets import NO_KEY, Holder, Ticket
+from oned.api.logins.tickets import NO_KEY, Holder, Proof, Ticket
 from oned.api.server import Internals
 from oned.console import guards
+from oned.console.second_factors import Answer, SecondFactors
 from oned.console.viewer import LoggedOut, Viewer, catch_up
 from oned.errors import StorageError
 from oned.model.access.callers import ONEADMIN
-from oned.model.accounts import denials, users
+from oned.model.accounts import denials, second_factors, users
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.transactions.fair_scheduling import Work
@@ -42,6 +43,7 @@ class _Credentials(Struct, forbid_unknown_fields=True):
 class Logins:
     def __init__(self, api: Internals) -> None:
         self._api, self._services = api, api.services
+        self._factors = SecondFactors(api)
         self._unrecorded: set[asyncio.Task[None]] = set()
 
     def stop(self) -> None:
@@ -71,12 +73,33 @@ class Logins:
         holder = await turns.run(Work(turns.account(address)), self._check(given, address))
         return self.admit(request, holder)
 
+    async def take_code(self, request: web.BaseRequest) -> web.Response:
+        """Finish a login that was asked for a code."""
+        answer = await guards.read_json(request, Answer)
+        address = self._services.clients.address(request)
+        return self.admit(request, await self._factors.check(answer, address), "totp")
+
+    async def offer_factor(self, request: web.BaseRequest) -> web.Response:
+        """Begin the enrolment of a user who is logged in. It ends like a login, with a code."""
+        services, viewer = self._services, await self.viewer(request)
+        if (holder := services.tickets.check(str(viewer.ticket), services.database.reader)) is None:
+            raise LoggedOut
+        if second_factors.has_one(holder.user):
+            raise Refusal(409, "You have a second factor already")
+        return guards.json_response(self._factors.ask(holder, services.clients.address(request)))
+
     def admit(
         self, request: web.BaseRequest, holder: Holder, way: str = "password"
     ) -> web.Response:
-        """Answer a POST that has proved who the user is. Every way to log in ends here."""
+        """Answer a POST that has proved who the user is. Every way to log in ends here.
+
+        If a code is still needed, the answer is a 401 with a ``challenge``.
+        """
+        address, has_code = self._services.clients.address(request), holder.proof is Proof.CODE
+        if not has_code and second_factors.is_asked(self._services.database.reader, holder.user):
+            asked = self._factors.ask(holder, address)
+            return guards.json_response(asked | {"error": "Enter your second factor's code"}, 401)
         ticket = self._services.tickets.issue(holder, self._services.config.console.session_seconds)
-        address = self._services.clients.address(request)
         _log.info("console login", uid=ticket.uid, address=address)
         self._services.audit.login(holder.user.name, address, via="console", way=way)
         response = guards.json_response({"user": holder.user.name})

@@ -46,6 +46,8 @@ class Console:
         self._logins = Logins(api)
         self._pages = Pages(api.services, self._shared)
         self._posts = {
+            "session/code": self._logins.take_code,
+            "session/enroll": self._logins.offer_factor,
             "form": self._describe_form,
             "submit": self._submit_form,
             "action": self._act,

@@ -47,4 +47,5 @@ def test_others_are_for_everybody():
     refused |= {"one.system.sql", "one.system.sqlquery"}
     others = {"one.system.version", "one.system.config", "one.zone.level", "one.user.logout"}
     lists.add("one.zone.audit")
+    others |= {f"one.user.{name}" for name in ("enrollfactor", "checkcode", "spendcode")}
     assert free - lists - refused == others

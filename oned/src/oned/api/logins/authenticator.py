@@ -35,10 +35,11 @@ from oned.clock_and_rng import Sources
 from oned.errors import StorageError
 from oned.fitness.clocks import JUMP_SECONDS
 from oned.model.access.callers import ONEADMIN, Caller
-from oned.model.accounts import denials, preferences, users
+from oned.model.accounts import denials, preferences, second_factors, users
 from oned.model.accounts.denials import DENIALS, Denial
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
+from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure
 from oned.model.tables.entry import Reader
 
 SERVER_CIPHER = "server_cipher"
@@ -68,6 +69,7 @@ class _Session:
     version: int
     address: str
     is_password: bool
+    is_single_factor: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +82,12 @@ class Accepted:
     token: str = field(default="", repr=False)
     is_password: bool = False
     service: str = ""
+    is_verified: bool = False
+
+    @property
+    def is_single_factor(self) -> bool:
+        """Whether it is a password, or a token that a password may have made or read."""
+        return not (self.service or self.is_verified)
 
 
 class NoUsers(StorageError):
@@ -95,6 +103,18 @@ class TooManyGuesses(Exception):
             "Too many wrong passwords for this user came from your address, try again in"
             f" {self.seconds} s"
         )
+
+
+class NeedsToken(Failure):
+    """The secret is right, but one of the user's groups requires a second factor."""
+
+    def __init__(self, caller: Caller) -> None:
+        super().__init__(
+            Code.AUTHENTICATION,
+            f"{UNAUTHENTICATED} Your group requires a second factor: create a new token in the web"
+            " console, and use it instead of the password",
+        )
+        self.caller = caller
 
 
 class Authenticator:
@@ -146,6 +166,7 @@ class Authenticator:
 
         Raises:
             TooManyGuesses: the session was not checked.
+            NeedsToken: it is right, but not enough.
             NoUsers: the session cannot be checked; this does not count as a guess.
         """
         if len(session) > _SESSION_LENGTH_MAX:
@@ -172,13 +193,34 @@ class Authenticator:
                 raise NoUsers("this server has no copy of the zone's database yet")
             self._count_guess(session, address, reader, now)
             return None
+        return self._admit(session, names, accepted, reader, version=version, address=address)
+
+    def _admit(
+        self,
+        session: str,
+        names: list[User],
+        accepted: Accepted,
+        reader: Reader,
+        *,
+        version: int,
+        address: str,
+    ) -> Caller:
+        """Return the caller of a right secret, and cache it. Raises ``NeedsToken``."""
         if accepted.is_password:
             self._guesses.right(*self._throttle_keys(session, address))
         caller = self._caller_of(accepted, reader, address, "api")
+        if accepted.is_single_factor and second_factors.needs_token(reader, accepted.user):
+            raise NeedsToken(caller)
         if self._expiration > 0:
-            expires = min(now + self._expiration, accepted.expires)
-            self._sessions[key] = _Session(
-                caller, tuple(names), expires, version, address, accepted.is_password
+            expires = min(self._latest + self._expiration, accepted.expires)
+            self._sessions[self._hash(session)] = _Session(
+                caller,
+                tuple(names),
+                expires,
+                version,
+                address,
+                accepted.is_password,
+                accepted.is_single_factor,
             )
             if len(self._sessions) > SESSIONS_MAX:
                 self._sessions.popitem(last=False)
@@ -263,7 +305,7 @@ class Authenticator:
         """Check a ticket. Tickets cannot be guessed, so the login throttle does not apply."""
         if self._tickets is None or (holder := self._tickets.check(ticket, reader)) is None:
             return None
-        user, token = holder
+        user, token, _ = holder
         egid, secret = (token.egid, token.token) if token else (users.NO_EGID, "")
         return self._caller_of(Accepted(user, egid, math.inf, secret), reader, address, "console")
 
@@ -331,6 +373,8 @@ class Authenticator:
         if version != session.version:
             if any(self._user(user.name, reader) is not user for user in session.users):
                 return False
+            if session.is_single_factor and second_factors.needs_token(reader, session.users[0]):
+                return False
             session.version = version
         return True
 
@@ -370,7 +414,13 @@ class Authenticator:
             expires = float("inf") if token.expires == users.NEVER else float(token.expires)
             if token.egid != users.NO_EGID and token.egid not in user.groups:
                 return [], None
-            return [user], Accepted(user, token.egid, expires, token.token)
+            return [user], Accepted(
+                user,
+                token.egid,
+                expires,
+                token.token,
+                is_verified=second_factors.is_verified(token),
+            )
         if user.driver == users.CORE_DRIVER:
             good = _core_matches(user.password, secret)
             accepted = Accepted(user, users.NO_EGID, float("inf"), is_password=True)

@@ -4,6 +4,9 @@ A ticket is signed with the zone's ``one_key``, so a login needs neither a leade
 The signature covers the user's stored password and driver, and the login token if one was used:
 changing any of them invalidates the ticket. It also covers the user's stamp and the token's serial,
 so changing them back does not revive it. Unlike ``user:secret``, a ticket has no colon.
+
+The signature also says whether a code was given. Without one, a ticket is valid only while its user
+neither has nor needs a second factor.
 """
 
 from __future__ import annotations
@@ -12,11 +15,12 @@ import hmac
 import json
 import re
 from collections import OrderedDict
+from enum import StrEnum
 from typing import NamedTuple
 
 from oned.clock_and_rng import Sources
 from oned.fitness.clocks import is_future
-from oned.model.accounts import denials, users
+from oned.model.accounts import denials, second_factors, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.failures import internal_error
 from oned.model.pools.encryption import AttributeCipher
@@ -54,11 +58,20 @@ class Ticket(NamedTuple):
         return PREFIX + ".".join(map(str, self))
 
 
+class Proof(StrEnum):
+    """How far a login has got. A ticket that waits for a code is no session."""
+
+    FIRST_FACTOR = "console ticket"
+    PENDING = "console challenge"
+    CODE = "console ticket with a code"
+
+
 class Holder(NamedTuple):
     """The user of a valid ticket, and the login token that they logged in with."""
 
     user: User
     token: LoginToken | None
+    proof: Proof = Proof.FIRST_FACTOR
 
 
 class Tickets:
@@ -83,7 +96,7 @@ class Tickets:
         ticket = Ticket(holder.user.oid, f"{now:010}-{self._sources.token(8)}", expires)
         return ticket._replace(signature=_sign(cipher, ticket, holder))
 
-    def check(self, text: str, reader: Reader) -> Holder | None:
+    def check(self, text: str, reader: Reader, *, is_pending: bool = False) -> Holder | None:
         """Return the holder of a ticket, or None if it is forged, expired or ended."""
         ticket, cipher, now = Ticket.parse(text), self._vault.cipher(), self._sources.wall()
         if ticket is None or cipher is None or not self.is_current(ticket):
@@ -92,9 +105,11 @@ class Tickets:
         if user is None or not user.enabled or logouts.has_ended(reader, user.oid, ticket.login_id):
             return None
         tokens = [token for token in user.tokens if token.is_valid(now) and user.admits(token)]
-        for holder in (Holder(user, token) for token in (None, *tokens)):
+        proofs = (Proof.PENDING,) if is_pending else (Proof.FIRST_FACTOR, Proof.CODE)
+        for holder in (Holder(user, token, it) for token in (None, *tokens) for it in proofs):
             if hmac.compare_digest(_sign(cipher, ticket, holder), ticket.signature):
-                return holder
+                lacks_code = holder.proof is Proof.FIRST_FACTOR
+                return None if lacks_code and second_factors.is_asked(reader, user) else holder
         return None
 
     def is_current(self, ticket: Ticket) -> bool:
@@ -112,8 +127,8 @@ class Tickets:
 
 
 def _sign(cipher: AttributeCipher, ticket: Ticket, holder: Holder) -> str:
-    user, token = holder
-    facts = ("console ticket", *ticket[:3], user.name, user.driver, user.password)
+    user, token, proof = holder
+    facts = (proof.value, *ticket[:3], user.name, user.driver, user.password)
     records = (user.stamp, token.serial if token else "")
     # Without records, the signature is that of earlier releases.
     return cipher.sign(json.dumps([*facts, token and token.token, *records * any(records)]))

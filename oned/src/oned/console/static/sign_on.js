@@ -7,7 +7,7 @@ const SIGN_ON_PATIENCE_MS = 30000;
 const SIGN_ON_ANSWER_MS = 45000;
 const SIGN_ON_PAUSE_MS = 400;
 
-const signOn = { label: "", isAsked: false, status: "", problem: "" };
+const signOn = { label: "", isAsked: false, status: "", problem: "", challenged: null };
 
 function showSignOn(status, problem = "") {
   Object.assign(signOn, { status, problem });
@@ -39,10 +39,21 @@ async function finishSignOn(query) {
   showSignOn("Logging in…");
   const given = ["state", "code", "iss", "error"].map((name) => [name, query.get(name) ?? ""]);
   const answer = await insist("POST", "sign-on/finish", Object.fromEntries(given));
+  if (answer.challenge) {
+    signOn.challenged = answer;
+    return showSignOn("");
+  }
   // A server that has died may have used up the code. The provider still knows the user.
   if (answer.status === 401 && answer.isRepeated && !isAgain) return beginSignOn(true);
   showSignOn("", answer.error);
   if (answer.ok) live.reset("starting");
+}
+
+/** The answer to a sign-on that still needs a second factor, once; otherwise null. */
+export function takeChallenge() {
+  const answer = signOn.challenged;
+  signOn.challenged = null;
+  return answer;
 }
 
 /** The part of the login form. It is empty if the zone has no provider. */

@@ -15,7 +15,7 @@ from oned.console.views.base import Json, View, number, numbers
 from oned.console.views.objects import ObjectView
 from oned.console.views.pools import POOLS, QUOTA_TABLES
 from oned.model.access.permissions import Right
-from oned.model.accounts import quotas
+from oned.model.accounts import quotas, second_factors
 from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -103,12 +103,20 @@ class UserView(ObjectView):
         user = self.viewer.document("one.user.info", self.query.id)
         lines = ssh_keys.lines(user.findtext("TEMPLATE/SSH_PUBLIC_KEY") or "")
         keys = [ssh_keys.read(it) or ssh_keys.Key("", "", "") for it in lines[:KEYS_SHOWN]]
+        call = self.viewer.call()
+        stored = call.load(User, int(user.findtext("ID", "")))
+        factor = {
+            "has_one": second_factors.has_one(stored),
+            "is_required": second_factors.is_required(call.reader, stored),
+            "recovery_codes": len(stored.factor.recovery) if stored.factor.secret else None,
+        }
         return (
             summaries.user_row(user)
             | numbers(user, gid="GID")
             | {
                 "other_groups": len(user.findall("GROUPS/ID")) - 1,
                 "keys": [key._asdict() for key in keys],
+                "second_factor": factor,
                 "more_keys": len(lines) - len(keys),
                 "quotas": list(_quota_rows(user)),
             }
@@ -120,7 +128,11 @@ class GroupView(ObjectView):
 
     async def details(self) -> Json:
         group = self.viewer.document("one.group.info", self.query.id)
-        return summaries.group_row(group) | {"quotas": list(_quota_rows(group))}
+        template = self.viewer.call().load(Group, int(group.findtext("ID", ""))).template
+        return summaries.group_row(group) | {
+            "quotas": list(_quota_rows(group)),
+            "requires_factor": second_factors.is_required_by(template),
+        }
 
 
 def _quota_rows(holder: etree._Element) -> Iterator[Json]:

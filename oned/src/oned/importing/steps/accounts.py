@@ -10,7 +10,7 @@ from oned.importing.findings import Severity
 from oned.importing.workspace import Workspace
 from oned.model.access import rules
 from oned.model.access.callers import ONEADMIN
-from oned.model.accounts import vlans
+from oned.model.accounts import second_factors, vlans
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import CORE_DRIVER, LDAP_DRIVER, WORKING_DRIVERS, User
 from oned.resources.accounts.vdcs import grants
@@ -58,6 +58,9 @@ def _check_user(space: Workspace, user: User) -> None:
             *(user, f"The driver {user.driver} is not supported: only login tokens work"),
             f"Run 'oneuser chauth {user.oid} {CORE_DRIVER} PASSWORD'.",
         )
+    if second_factors.has_one(user) and not second_factors.secret_of(user):
+        problem = "Its only second factor is WebAuthn, so the web console refuses its logins"
+        space.note(user, problem, f"Run 'oneuser reset-second-factor {user.oid}'.")
     if space.version < (7, 0) and user.template.get("LABELS"):
         problem = "Its LABELS keep the format of Sunstone 6, which FireEdge 7 does not show"
         space.note(user, problem, "Create the labels again in FireEdge.")

@@ -23,7 +23,7 @@ class Caller:
             that group and of everybody, but no owner rights on the user's objects in other groups.
         token: the login token that a restricted session was opened with, or empty.
         zone_id: the slave zone that has forwarded the call, or -1.
-        address: the client's. Like the next two, it is only for the audit trail.
+        address: the client's, for the audit trail.
         via: the way in.
         service: the account that acts for the user, such as serveradmin.
         gets_tokens: False for a provider's user with a login token, who could otherwise keep

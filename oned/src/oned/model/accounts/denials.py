@@ -10,7 +10,7 @@ from __future__ import annotations
 import hashlib
 from typing import NamedTuple
 
-from oned.model.accounts import users
+from oned.model.accounts import groups, users
 from oned.model.accounts.users import User
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
@@ -74,7 +74,7 @@ DENIALS = Table(
     shared=False,
 )
 
-LOGIN_TABLES = (users.KIND.table, DENIALS.name)
+LOGIN_TABLES = (users.KIND.table, groups.KIND.table, DENIALS.name)
 """The tables that decide whether a session is valid."""
 
 

@@ -2,36 +2,51 @@
 
 PASSWORD is the key of a service's tokens, and allows offline guessing; a login token is as
 good as the password; TOKEN_PASSWORD signs the tokens of a user's virtual machines. Clients expect
-the elements, so they stay, but empty.
+the elements, so they stay, but empty. A second factor is not even for oneadmin's group.
 """
 
 from __future__ import annotations
 
 from oned.model.access.callers import Caller
+from oned.model.accounts.second_factors import SUNSTONE_SECRETS, SUNSTONE_VECTORS
 from oned.model.accounts.users import KIND
 from oned.model.pools import xml
 from oned.model.pools.paths import BodyFields, BodyPath
-from oned.template import Template
+from oned.template import Template, Vector
 
 TOKEN_PASSWORD = "TOKEN_PASSWORD"  # noqa: S105  # the name of an attribute
 
 _PASSWORD = BodyFields(KIND, "PASSWORD")
 _TOKENS = BodyPath(KIND, "LOGIN_TOKEN/TOKEN")
 _SIGNING = BodyPath(KIND, f"TEMPLATE/{TOKEN_PASSWORD}")
-_RECORDS = [BodyPath(KIND, it) for it in ("LOGIN_TOKEN/SERIAL", "STAMP", "DENIED")]
+_RECORDS = [BodyPath(KIND, it) for it in ("LOGIN_TOKEN/SERIAL", "STAMP", "DENIED", "SECOND_FACTOR")]
+_SUNSTONE = {
+    it: BodyPath(KIND, f"TEMPLATE/{'|'.join(SUNSTONE_VECTORS)}/{it}") for it in SUNSTONE_SECRETS
+}
+_MASK = "****"
 
 
 def without_records(body: str) -> str:
-    """Remove the records of revocations, which OpenNebula's schema does not allow."""
+    """Remove the factor and the records of revocations, which OpenNebula's schema lacks."""
     for path in _RECORDS:
         if path.may_be_in(body):
             body = path.rewrite(body, "")
     return body
 
 
+def without_factors(body: str) -> str:
+    """Mask Sunstone's second factors. Its administrators' pages show whether there is one."""
+    for name, path in _SUNSTONE.items():
+        if path.may_be_in(body) and path.texts(body):
+            body = path.rewrite(body, f"<{name}>{xml.cdata(_MASK)}</{name}>")
+    return body
+
+
 def shown(caller: Caller, oid: int, body: str) -> str:
     """The body of user ``oid`` as ``caller``, who may see the user, may read it."""
     body = without_records(body)
+    if oid != caller.uid or caller.restricted:  # Sunstone reads them with the user's own session.
+        body = without_factors(body)
     if caller.is_admin:
         return body
     body = _PASSWORD.replace(body, f"<PASSWORD>{xml.cdata('')}</PASSWORD>")
@@ -52,3 +67,10 @@ def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:
     secret = old.get(TOKEN_PASSWORD)
     if secret and not caller.is_admin and oid != caller.uid and not new.get(TOKEN_PASSWORD):
         new.set(TOKEN_PASSWORD, secret)
+    for name in SUNSTONE_VECTORS:
+        vector, stored = new.vector(name), old.vector(name)
+        if vector and stored:
+            masked = [it for it in SUNSTONE_SECRETS if vector.get(it) == _MASK and it in stored]
+            if masked:
+                new.remove(name)
+                new.add(name, Vector({**vector, **{it: stored[it] for it in masked}}))

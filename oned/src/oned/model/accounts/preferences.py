@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 from oned.config.guards import OPERATIONS
 from oned.config.settings import VM_OPERATIONS
+from oned.model.accounts.second_factors import REQUIRED
 from oned.template import Template, types
 from oned.template.schema import Schema, lenient
 
@@ -40,7 +42,8 @@ _COMMON = Schema(
     hinted=(*_DEFAULTS, *VM_OPERATIONS),
     rewritten=VM_OPERATIONS,
 )
-GROUP = replace(_COMMON, fields={**_COMMON.fields, USER_QUOTA: _USER_QUOTA}, guarded=(USER_QUOTA,))
+_OF_GROUP: dict[str, types.Type[Any]] = {USER_QUOTA: _USER_QUOTA, REQUIRED: types.BOOLEAN}
+GROUP = replace(_COMMON, fields={**_COMMON.fields, **_OF_GROUP}, guarded=tuple(_OF_GROUP))
 USER = replace(_COMMON, fields={**_COMMON.fields, "UMASK": _UMASK})
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from dataclasses import dataclass, field
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
@@ -67,6 +67,30 @@ def _read_tokens(body: xml.Body) -> list[LoginToken]:
     ]
 
 
+class Factor(NamedTuple):
+    """The second factor that was enrolled in the console: see ``second_factors``.
+
+    Attributes:
+        secret: in base32; empty if there is none.
+        recovery: the digests of the unused recovery codes.
+        step: the time step of the last code that any zone of a federation has taken.
+    """
+
+    secret: str = ""
+    recovery: tuple[str, ...] = ()
+    step: int = 0
+
+    def to_xml(self) -> str:
+        fields = {"secret": self.secret, "recovery": " ".join(self.recovery), "step": self.step}
+        return xml.record("SECOND_FACTOR", fields) if any(self) else ""
+
+
+def _read_factor(body: xml.Body) -> Factor:
+    found = body.fields("SECOND_FACTOR") or {}
+    recovery = tuple(found.get("RECOVERY", "").split())
+    return Factor(found.get("SECRET", ""), recovery, int(found.get("STEP") or 0))
+
+
 KIND = Kind(
     type=ObjectType.USER,
     root="USER",
@@ -100,6 +124,7 @@ KIND = Kind(
             lambda body: tuple(body.text("DENIED").split()),
             is_immutable=True,
         ),
+        Element("factor", "SECOND_FACTOR", Factor.to_xml, _read_factor, is_immutable=True),
     ),
     same=(("uid", "oid"), ("uname", "name")),
     is_read_mostly=True,
@@ -116,7 +141,8 @@ class User(PoolObject):
 
     Attributes:
         stamp: changes with ``credentials``, and never returns. Logins are valid for one stamp.
-        denied: the IDs of the last ``denials`` that were applied. Clients see neither of these.
+        denied: the IDs of the last ``denials`` that were applied.
+        factor: its second factor. Clients see none of these three.
     """
 
     KIND: ClassVar[Kind] = KIND
@@ -128,6 +154,7 @@ class User(PoolObject):
     tokens: list[LoginToken] = field(default_factory=list)
     stamp: str = ""
     denied: tuple[str, ...] = ()
+    factor: Factor = field(default_factory=Factor)
 
     @property
     def credentials(self) -> tuple[str, str, bool]:

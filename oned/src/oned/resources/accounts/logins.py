@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from oned.model.access.permissions import Right
-from oned.model.accounts import denials, users
+from oned.model.accounts import denials, second_factors, users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
@@ -85,10 +85,12 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     token = token or call.fresh
     expires = users.NEVER if period == users.NEVER else call.now + period
     expired_by = call.now if call.is_time_sure() else 0
-    serial = revocations.new_stamp(call) if revocations.are_recorded(call.reader) else ""
+    serial = fresh = revocations.new_stamp(call) if revocations.are_recorded(call.reader) else ""
     for known in user.tokens:
         if (known.token, known.egid) == (token, egid) and known.is_valid(expired_by):
             serial = known.serial  # Its logins go on.
+    if second_factors.needs_token(call.reader, user) and serial == fresh:
+        serial = second_factors.VERIFIED + serial
     if not user.add_token(LoginToken(token, expires, egid, serial), expired_by):
         raise wrong_parameter("Max number of tokens limit reached.")
     if len(user.body()) > ceiling(before, BODY_MAX):

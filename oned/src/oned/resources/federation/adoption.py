@@ -129,6 +129,7 @@ class _Batch:
             driver=given.driver,
             enabled=given.enabled and not (is_deleted or acts_for_others),
             template=given.template,
+            factor=given.factor,
         )
         user.uid = self.draft.insert(user).oid
         for group in groups:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from oned.model.access import rules
 from oned.model.access.acl import Rule
+from oned.model.accounts import second_factors
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -66,8 +67,11 @@ def _of_object(part: Part, before: Row, after: Row) -> Iterator[Meaning]:
     elif before[_OWNERSHIP] != after[_OWNERSHIP]:
         yield Meaning("another owner or other permissions", grants=True)
     if part.model is Group:
-        old, new = (Group.parse(str(row[2])).admins for row in (before, after))
-        yield from _of_set("administrators", old, new)
+        old, new = (Group.parse(str(row[2])) for row in (before, after))
+        yield from _of_set("administrators", old.admins, new.admins)
+        was, now = (second_factors.is_required_by(it.template) for it in (old, new))
+        if was != now:
+            yield Meaning(f"requires {'a' if now else 'no'} second factor", grants=was)
 
 
 def _of_user(old: User, new: User) -> Iterator[Meaning]:
@@ -77,6 +81,11 @@ def _of_user(old: User, new: User) -> Iterator[Meaning]:
         yield Meaning("another password", grants=True)
     if old.template.get(TOKEN_PASSWORD) != new.template.get(TOKEN_PASSWORD):
         yield Meaning(f"another {TOKEN_PASSWORD}", grants=True)
+    was, now = ((second_factors.has_one(it), second_factors.secret_of(it)) for it in (old, new))
+    if was != now:  # Even a first one: in a group that requires it, it yields tokens.
+        yield Meaning(f"{'another' if now[0] else 'no'} second factor", grants=True)
+    elif set(new.factor.recovery) - set(old.factor.recovery):
+        yield Meaning("gains recovery codes", grants=True)
     if old.gid != new.gid:
         yield Meaning(f"primary group {new.gid}", grants=True)
     yield from _of_set("groups", old.groups, new.groups)

@@ -35,7 +35,7 @@ def _vm(call: Call, oid: int, body: str) -> str:
 def _user(_call: Call, _oid: int, body: str) -> str:
     for name, path in _CREDENTIALS.items():
         body = path.rewrite(body, f"<{name}/>")
-    return disclosure.without_records(body)
+    return disclosure.without_factors(disclosure.without_records(body))
 
 
 _VIEWS: dict[type[PoolObject], Callable[[Call, int, str], str]] = {

@@ -8,6 +8,7 @@ from itertools import chain
 from typing import Any, NamedTuple
 
 from oned.errors import TemplateError
+from oned.model.accounts.second_factors import SUNSTONE_SECRET
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.calls.registry import Method, Parameter
@@ -111,6 +112,8 @@ def _shown(view: Call, parameter: Parameter, sent: Any, parsed: Any) -> Any:
     # Those of all resources: one.template.instantiate, for example, carries a VM's attributes.
     paths = {"TOKEN_PASSWORD", *chain(*view.config.encrypted_attributes.values())}
     text = sent.upper()
+    if SUNSTONE_SECRET in text:
+        return HIDDEN
     if not any(path.rpartition("/")[2] in text for path in paths):
         return sent
     try:

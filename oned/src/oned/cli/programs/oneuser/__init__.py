@@ -116,6 +116,12 @@ PROGRAM = Program(
         Command("delgroup", "Remove users from a group.", "group deleted", parameters=_GROUP),
         Command("enable", "Let users in again.", "enabled", parameters=(True,)),
         Command("disable", "Refuse users.", "disabled", method="enable", parameters=(False,)),
+        Command(
+            "reset-second-factor",
+            "Remove the second factors of users, also those of Sunstone.",
+            "second factor reset",
+            method="resetfactor",
+        ),
         *quotas.commands("user"),
     ),
     own=-1,

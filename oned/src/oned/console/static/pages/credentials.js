@@ -1,8 +1,11 @@
 // What the user logs in with, apart from a password.
 
+import { live, request } from "../connection.js";
 import { h } from "../dom.js";
 import { formButton } from "../forms.js";
+import { codeFields, sendCode } from "../login.js";
 import { card } from "../widgets.js";
+import { buttonFor } from "./common.js";
 
 function showDialog(title, form) {
   const dialog = h("dialog", { "aria-label": title }, form);
@@ -32,4 +35,32 @@ export function tokensCard(user) {
     h("div.buttons",
       formButton("Create token", { form: "user-token" }, { style: "small", prepare, done }),
       formButton("Delete all tokens", { form: "user-tokens-delete" }, { style: "small" })));
+}
+
+async function enroll() {
+  const asked = await request("POST", "session/enroll", {});
+  const problem = h("p.problem", { role: "alert" }, asked.error);
+  async function onsubmit(event) {
+    event.preventDefault();
+    const answer = await sendCode(asked, event.target);
+    problem.textContent = answer.error ?? "";
+    if (!answer.ok) return;
+    event.target.closest("dialog")?.close();
+    live.reset("starting"); // The login without a code has ended, and the answer brings a new one.
+  }
+  showDialog("Set up a second factor", h("form", { onsubmit },
+    h("h2", "Set up a second factor"),
+    asked.ok && codeFields(asked),
+    problem,
+    h("div.buttons", closeButton("Cancel"), asked.ok && h("button.primary", "Verify"))));
+}
+
+export function factorCard(user, isOwn) {
+  const { has_one, is_required, recovery_codes } = user.second_factor;
+  const left = recovery_codes === null ? "It was set up in Sunstone." : `Unused recovery codes: ${recovery_codes}.`;
+  return card("Second factor",
+    h("p.muted", has_one ? `The console asks for it at each login. ${left}` : "None.", is_required && " A group requires one."),
+    h("div.buttons",
+      has_one && (isOwn || user.may_manage) && buttonFor(user)("Reset second factor", "user-factor-reset", { style: "small" }),
+      !has_one && isOwn && h("button.small", { type: "button", onclick: enroll }, "Set up a second factor")));
 }

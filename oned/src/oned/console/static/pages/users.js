@@ -4,7 +4,7 @@ import { h } from "../dom.js";
 import { MB, bytes, count, plural } from "../format.js";
 import { by, card, facts, heading, link, mono, muted, state, wholeTable } from "../widgets.js";
 import { addButton, buttonFor, deleteButton, factsCard, listPage, nameColumn } from "./common.js";
-import { tokensCard } from "./credentials.js";
+import { factorCard, tokensCard } from "./credentials.js";
 import { quotaTiles } from "./quotas.js";
 
 const ONEADMIN = 0;
@@ -55,6 +55,7 @@ export const account = {
   render: (page, { main }) => main && [
     heading("Your account", { detail: main.name }, buttonFor(main)("Change password", "user-password")),
     userFacts(page, main),
+    factorCard(main, true),
     tokensCard(main),
     keysCard(page, main, true),
   ],
@@ -71,6 +72,7 @@ export const user = {
       heading(main.name, { parent: ["users", "Users"], beside: state(main) }, main.may_manage && [button("Change password", "user-password"), main.id !== ONEADMIN && ending]),
       userFacts(page, main),
       quotasCard("user", main),
+      factorCard(main, false),
       keysCard(page, main, main.may_manage),
     ];
   },
@@ -80,8 +82,8 @@ export const group = {
   views: ({ id }) => ({ main: { view: "group", id } }),
 
   render: (page, { main }) => main && [
-    heading(main.name, { parent: ["groups", "Groups"] }, main.may_manage && [buttonFor(main)("Set backup rights", "group-backups"), deleteButton("group", main, "groups")]),
-    factsCard(facts({ ID: main.id, Members: plural(main.users, "user") })),
+    heading(main.name, { parent: ["groups", "Groups"] }, main.may_manage && [buttonFor(main)("Set login rule", "group-factor"), buttonFor(main)("Set backup rights", "group-backups"), deleteButton("group", main, "groups")]),
+    factsCard(facts({ ID: main.id, Members: plural(main.users, "user"), "Second factor": main.requires_factor ? "Required" : "Optional" })),
     quotasCard("group", main),
   ],
 };

@@ -1,0 +1,129 @@
+"""The step of a login that asks for a code, or enrols a second factor.
+
+A *challenge* says that the first step was passed. It is signed like a ticket, so any server takes
+the code. A new secret and its recovery codes are derived from it, and stored once a code is right.
+"""
+
+from __future__ import annotations
+
+import base64
+
+from msgspec import Struct
+
+from oned.api.channels.http_access import Refusal
+from oned.api.logins.tickets import Holder, Proof, Ticket
+from oned.api.server import Internals
+from oned.console.viewer import Viewer, catch_up
+from oned.console.views.base import Json
+from oned.model.accounts import second_factors as factors
+from oned.model.calls.failures import Code, Failure
+from oned.resources.accounts import revocations
+from oned.resources.accounts.second_factors import ATTEMPTS, Verdict
+
+CHALLENGE_SECONDS = 600
+ISSUER = "OneZone"
+
+_CALLS_SECONDS = 60
+_UNSUPPORTED = (
+    "The console cannot check your second factor, such as a security key. Ask an administrator to"
+    " reset it"
+)
+_TEXTS = {
+    Verdict.WRONG_CODE: "This code is wrong, or has expired",
+    Verdict.USED_CODE: "This code has been used. Wait for the next one",
+}
+
+
+class Answer(Struct, forbid_unknown_fields=True):
+    challenge: str
+    code: str
+
+
+class SecondFactors:
+    def __init__(self, api: Internals) -> None:
+        self._api, self._services = api, api.services
+
+    def ask(self, holder: Holder, address: str) -> Json:
+        """Return a challenge, with a new factor if the user has none. Raises ``Refusal``."""
+        services, user = self._services, holder.user
+        secret = factors.secret_of(user, services.vault.cipher())
+        if factors.has_one(user) and not factors.generator(secret):
+            self._record(holder, address, "UNSUPPORTED_FACTOR")
+            raise Refusal(403, _UNSUPPORTED)
+        ticket = services.tickets.issue(holder._replace(proof=Proof.PENDING), CHALLENGE_SECONDS)
+        asked: Json = {"challenge": str(ticket)}
+        if secret:
+            return asked
+        import segno  # noqa: PLC0415 - most servers never need it
+
+        secret, recovery_codes = self._new_factor(ticket)
+        totp = factors.generator(secret)
+        assert totp is not None
+        code = segno.make_qr(totp.get_provisioning_uri(user.name, ISSUER))
+        image = code.svg_data_uri(light="#fff", omitsize=True)
+        return asked | {"secret": secret, "image": image, "recovery_codes": recovery_codes}
+
+    async def check(self, answer: Answer, address: str) -> Holder:
+        """Use a code up, and return whom it logs in. Raises ``Refusal`` or ``Failure``."""
+        services = self._services
+        await catch_up(self._api)
+        holder = services.tickets.check(answer.challenge, services.database.reader, is_pending=True)
+        if holder is None:
+            raise Refusal(401, "This login has expired. Start again")
+        holder = holder._replace(proof=Proof.CODE)
+        # This ticket is only for the next calls: the browser never gets it.
+        viewer = Viewer(self._api, str(services.tickets.issue(holder, _CALLS_SECONDS)), address)
+        viewer.call().require(ATTEMPTS.level, "A login with a second factor")
+        verdict = Verdict.WRONG_CODE
+        if factors.has_one(holder.user) or await self._enroll(viewer, answer):
+            verdict = await self._use(viewer, answer.code)
+        if verdict is Verdict.RIGHT:
+            return holder
+        self._record(holder, address, verdict.name)
+        if verdict is not Verdict.TOO_MANY_GUESSES:
+            raise Refusal(403, _TEXTS[verdict])
+        await catch_up(self._api)
+        row = ATTEMPTS.get(services.database.reader, viewer.uid)
+        seconds = max(row.pause(services.now()) if row else 0, 1)
+        raise Refusal(
+            429, f"Too many wrong codes. Try again in {seconds} s, or use a recovery code"
+        )
+
+    async def _enroll(self, viewer: Viewer, answer: Answer) -> bool:
+        """Store a challenge's factor, if the code shows that the user's app has it."""
+        ticket = Ticket.parse(answer.challenge)
+        assert ticket is not None
+        secret, recovery_codes = self._new_factor(ticket)
+        if not factors.step_of(secret, answer.code, self._services.now()):
+            return False
+        digests = " ".join(map(factors.digest, recovery_codes))
+        await viewer.write("one.user.enrollfactor", secret, digests)
+        return True
+
+    async def _use(self, viewer: Viewer, code: str) -> Verdict:
+        services = self._services
+        verdict = Verdict(await viewer.write("one.user.checkcode", code))
+        is_shared = services.membership.epoch and revocations.are_recorded(services.database.reader)
+        if verdict is Verdict.RECOVERY_CODE or (verdict is Verdict.RIGHT and is_shared):
+            try:
+                return Verdict(await viewer.write("one.user.spendcode", code))
+            except Failure as failure:
+                # Without a master, this zone's own record has to do for a code that soon expires.
+                if verdict is Verdict.RECOVERY_CODE or failure.code is Code.AUTHENTICATION:
+                    raise
+        return verdict
+
+    def _new_factor(self, challenge: Ticket) -> tuple[str, list[str]]:
+        """Derive a secret of 160 bits, and recovery codes of 80."""
+        cipher = self._services.vault.cipher()
+        assert cipher is not None  # It has signed the challenge.
+        secret, *others = (
+            base64.b32encode(bytes.fromhex(cipher.sign(f"second factor {it} {challenge}"))).decode()
+            for it in range(1 + factors.RECOVERY_CODES)
+        )
+        codes = ["-".join(it[at : at + 4] for at in range(0, 16, 4)).lower() for it in others]
+        return secret[:32], codes
+
+    def _record(self, holder: Holder, address: str, error: str) -> None:
+        name = holder.user.name
+        self._services.audit.login(name, address, via="console", way="totp", error=error)

@@ -1,0 +1,115 @@
+"""Second factors: who has one, who needs one, and which codes are right.
+
+A factor is a TOTP secret (RFC 6238). The console keeps its own in the user's row, where no client
+sees it; Sunstone keeps one in the user's template. The console's comes first, since a password may
+be enough to write the template.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import hmac
+import re
+
+from cryptography.hazmat.primitives.hashes import SHA1
+from cryptography.hazmat.primitives.twofactor.totp import TOTP
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import services
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import LoginToken, User
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables.entry import Reader
+from oned.template import Template, types
+
+REQUIRED = "REQUIRE_SECOND_FACTOR"
+"""The attribute of a group."""
+
+SUNSTONE_VECTORS = ("SUNSTONE", "FIREEDGE")
+"""In the order in which FireEdge looks at them."""
+SUNSTONE_SECRET = "TWO_FACTOR_AUTH_SECRET"  # noqa: S105  # the name of an attribute
+SUNSTONE_SECRETS = (SUNSTONE_SECRET, f"TMP_{SUNSTONE_SECRET}")
+"""The second is there during an enrolment."""
+WEBAUTHN = "WEBAUTHN_CREDENTIALS"
+
+VERIFIED = "v"
+"""Begins the serial of a token that was made while its user's password could not make one."""
+
+STEP_SECONDS = 30
+DIGITS = 6
+RECOVERY_CODES = 10
+
+_BASE32 = re.compile("[A-Z2-7]{8,256}")
+_NO_WEBAUTHN = re.compile(r"""\s*(\{\s*(['"]cs['"]\s*:\s*\[\s*\]\s*)?\}\s*)?""")
+
+
+def _in_sunstone(user: User, item: str) -> str:
+    vectors = (user.template.vector(name) for name in SUNSTONE_VECTORS)
+    return next((it[item] for it in vectors if it and it.get(item)), "")
+
+
+def has_one(user: User) -> bool:
+    """Whether a user has a factor of any kind, even one that cannot be checked here."""
+    return bool(
+        user.factor.secret
+        or _in_sunstone(user, SUNSTONE_SECRET)
+        or not _NO_WEBAUTHN.fullmatch(_in_sunstone(user, WEBAUTHN))
+    )
+
+
+def secret_of(user: User, cipher: AttributeCipher | None = None) -> str:
+    """Return the secret as it was given. USER_ENCRYPTED_ATTR may name Sunstone's."""
+    secret = user.factor.secret or _in_sunstone(user, SUNSTONE_SECRET)
+    return (cipher and cipher.open(secret)) or secret
+
+
+def generator(secret: str) -> TOTP | None:
+    """Return what makes the codes of a secret, or None if it is not in base32."""
+    letters = secret.replace(" ", "").rstrip("=").upper()
+    if not _BASE32.fullmatch(letters):
+        return None
+    key = base64.b32decode(letters + "A" * (-len(letters) % 8))[: len(letters) * 5 // 8]
+    # Authenticator apps know only SHA-1, and FireEdge's keys have 80 bits.
+    return TOTP(key, DIGITS, SHA1(), STEP_SECONDS, enforce_key_length=False)  # noqa: S303
+
+
+def step_of(secret: str, code: str, now: int) -> int:
+    """Return the time step whose code this is, or 0. Clocks may differ by one step."""
+    if totp := generator(secret):
+        for step in (now // STEP_SECONDS + offset for offset in (1, 0, -1)):
+            if hmac.compare_digest(totp.generate(step * STEP_SECONDS), _plain(code)):
+                return step
+    return 0
+
+
+def digest(recovery_code: str) -> str:
+    """Return what is stored of a recovery code. Its 80 random bits need no slow hash."""
+    return hashlib.sha256(_plain(recovery_code)).hexdigest()
+
+
+def _plain(code: str) -> bytes:
+    return re.sub(r"[\s-]", "", code).lower().encode()
+
+
+def is_required_by(group: Template) -> bool:
+    return types.BOOLEAN.read(group.get(REQUIRED), default=False)
+
+
+def is_required(reader: Reader, user: User) -> bool:
+    """Whether one of the user's groups requires a factor."""
+    return any(is_required_by(it.template) for it in Group.load_all(reader, user.groups))
+
+
+def is_asked(reader: Reader, user: User) -> bool:
+    """Whether a login to the console needs a code."""
+    return has_one(user) or is_required(reader, user)
+
+
+def needs_token(reader: Reader, user: User) -> bool:
+    """Whether the API refuses the user's password, and tokens that it may have made or read."""
+    return user.oid != ONEADMIN and user.name != services.NAME and is_required(reader, user)
+
+
+def is_verified(token: LoginToken) -> bool:
+    return token.serial.startswith(VERIFIED)

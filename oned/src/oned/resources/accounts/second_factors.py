@@ -1,0 +1,205 @@
+"""Enrols and resets second factors, and uses their codes up.
+
+Each zone records the last code and the wrong ones, so a login needs its leader but no master. The
+master also records the last code if it can be reached, and it alone uses up recovery codes.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import IntEnum
+from typing import NamedTuple
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Right
+from oned.model.accounts import second_factors as factors
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import Factor, User
+from oned.model.calls.call import Call, Deed
+from oned.model.calls.draft import DELETED, Draft, save
+from oned.model.calls.failures import action_error, unauthorized, wrong_parameter
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.common import verbs
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.accounts import revocations
+from oned.template import Template, Vector
+
+FREE = 5
+PAUSE_SECONDS, PAUSE_MAX_SECONDS = 5, 3600
+"""After ``FREE`` wrong codes in a row, any attempt waits for a pause that doubles each time."""
+
+_DIGESTS = re.compile(rf"[0-9a-f]{{64}}( [0-9a-f]{{64}}){{0,{factors.RECOVERY_CODES - 1}}}")
+_SECRET = re.compile("[A-Z2-7]{32}")
+_CODE_MAX = 64
+
+
+class Verdict(IntEnum):
+    """What a code is. A wrong one is no failure, since it has to be stored."""
+
+    RIGHT = 0
+    RECOVERY_CODE = 1
+    WRONG_CODE = 2
+    USED_CODE = 3
+    TOO_MANY_GUESSES = 4
+
+
+class Attempts(NamedTuple):
+    """The attempts at the secret with this ``digest``: the last right one, and wrong ones since."""
+
+    uid: int
+    digest: str
+    step: int = 0
+    wrong: int = 0
+    wrong_at: int = 0
+
+    def pause(self, now: int) -> int:
+        """Return the seconds until the next code is checked. A clock may have been set back."""
+        if self.wrong < FREE or self.wrong_at > now + PAUSE_MAX_SECONDS:
+            return 0
+        pause = min(PAUSE_SECONDS << min(self.wrong - FREE, 32), PAUSE_MAX_SECONDS)
+        return max(self.wrong_at + pause - now, 0)
+
+
+ATTEMPTS = Table("user_codes", Attempts, level=Level.FITNESS, shared=False)
+
+
+def register(registry: Registry) -> None:
+    with registry.since(ATTEMPTS.level):
+        registry.write(
+            "one.user.enrollfactor",
+            _enroll,
+            *(string("secret", secret=True), string("recovery_digests", secret=True)),
+            at_master=True,
+            summary="Give the caller a second factor, for the console (not in OpenNebula)",
+        )
+        registry.write(
+            "one.user.checkcode",
+            _check,
+            string("code", secret=True),
+            when_disabled=True,
+            summary="Use a code up in this zone, for the console (not in OpenNebula)",
+        )
+        registry.write(
+            "one.user.spendcode",
+            _spend,
+            string("code", secret=True),
+            when_disabled=True,
+            at_master=True,
+            summary="Use a code up in all zones, for the console (not in OpenNebula)",
+        )
+        registry.write(
+            "one.user.resetfactor",
+            _reset,
+            integer("id"),
+            at_master=True,
+            rights=verbs.needed(Right.ADMIN, User.KIND),
+            summary="Remove a user's second factors, also Sunstone's (not in OpenNebula)",
+        )
+
+
+def check_requirement(call: Call, group: Group, new: Template) -> None:
+    """Refuse a new requirement that a server or a zone would ignore."""
+    if factors.is_required_by(new) and not factors.is_required_by(group.template):
+        _require_level(call, factors.REQUIRED)
+
+
+def _require_level(call: Call, feature: str) -> None:
+    call.require(ATTEMPTS.level, feature)
+    if not revocations.are_recorded(call.reader):
+        raise action_error(
+            f"{feature} needs all zones of the federation to be upgraded: see 'onezone federation"
+            " status'"
+        )
+
+
+def _own(call: Call) -> User:
+    """Load the caller. Anybody who has only the password must pass the console's login."""
+    if call.caller.via != "console":
+        raise unauthorized(call.caller.uid, "Only the web console may call this")
+    return call.load(User, call.caller.uid)
+
+
+def _enroll(call: Call, secret: str, digests: str) -> int:
+    user = call.load_authorized(User, _own(call).oid, Right.MANAGE)
+    _require_level(call, "A second factor")
+    if not (_SECRET.fullmatch(secret) and _DIGESTS.fullmatch(digests)):
+        raise wrong_parameter("The secret or the recovery codes are malformed")
+    if user.factor.secret != secret:
+        if factors.has_one(user):
+            raise action_error("You have a second factor already")
+        user.factor = Factor(secret, tuple(digests.split()))
+        save(call, user)
+    return user.oid
+
+
+def _read(call: Call, user: User, code: str) -> tuple[int, str]:
+    """Return the time step of a right code, and the digest of an unused recovery code."""
+    if len(code) > _CODE_MAX:
+        raise wrong_parameter(f"A code has {_CODE_MAX} characters at most", attribute="CODE")
+    step = factors.step_of(factors.secret_of(user, call.reader.cipher), code, call.now)
+    digest = factors.digest(code)
+    return step, digest if digest in user.factor.recovery else ""
+
+
+def _check(call: Call, code: str) -> int:
+    user = _own(call)
+    step, recovery = _read(call, user, code)
+    digest = factors.digest(factors.secret_of(user, call.reader.cipher))
+    with Draft(call) as draft:
+        row = draft.get(ATTEMPTS, user.oid)
+        if row is None or row.digest != digest:
+            row = Attempts(user.oid, digest)
+        if recovery:  # These cannot be guessed, so the owner gets in while somebody else guesses.
+            draft.put(ATTEMPTS, row._replace(wrong=0, wrong_at=0))
+            return int(Verdict.RECOVERY_CODE)
+        if row.pause(call.now):
+            return int(Verdict.TOO_MANY_GUESSES)
+        if not step:
+            draft.put(ATTEMPTS, row._replace(wrong=row.wrong + 1, wrong_at=call.now))
+            call.deed = Deed(call.caller, error=Verdict.WRONG_CODE.name)
+            return int(Verdict.WRONG_CODE)
+        if step <= max(row.step, user.factor.step):
+            return int(Verdict.USED_CODE)
+        draft.put(ATTEMPTS, Attempts(user.oid, digest, step))
+    return int(Verdict.RIGHT)
+
+
+def _spend(call: Call, code: str) -> int:
+    user = _own(call)
+    _require_level(call, "A second factor")
+    step, recovery = _read(call, user, code)
+    if recovery:
+        left = tuple(it for it in user.factor.recovery if it != recovery)
+        user.factor = user.factor._replace(recovery=left)
+    elif step > user.factor.step:
+        user.factor = user.factor._replace(step=step)
+    else:
+        return int(Verdict.USED_CODE if step else Verdict.WRONG_CODE)
+    save(call, user)
+    return int(Verdict.RIGHT)
+
+
+def _reset(call: Call, oid: int) -> int:
+    is_own = oid == call.caller.uid != ONEADMIN
+    if is_own and call.caller.via != "console":
+        raise unauthorized(oid, "Remove your own second factor in the web console")
+    user = call.load_authorized(User, oid, Right.MANAGE if is_own else Right.ADMIN)
+    _require_level(call, "Resetting a second factor")
+    if not factors.has_one(user):
+        return oid
+    user.factor, user.stamp = Factor(), revocations.new_stamp(call)
+    for name in factors.SUNSTONE_VECTORS:
+        if vector := user.template.vector(name):
+            gone = (*factors.SUNSTONE_SECRETS, factors.WEBAUTHN)
+            user.template.remove(name)
+            if kept := {item: value for item, value in vector.items() if item not in gone}:
+                user.template.add(name, Vector(kept))
+    save(call, user)
+    return oid
+
+
+@DELETED.of(User)
+def _forget(draft: Draft, user: User) -> None:
+    if draft.call.has(ATTEMPTS.level) and draft.get(ATTEMPTS, user.oid):
+        draft.delete(ATTEMPTS, user.oid)
