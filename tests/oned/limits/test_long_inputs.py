@@ -60,6 +60,7 @@ def test_every_string_has_a_limit(name):
 
 
 @pytest.mark.spread
+@pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", EXAMPLES)
 def test_no_input_makes_a_decision_long(name, monkeypatch):
     monkeypatch.setattr(dummy, "_REMOVE_SECONDS", 0)

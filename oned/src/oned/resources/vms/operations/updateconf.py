@@ -15,6 +15,7 @@ from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms import lifecycle
 from oned.resources.vms.definition import configuration
+from oned.resources.vms.definition.spec import SIZE_MAX
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run, step, store
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
@@ -57,7 +58,7 @@ def register(registry: Registry) -> None:
         registry.write(
             "one.vm.updateconf",
             _update,
-            *(integer("id"), template("template", secret=True)),
+            *(integer("id"), template("template", secret=True, most=2 * SIZE_MAX)),
             Parameter("append", Type.INT, default=verbs.REPLACE),
             rights=verbs.needed(Right.MANAGE, Vm.KIND),
             summary=f"Change {', '.join(configuration.NAMES)} of a virtual machine",
