@@ -35,6 +35,7 @@ WITH_TEXT = [
 
 NOT_VARIED = {
     *REFUSED,
+    *("user.enrollfactor", "user.checkcode", "user.spendcode"),  # They take only short strings.
     "host.check",  # Its one string names a part of the check.
     "image.restore",  # It needs a host's answer that dummy hosts do not give.
 }

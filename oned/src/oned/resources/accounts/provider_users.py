@@ -19,7 +19,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import OIDC_DRIVER, User
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, action_error, wrong_parameter
-from oned.model.calls.registry import Method, string
+from oned.model.calls.registry import WHOLE_REQUEST, Method, string
 from oned.model.federation import membership
 from oned.model.pools import names, objects, search
 from oned.model.tables.entry import Reader
@@ -117,7 +117,9 @@ def _synchronize(call: Call, encoded: str) -> bool:
 
 
 SYNCHRONIZE = replace(
-    Method.internal("sign-on", _synchronize), parameters=(string("person"),), at_master=True
+    Method.internal("sign-on", _synchronize),
+    parameters=(string("person", most=WHOLE_REQUEST),),
+    at_master=True,
 )
 """The server's own method, which takes a ``Person`` as JSON."""
 
