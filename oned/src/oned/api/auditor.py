@@ -33,7 +33,7 @@ from oned.transactions.audit_trimming import Trimmer
 PATH = "/audit"
 """The path on the API port at which the leader takes the notes of followers."""
 
-LOG_SECONDS, STORE_SECONDS, TRIM_SECONDS = 0.25, 1.0, 5.0
+LOG_SECONDS, STORE_SECONDS, TRIM_SECONDS = 0.5, 1.0, 5.0
 """How often each kind of work is looked for."""
 
 BATCH_RECORDS = 256

@@ -10,6 +10,7 @@ from oned.errors import (
     Nondeterminism,
     Rejected,
 )
+from oned.model.audit.records import INSERT as AUDIT
 from oned.model.tables.entry import Statement, Value, decode
 from oned.model.tables.row_changes import RowChange, Subject, subject
 from oned.raft.types import Entry, Index
@@ -21,6 +22,9 @@ from oned.storage.engine import (
     is_by_statement,
 )
 from oned.storage.tables import KEY_WIDTHS, REPLICATED
+
+_AUDIT_OR_IGNORE = AUDIT.sql.replace("INSERT", "INSERT OR IGNORE")
+"""An entry's audit record cannot be rejected, so it needs no costly savepoint."""
 
 
 @dataclass(slots=True)
@@ -55,9 +59,11 @@ def apply_entry(
     tables, rows = set(), []
     try:
         statements = decode(entry.data).statements
-        if has_savepoint := len(statements) > 1:  # one statement is atomic by itself
+        record = statements[-1] if statements and statements[-1].sql == AUDIT.sql else None
+        others = statements[:-1] if record else statements
+        if has_savepoint := len(others) > 1:  # one statement is atomic by itself
             execute("SAVEPOINT entry")
-        for statement in statements:
+        for statement in others:
             row = subject(statement.sql)
             if row is None or row.table not in REPLICATED:
                 raise NewerRelease(
@@ -68,6 +74,9 @@ def apply_entry(
             else:
                 execute(statement.sql, statement.parameters)
             tables.add(row.table)
+        if record:
+            execute(_AUDIT_OR_IGNORE, record.parameters)
+            tables.add(AUDIT.table)
     except RejectedByTables as error:
         if has_savepoint:
             execute("ROLLBACK TO entry")
@@ -76,16 +85,20 @@ def apply_entry(
     except (DriverError, ValueError) as error:
         if not is_by_statement(error):
             raise
-        if is_by_schema(error):
-            raise NewerRelease(
-                f"log entry {entry.index} does not fit the tables of this release ({error})"
-            ) from error
-        raise Nondeterminism(f"log entry {entry.index} cannot be applied here: {error}") from error
+        raise _unfit(entry, error) from error
     applied.tables |= tables
     applied.rows += rows
     if has_savepoint:
         execute("RELEASE entry")
     return statements
+
+
+def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
+    if is_by_schema(error):
+        return NewerRelease(
+            f"log entry {entry.index} does not fit the tables of this release ({error})"
+        )
+    return Nondeterminism(f"log entry {entry.index} cannot be applied here: {error}")
 
 
 def _execute_followed(writer: Connection, row: Subject, statement: Statement) -> RowChange:

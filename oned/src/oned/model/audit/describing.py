@@ -115,11 +115,11 @@ def _subjects(
 ) -> dict[Subject, None]:
     """List the objects that a call names, and then those that it writes."""
     found: dict[Subject, None] = {}
-    named = [(name, arguments[at], NOBODY) for at, name in plan.objects if at < len(arguments)]
+    named = {(name, arguments[at], NOBODY): 1 for at, name in plan.objects if at < len(arguments)}
     for sql, values in statements:
         if written := _written(sql):
             name, at, owner_at = written
-            named.append((name, values[at], values[owner_at] if owner_at else NOBODY))  # type: ignore[arg-type]
+            named[name, values[at], values[owner_at] if owner_at else NOBODY] = 1  # type: ignore[index]
     kinds = types()
     for name, oid, new_owner in named:
         if oid < 0:

@@ -74,10 +74,9 @@ SENDERS = Table("audit_senders", Sender, level=Level.FITNESS, shared=False)
 Subject = tuple[str, int, int]
 """An object's type, its ID and its owner. One that changes hands is listed with both owners."""
 
-_INSERT = rows.loose(
-    RECORDS.name,
-    f"INSERT INTO audit_records ({', '.join(Record._fields)}) VALUES (?, ?, ?, ?, ?, ?, ?)",  # noqa: S608
-)
+INSERT = rows.loose(RECORDS.name, "INSERT INTO audit_records VALUES (?,?,?,?,?,?,?)")
+"""It is in nearly every log entry, so it is short."""
+
 _LAST = rows.loose(RECORDS.name, "SELECT MAX(id) FROM audit_records")
 _FIRST_FOR_TENANTS = "ONED_AUDIT_RENUMBERED"
 
@@ -93,7 +92,7 @@ def insert(call: Call, record: Record) -> Statement:
     name = RECORDS.name
     last = call.ids.get(name) or call.reader.last_id(name) or last_id(call.reader)
     call.ids[name] = last + 1
-    return Statement(_INSERT.sql, (last + 1, *record[1:]))
+    return Statement(INSERT.sql, (last + 1, *record[1:]))
 
 
 def hide_from_tenants(draft: Draft) -> None:
