@@ -118,13 +118,15 @@ async def test_a_held_master_rolls_accounts_back_but_keeps_the_members(world):
     await (newcomer := world.add()).join(master)
     await world.settle(master, slave, newcomer)
     master.restore(backup, on_empty_disk=True, hold=True)
-    assert "to roll the accounts back" in await waiting(master)
+    assert (await waiting(master)).endswith("run 'onezone federation resume --roll-back'")
     shown = dict(await differences(master, "OBJECT", "ROLLED_BACK"))
     assert (shown["user 2 (alice)"], shown["zone 102 (zone-3)"]) == ("deleted", "kept")
     await resume(master, roll_back=True)
     await world.settle(master, slave, newcomer)
     assert (slave.names()[2:], members(master)) == ([], [0, 100, 102])
-    assert "user_pool 2 (alice)" in status.lost_writes(slave.database)[0].objects
+    lost = status.lost_writes(slave.database)
+    assert "user_pool 2 (alice)" in lost[0].objects
+    assert not any(it.objects.startswith("federation_members 101") for it in lost)
     assert [it.uid for it in status.orphans(slave.database)] == [2]
     await add_user(newcomer, "bob")
     assert "bob" not in outcast.names()
@@ -171,6 +173,9 @@ async def test_a_slave_returns_from_an_expelled_zone_that_made_itself_master(wor
     assert "intruder" in slave.names()
     await world.settle(master, slave)
     assert (slave.status.master_id, slave.names()[2:]) == (0, [])
+    world.cut.add(frozenset((slave, outcast)))
+    await asyncio.sleep(15)
+    assert (await outcast.read("REFUSED_BY", "federation.status")).startswith("0")
 
 
 @scenario

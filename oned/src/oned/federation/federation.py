@@ -124,6 +124,8 @@ class Federation:
         if self._is_leading and (unaware := self._peers.awareness.unaware()):
             found["unaware_of_key"] = unaware
         found["is_out"] = self._peers.is_out()
+        if not services.membership.is_slave:
+            found["refused_by"] = self._peers.refusers()
         if self._is_leading and services.membership.is_slave:
             head = slave.master_head
             found |= {

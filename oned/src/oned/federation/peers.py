@@ -84,14 +84,19 @@ class Peers:
                 raise
         return await self._connect(self._located(zone)).call(request)
 
+    def refusers(self) -> list[int]:
+        """Return the zones that keep refusing this one."""
+        long_ago = self.services.sources.now() - _REFUSED_SECONDS
+        ids = (it.zone_id for it in self.others())
+        return [it for it in ids if self.refused_since.get(it, math.inf) <= long_ago]
+
     def is_out(self) -> bool:
         """Whether a slave's master, or all of a master's slaves, keep refusing this zone."""
-        own, long_ago = self.services.membership, self.services.sources.now() - _REFUSED_SECONDS
+        own = self.services.membership
         if own.epoch is None or own.is_replaced:
             return False
         zones = [own.epoch.master] if own.is_slave else self.others()
-        times = [self.refused_since.get(it.zone_id, math.inf) for it in zones]
-        return bool(times) and max(times) <= long_ago
+        return bool(zones) and {it.zone_id for it in zones} <= set(self.refusers())
 
     async def _introduce(self, zone: MemberZone) -> bool:
         """Exchange successions with a zone. Return whether that may have helped."""

@@ -67,7 +67,8 @@ class Surveyor:
             found = await self._with_rows(found)
         self.findings = found
         if obstacles := found.obstacles(own.recovery):
-            return f"{'; '.join(obstacles)}. To see the differences and go on, run '{RESUME}'"
+            command = f"{RESUME} --roll-back" if own.recovery.is_held else RESUME
+            return f"{'; '.join(obstacles)}. To see the differences and go on, run '{command}'"
         if found.epoch.master.zone_id != own.zone_id:
             await self._changes.decide(promotion.observe, found.epoch)
         elif found.rows or found.newest != found.own:

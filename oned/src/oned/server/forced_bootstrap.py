@@ -243,6 +243,8 @@ def rebuild(
     is_copy = zone_uuid != store.state.zone_uuid
     is_stated = urlsplit(environment.zone_endpoint).hostname != "localhost"
     endpoint = environment.zone_endpoint if is_copy and is_stated else None
+    if is_copy and not is_stated and config.standby:  # It would send clients to the old primary.
+        endpoint = server.endpoint
     store.force_bootstrap(
         also
         + forced_bootstrap_change(store, server, now=now, oneadmin=oneadmin, endpoint=endpoint),

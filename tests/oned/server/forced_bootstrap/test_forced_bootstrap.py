@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from oned.config.archive import StandbySettings
 from oned.errors import ConfigError, OnedError, StorageError
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.users import User, stored_password
@@ -172,12 +173,27 @@ def test_a_backup_restored_as_another_zone_gets_its_endpoint(servers, tmp_path, 
     backup.write(servers[0].database, source)
     server.environment = replace(server.environment, zone_endpoint="http://stated:2633/RPC2")
     if is_copy:
-        peer = replace(server.config.peer, directory=tmp_path / "peers")
-        authority = pki.create_authority(tmp_path / "ca")
-        pki.issue_server(authority, "zone-1", hosts=(), directory=peer.directory)
-        server.config = replace(server.config, peer=peer)
+        move_to_another_zone(server, tmp_path)
     server.prepare(asked(source=source.as_uri()))
     assert identity.zone_endpoint(server.database) == f"http://{host}:2633/RPC2"
+
+
+def move_to_another_zone(server, tmp_path):
+    peer = replace(server.config.peer, directory=tmp_path / "peers")
+    authority = pki.create_authority(tmp_path / "ca")
+    pki.issue_server(authority, "zone-1", hosts=(), directory=peer.directory)
+    server.config = replace(server.config, peer=peer)
+
+
+def test_a_standby_without_a_stated_endpoint_gets_its_servers(servers, tmp_path):
+    source, server = tmp_path / "zone.bck", servers[1]
+    servers[0].fill()
+    backup.write(servers[0].database, source)
+    move_to_another_zone(server, tmp_path)
+    server.config = replace(server.config, standby=StandbySettings("/archive"))
+    server.environment = replace(server.environment, server_endpoint="http://own:2633/RPC2")
+    server.prepare(asked(source=source.as_uri()))
+    assert identity.zone_endpoint(server.database) == "http://own:2633/RPC2"
 
 
 def test_nothing_is_rebuilt_on_an_empty_volume(servers):

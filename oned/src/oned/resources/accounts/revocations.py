@@ -25,7 +25,7 @@ EACH_TENANT_MAX = 256
 
 ONLY_HERE = (
     "This applies in this zone now. The other zones do not know of it yet, and will follow as soon"
-    " as the master zone takes changes: see 'onezone federation status'."
+    " as a master takes this zone's changes: see 'onezone federation status'."
 )
 
 

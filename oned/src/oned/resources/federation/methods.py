@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from oned.model import activation, standby
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer, string
@@ -159,6 +160,8 @@ def _status(call: Call) -> str:
         "recovering": int(own.is_recovering),
         "waiting": xml.printable(live.get("waiting") or ""),
         "out": int(bool(live.get("is_out"))),
+        "refused_by": ", ".join(map(str, live.get("refused_by", ()))),
+        "inactive": _why_inactive(call),
         "lost_writes": own.lost_writes,
         "denials": own.denials,
         "error": xml.printable(live.get("error") or ""),
@@ -173,6 +176,15 @@ def _status(call: Call) -> str:
         named = {"name": zone.name if zone else "", "addresses": addresses.get(each.id, "")}
         zones.append(xml.record("ZONE", known | named))
     return xml.record("FEDERATION", fields, "".join(zones))
+
+
+def _why_inactive(call: Call) -> str:
+    if standby.read(call.reader):
+        return "it is a standby"
+    if standby.has_handed_over(call.reader):
+        return "it has handed over to a standby"
+    is_active = activation.phase(call.reader) is activation.Phase.ACTIVE
+    return "" if is_active else f"it is not active: see 'onezone show {call.zone_id}'"
 
 
 def _report(call: Call) -> str:

@@ -225,6 +225,7 @@ def report(call: Call) -> str:
         "master_id": master,
         "source_id": -1 if found.source is None else found.source,
         "partial": int(found.newest.is_partial),
+        "held": int(bool(call.membership.recovery and call.membership.recovery.is_held)),
         "count": len(listed),
     }
     missing = (

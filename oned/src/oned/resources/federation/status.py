@@ -12,7 +12,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.federation import log, membership
 from oned.model.federation.log import Branch, Record, SharedRow
-from oned.model.federation.membership import MemberZone, Role
+from oned.model.federation.membership import MEMBERS, MemberZone, Role
 from oned.model.federation.scopes import CLEANUPS, SHARED
 from oned.model.pools.objects import MODELS
 from oned.model.tables.entry import Reader
@@ -105,7 +105,8 @@ LOST_WRITES = Table(
 def report(draft: Draft, branch: Branch, dropped: Sequence[Record], in_common: int) -> None:
     """Report those of the dropped records that follow the last one in common with the master."""
     for it in dropped:
-        if it.sequence > in_common and it.rows:
+        # Expulsions and keys are kept beside the rows, and each zone tells its addresses again.
+        if it.sequence > in_common and any(each.table != MEMBERS.name for each in it.rows):
             objects = [_named(each) for each in it.rows if each.table != "pool_control"]
             more = len(objects) - _ROWS_NAMED
             text = ", ".join(objects[:_ROWS_NAMED]) + (f" and {more} more" if more > 0 else "")

@@ -34,7 +34,10 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Only the group oneadmin may replace one_key")
     if oid != call.zone_id:
-        raise action_error("A zone's one_key has to be replaced through its own endpoints")
+        raise action_error(
+            "A zone's one_key has to be replaced through its own endpoints."
+            f" This is zone {call.zone_id}"
+        )
     if (new := call.reader.observed.key_file()) is None:
         raise action_error("Nothing was changed: the leader has no usable file one_key")
     given = _parse(old_key) if old_key else None

@@ -147,7 +147,7 @@ def join(
         _replace_credentials(before, after)
     echo(f"Zone {zone} is a slave, and has the master's users.")
     if (lost := admin.do(_status).findtext("LOST_WRITES")) != "0":
-        echo(f"The master's objects replaced {lost} others. See 'onezone federation report'.")
+        echo(f"Changes that only this zone had: {lost}. See 'onezone federation report'.")
 
 
 class _Admin:
@@ -255,7 +255,9 @@ def show_status(session: Session, xml: bool) -> None:
     echo(
         f"Zone {zone} is {'the' if role == 'master' else 'a'} {role}: epoch {epoch}, index {index}."
     )
-    if waiting := status.findtext("WAITING"):
+    if inactive := status.findtext("INACTIVE"):
+        echo(f"It talks to no other zone, because {inactive}.")
+    elif waiting := status.findtext("WAITING"):
         echo(f"It was restored, and changes no shared object, because {waiting}.")
     elif status.findtext("RECOVERING") == "1":
         echo("It was restored, and compares its shared objects with its slaves'.")
@@ -263,12 +265,14 @@ def show_status(session: Session, xml: bool) -> None:
         echo("It is copying the shared objects.")
     if status.findtext("OUT") == "1":
         echo("The federation refuses it. It can join again with a new token, or leave.")
+    elif refusers := status.findtext("REFUSED_BY"):
+        echo(f"Zones that refuse it: {refusers}. If one of them is a master, join that one again.")
     if error := status.findtext("ERROR"):
         echo(f"Trouble: {error}")
     if (denials := status.findtext("DENIALS", "0")) != "0":
         echo(f"Lockouts and revoked tokens that the other zones do not know of yet: {denials}.")
     if unaware := status.findtext("UNAWARE_OF_KEY"):
-        echo(f"Zones that have yet to learn this zone's new key: {unaware}.")
+        echo(f"Zones that have not confirmed this zone's new key: {unaware}.")
     if (lost := status.findtext("LOST_WRITES")) != "0":
         echo(f"Changes that only this zone had: {lost}. See 'onezone federation report'.")
     echo("\n" + _ZONES.render(status.findall("ZONE")))

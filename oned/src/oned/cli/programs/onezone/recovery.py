@@ -83,6 +83,8 @@ def _preview(found: _Element, *, roll_back: bool) -> Iterator[str]:
             f"Zone {zone.findtext('ZONE_ID')} is left out: {zone.findtext('REASON')}. When it"
             " returns, it loses the changes that only it has, such as a disabled user."
         )
+    if found.findtext("HELD") == "1" and not roll_back:
+        yield "This gives up the rollback that the restore asked for. To do it, add --roll-back."
     if found.findtext("PARTIAL") == "1":
         yield "The shared objects are incomplete. Afterwards, run: onedb fsck"
 

@@ -76,7 +76,9 @@ def register(registry: Registry) -> None:
 def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
     call.load_authorized(Zone, oid, Right.ADMIN)
     if oid != call.zone_id:
-        raise action_error("A zone has to be activated through its own endpoints")
+        raise action_error(
+            f"A zone has to be activated through its own endpoints. This is zone {call.zone_id}"
+        )
     given = Template.parse(options)
     checks.review(call, _OPTIONS, given)
     if copy := activation.inactive_copy(call.reader):

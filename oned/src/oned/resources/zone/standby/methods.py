@@ -65,7 +65,10 @@ def _own_zone(call: Call, oid: int) -> Zone:
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Only the group oneadmin may change a zone's role")
     if oid != call.zone_id:
-        raise action_error("A zone's role has to be changed through its own endpoints")
+        raise action_error(
+            "A zone's role has to be changed through its own endpoints."
+            f" This is zone {call.zone_id}"
+        )
     return zone
 
 
