@@ -17,7 +17,7 @@ from oned.model.tables.orders import Target
 from oned.node import Node
 from oned.resources.zone.standby import following
 from oned.resources.zone.standby.following import Archived
-from oned.resources.zone.standby.methods import ArchiveState
+from oned.resources.zone.standby.queries import ArchiveState
 from oned.storage.store import BOOTSTRAP_INDEX
 from oned.transactions.changes import Changes
 from proof.sim.ledger import Ledger
