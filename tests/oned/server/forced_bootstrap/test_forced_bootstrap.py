@@ -191,9 +191,8 @@ def test_a_standby_without_a_stated_endpoint_gets_its_servers(servers, tmp_path)
     backup.write(servers[0].database, source)
     move_to_another_zone(server, tmp_path)
     server.config = replace(server.config, standby=StandbySettings("/archive"))
-    server.environment = replace(server.environment, server_endpoint="http://own:2633/RPC2")
     server.prepare(asked(source=source.as_uri()))
-    assert identity.zone_endpoint(server.database) == "http://own:2633/RPC2"
+    assert identity.zone_endpoint(server.database) == "http://127.0.0.2:2633/RPC2"
 
 
 def test_nothing_is_rebuilt_on_an_empty_volume(servers):
