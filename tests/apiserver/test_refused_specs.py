@@ -40,6 +40,27 @@ def test_a_standby_may_archive_into_another_bucket_of_the_same_store(lab: Lab, a
     attempt(lab, "zone", {"standby": {"zoneName": "primary", **first}, "archive": second})
 
 
+def test_a_standby_may_be_federated(lab: Lab):
+    standby = {"zoneName": "primary", "storage": {"volume": {"claimName": "archive"}}}
+    attempt(lab, "zone", {"standby": standby, "federation": {"keepAccounts": True}})
+
+
+def test_only_a_restore_rolls_accounts_back(lab: Lab):
+    def ask(**spec: str) -> None:
+        manifest = {
+            "apiVersion": "onezone.dev/v1alpha1",
+            "kind": "OneZoneTask",
+            "metadata": {"name": "task"},
+            "spec": {"zoneRef": {"name": "zone"}, "rollBackAccounts": True, **spec},
+        }
+        path = f"{ZONES}/namespaces/{NAMESPACE}/onezonetasks?dryRun=All&fieldValidation=Strict"
+        lab.api.request("POST", path, manifest)
+
+    ask(type="Restore", location="s3://backups/zone.bck")
+    with pytest.raises(BenchmarkError, match="rollBackAccounts belongs to type Restore"):
+        ask(type="RecoverQuorum")
+
+
 @pytest.mark.parametrize("case", REFUSED, ids=lambda case: case["title"])
 def test_refused(lab: Lab, case: dict[str, Any]):
     with pytest.raises(BenchmarkError) as refusal:
