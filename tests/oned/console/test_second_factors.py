@@ -88,9 +88,10 @@ async def test_a_challenge_is_no_session_and_soon_ends(alice, one, api, clock):
     assert "Start again" in await answer(alice, asked, code())
 
 
-async def test_a_login_token_does_not_replace_the_code(alice, one, api):
+@pytest.mark.parametrize("egid", [-1, 1])
+async def test_a_login_token_does_not_replace_the_code(alice, one, api, egid):
     await one("user.update", 2, IN_SUNSTONE, 1)
-    _, token = await api(ALICE, "user.login", "alice", "", 600)
+    _, token = await api(ALICE, "user.login", "alice", "", 600, egid)
     assert await answer(alice, await challenge(alice, password=token), code()) == ""
     await api(ALICE, "user.login", "alice", token, 0)
     assert not await alice.is_in()

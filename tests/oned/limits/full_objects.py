@@ -507,6 +507,7 @@ NOT_RUN = {
         "They always refuse."
     ),
     "user.logout host.fenced": "They write one small row.",
+    "user.enrollfactor user.checkcode user.spendcode user.resetfactor": "They edit one user.",
     "host.check": "It asks real hosts, and stores findings of a limited length.",
     "vm.backupcancel vm.retryexec vm.restore image.restore": (
         "They need a host's answer that dummy hosts do not give, and edit or create one VM."
