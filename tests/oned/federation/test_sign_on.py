@@ -10,6 +10,7 @@ from oned.api.oidc_logins import ProviderLogins
 from oned.model.calls.failures import Failure
 from oned.resources.accounts.provider_users import Person
 from tests.oned.federation.scenarios import scenario
+from tests.oned.federation.world import Refused
 
 
 @scenario
@@ -33,6 +34,10 @@ async def test_the_master_creates_them_and_only_a_lost_group_needs_it_again(worl
     assert "carol" in master.names()
     with pytest.raises(Failure, match="used already"):
         await log_in("carol", dev, attempt=first)
+    session = f"carol:{await slave('user.login', 'carol', '', 60, dev)}"
+    await slave("user.info", -1, session=session)
+    with pytest.raises(Refused, match="single sign-on"):
+        await slave("user.login", "carol", "", 60, dev, session=session)
     world.isolate(slave)
     assert await log_in("carol", dev) == await log_in("carol", dev, ops) == {dev}
     for name, gid in (("carol", ops), ("dave", dev)):
