@@ -8,6 +8,7 @@ import xml.etree.ElementTree as ET
 from collections.abc import Collection
 from typing import Any
 
+from oned.model import standby
 from oned.model.federation import log
 from oned.resources.federation.methods import TOKEN_SECONDS_MAX
 from proof.chaos.clients import Answer, Calls
@@ -119,6 +120,10 @@ class Administrator:
                 await self._chown(zone, int(oid))
         elif found.findtext("WAITING") and self._chance.random() < 0.6:
             await self._resume(zone)
+        elif self.has_waited and standby.has_handover(
+            zone.tables
+        ):  # Its backup was taken after one.
+            await self.call(zone, "zone.activate", zone.zone_id, False, "")
 
     async def _chown(self, zone: ZoneWorld, oid: int) -> None:
         names = zone.tables.rows("SELECT name FROM document_pool WHERE oid = ?", (oid,))
