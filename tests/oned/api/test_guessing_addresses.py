@@ -21,8 +21,9 @@ NAT = "192.0.2.1"
 
 
 @pytest.fixture
-def log_in(database, virtual_time):
+def log_in(database, virtual_time, monkeypatch):
     """Returns whether the login worked (None: it was not checked), and how long it took."""
+    monkeypatch.setattr("tests.oned.conftest.JUMP_SECONDS", 60)
     refused, now = [], lambda: asyncio.get_running_loop().time()
     sources = Sources(wall=lambda: 1_700_000_000 + now())
     authenticator = Authenticator(

@@ -11,6 +11,7 @@ from oned.model.audit import shares
 from oned.model.audit.records import RECORDS
 from oned.model.audit.shares import Share
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.tables import rows
 from oned.transactions.changes import Changes
 
@@ -94,4 +95,4 @@ class Trimmer:
 
 
 def trim_audit(call: Call, ranges: list[list[int]]) -> None:
-    call.change(*[_DELETE(*each) for each in ranges])
+    Draft(call).commit(*[_DELETE(*each) for each in ranges])

@@ -6,10 +6,8 @@ Code that refuses something seldom knows the method. It names an attribute, such
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from oned.model.calls.registry import Method
+from collections.abc import Sequence
+from typing import Any, Protocol
 
 OWN = "id"
 """The parameter for the object that a method acts on."""
@@ -48,7 +46,17 @@ def in_template(attribute: str) -> str:
     return f"/{attribute}"
 
 
-def in_call(method: Method, attribute: str) -> str:
+class Declared(Protocol):
+    """A ``registry.Method``, whose module needs this one."""
+
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def parameters(self) -> Sequence[Any]: ...
+
+
+def in_call(method: Declared, attribute: str) -> str:
     """Return the parameter or template attribute by which a call gave ``attribute``, if any."""
     if not attribute or attribute.startswith("/"):
         return attribute[1:]

@@ -105,7 +105,7 @@ class _Batch:
 
     def _choose_id(self, table: str, it: Candidate) -> None:
         """Make the next ID the account's own if that was never used here, else one above all."""
-        unused = self._call.new_id(table)
+        unused = self.draft.new_id(table)
         above = self._offer.last_ids[not it.is_user] + 1
         oid = it.oid if it.oid >= unused else max(unused, above)
         if oid > counters.OID_MAX:

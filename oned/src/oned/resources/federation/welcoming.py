@@ -186,7 +186,7 @@ def _new_zone(draft: Draft, name: str, oid: int | None) -> Zone:
     call, table = draft.call, Zone.KIND.table
     if oid is None:
         return draft.insert(Zone(name=name))
-    last = call.new_id(table) - 1
+    last = draft.new_id(table) - 1
     call.ids[table] = oid - 1
     zone = draft.insert(Zone(name=name))
     call.ids[table] = max(last, oid)
