@@ -60,7 +60,7 @@ def in_call(method: Declared, attribute: str) -> str:
     """Return the parameter or template attribute by which a call gave ``attribute``, if any."""
     if not attribute or attribute.startswith("/"):
         return attribute[1:]
-    names = [it.name for it in method.parameters]
+    names: list[str] = [it.name for it in method.parameters]
     template = next((it.name for it in method.parameters if it.is_template), "")
     if attribute == TEMPLATE:
         return template
