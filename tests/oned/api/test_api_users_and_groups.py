@@ -6,7 +6,7 @@ from xml.sax.saxutils import escape
 import pyone
 import pytest
 
-from oned.api.logins.authenticator import seal_cipher_token
+from oned.api.logins.cipher_tokens import seal_cipher_token
 
 pytestmark = pytest.mark.integration
 

@@ -9,7 +9,7 @@ import aiohttp
 import pytest
 
 from lab.processes import free_ports
-from oned.api.logins.authenticator import seal_cipher_token
+from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.api.logins.tickets import Holder
 from oned.api.server import ApiServer
 from oned.config.audit import AuditSettings

@@ -11,7 +11,8 @@ from structlog.testing import capture_logs
 
 from oned.api.logins import addresses, throttle
 from oned.api.logins.addresses import NAMES_FREE, WAIT_MAX_SECONDS, WAIT_SECONDS, Suspects
-from oned.api.logins.authenticator import Authenticator, TooManyGuesses, seal_cipher_token
+from oned.api.logins.authenticator import Authenticator, TooManyGuesses
+from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.clock_and_rng import Sources
 from oned.model.accounts import users
 from oned.model.tables.entry import Change

@@ -17,7 +17,7 @@ import pytest
 
 from oned.api import listings
 from oned.api.logins import throttle
-from oned.api.logins.authenticator import seal_cipher_token
+from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.api.services import Services
 from oned.clock_and_rng import Sources
 from oned.config import Config
@@ -54,6 +54,8 @@ DOMAIN = {
     "login_id": ("9999999999-0123456789abcdef",),
     "group_ids": ((), (0,), (100,), (1, 0), (101, 100)),
     "token": ("", KEY),
+    "code": ("000000",),
+    "secret": ("A" * 32,),
     "valid_period": (-1, 0, 60),
     "egid": (-1, 0, 100, 101),
     "enable": (True, False),

@@ -6,7 +6,7 @@ from asyncio import to_thread
 
 import pytest
 
-from oned.api.logins.authenticator import seal_cipher_token
+from oned.api.logins.cipher_tokens import seal_cipher_token
 from oned.console.second_factors import CHALLENGE_SECONDS
 from oned.model.accounts import second_factors, users
 from oned.resources.accounts.second_factors import FREE

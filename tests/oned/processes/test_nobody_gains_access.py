@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from lab.processes import wait_until
-from oned.api.logins.authenticator import seal_cipher_token
+from oned.api.logins.cipher_tokens import seal_cipher_token
 from tests.oned.processes.local_zone import LocalZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(120)]

@@ -40,6 +40,9 @@ NAMES = {
         "oned.api.steps.route:SUCCESSOR_TIMEOUT_SECONDS"
     ),
     "oned.api.dispatcher:UNKNOWN_METHOD": "oned.api.steps.answer:UNKNOWN_METHOD",
+    "oned.api.logins.authenticator:seal_cipher_token": (
+        "oned.api.logins.cipher_tokens:seal_cipher_token"
+    ),
     "oned.api.methods:all_methods": "oned.resources.catalogue:all_methods",
     "oned.api.server:ANSWER_SECONDS": "oned.api.http_calls:ANSWER_SECONDS",
     "oned.api.server:BODY_MAX": "oned.api.http_calls:BODY_MAX",

@@ -14,7 +14,6 @@ Secrets are compared in constant time, and never stored: the caches use a keyed 
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import hmac
 import math
@@ -24,10 +23,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 import structlog
-from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
-from cryptography.hazmat.primitives.padding import PKCS7
 
 from oned.api.logins.addresses import NAMES_FREE, WAIT_MAX_SECONDS, Suspects, WaitingRoom
+from oned.api.logins.cipher_tokens import open_cipher_token
 from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account_name
 from oned.api.logins.throttle import FREE, Guesses, network_of
 from oned.api.logins.tickets import PREFIX, Tickets
@@ -55,7 +53,6 @@ USERS_MAX = 4096
 _SESSION_LENGTH_MAX = 4096
 _SLOWED = "wrong passwords are slowed down"
 _SHA1_LENGTH = 40
-_PADDING = PKCS7(algorithms.AES.block_size)
 _EGID = re.compile("-1|[0-9]{1,10}")
 
 
@@ -497,33 +494,3 @@ def _valid_token(user: User, secret: str, now: float) -> users.LoginToken | None
 def _core_matches(stored: str, password: str) -> bool:
     digest = hashlib.sha1 if len(stored) == _SHA1_LENGTH else hashlib.sha256
     return hmac.compare_digest(digest(password.encode()).hexdigest().encode(), stored.encode())
-
-
-def open_cipher_token(stored: str, token: str, prefix: str) -> int | None:
-    """Return a ``server_cipher`` token's expiry in seconds since the epoch; None if it is invalid.
-
-    The AES key is the first 32 characters of the service's ``stored`` password, and the
-    initialisation vector its first 16. The plaintext is ``prefix:<expiration>``.
-    """
-    try:
-        decryptor, unpadder = _cipher(stored).decryptor(), _PADDING.unpadder()
-        padded = decryptor.update(base64.b64decode(token)) + decryptor.finalize()
-        text = (unpadder.update(padded) + unpadder.finalize()).decode()
-    except ValueError:
-        return None
-    start, _, expiration = text.rpartition(":")
-    if not hmac.compare_digest(start.encode(), prefix.encode()) or not expiration.isdecimal():
-        return None
-    return int(expiration)
-
-
-def seal_cipher_token(stored: str, prefix: str, expires: int) -> str:
-    """Create a token as a service does: see ``open_cipher_token``."""
-    encryptor, padder = _cipher(stored).encryptor(), _PADDING.padder()
-    padded = padder.update(f"{prefix}:{expires}".encode()) + padder.finalize()
-    return base64.b64encode(encryptor.update(padded) + encryptor.finalize()).decode()
-
-
-def _cipher(stored: str) -> Cipher[modes.CBC]:
-    key = stored.encode()
-    return Cipher(algorithms.AES(key[:32]), modes.CBC(key[:16]))
