@@ -55,6 +55,7 @@ DOMAIN = {
     "group_ids": ((), (0,), (100,), (1, 0), (101, 100)),
     "token": ("", KEY),
     "code": ("000000",),
+    "recovery_digests": ("",),
     "secret": ("A" * 32,),
     "valid_period": (-1, 0, 60),
     "egid": (-1, 0, 100, 101),
