@@ -120,6 +120,8 @@ class Administrator:
                 await self._chown(zone, int(oid))
         elif found.findtext("WAITING") and self._chance.random() < 0.6:
             await self._resume(zone)
+        elif self.has_waited and standby.read(zone.tables):  # It was one in its backup.
+            await self.call(zone, "zone.promote", zone.zone_id, "force")
         elif self.has_waited and standby.has_handover(
             zone.tables
         ):  # Its backup was taken after one.

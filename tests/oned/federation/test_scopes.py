@@ -94,5 +94,7 @@ def test_no_local_method_writes_a_shared_row(monkeypatch):
             slave.type(f"{noun}.{verb} {oid} {COMMON[verb][0] if verb in COMMON else ''}")
     written = {name for name in METHODS._methods if METHODS.get(name).at_master}
     unproven = {name for name in written - sharing if not name.startswith("one.federation.")}
+    # These need a second factor, which only a console's login can enrol.
+    unproven -= {f"one.user.{verb}" for verb in ("enrollfactor", "spendcode", "resetfactor")}
     # No loop begins the copy here, so the app stays LOCKED, and enabling it changes nothing.
     assert unproven == {"one.marketapp.unlock", "one.marketapp.enable"}
