@@ -178,15 +178,21 @@ class Judge:
     def is_stranded(self, zone: ZoneWorld, master: ZoneWorld) -> bool:
         """Whether one of the two has missed the other's join, because it went back in time.
 
-        Or they have both moved, and no zone is left at an address that they know.
+        Or they have both moved, and the zone knows no member that is still at its address.
         """
-        if all(it.has_moved for it in self.members()):
-            return position(zone) != position(master)
         trusted = self.certificates.trusted
-        are_known = (
-            certificate_of(zone) in trusted[master] and certificate_of(master) in trusted[zone]
-        )
-        return self.may_lose and not are_known
+
+        def knows(other: ZoneWorld) -> bool:
+            return certificate_of(zone) in trusted[other] and certificate_of(other) in trusted[zone]
+
+        others = [it for it in self.members() if it is not zone]
+        if (
+            zone.has_moved
+            and master.has_moved
+            and all(it.has_moved or not knows(it) for it in others)
+        ):
+            return position(zone) != position(master)
+        return self.may_lose and not knows(master)
 
     def differing_rights(self, zones: Sequence[ZoneWorld]) -> str:
         """Name a certificate or a login that one of these zones refuses, and another accepts."""
