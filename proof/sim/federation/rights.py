@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
+from oned.model import standby
 from proof.sim.federation.world import Server, ZoneWorld
 from proof.sim.machine import Machine
 
@@ -106,6 +107,8 @@ class Certificates:
 
     def check_recovery(self, master: ZoneWorld, remaining: Callable[[], list[ZoneWorld]]) -> None:
         """Before a restored master goes on, it learns what its slaves knew at the restore."""
+        if standby.read(master.tables):  # It only repeats what its primary has decided.
+            return
         if master.membership.recovery:
             if master not in self._to_learn:
                 self._to_learn[master] = {it: set(self.revoked[it]) for it in remaining()}
