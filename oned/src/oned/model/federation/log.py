@@ -125,7 +125,7 @@ class Replica(Struct, frozen=True, omit_defaults=True):
     branch: Branch | None = None
     scan: Scan | None = None
     is_partial: bool = False
-    reached: int = 0
+    reached: Position | None = None
 
     def row(self) -> attributes.Attribute:
         return attributes.Attribute(REPLICA, msgspec.json.encode(self).decode())
@@ -140,7 +140,7 @@ def replica(reader: Reader) -> Replica:
 
 
 class Version(Struct, frozen=True):
-    """How new a zone's shared rows are. ``head`` has no hash if the log has dropped that record."""
+    """How new a zone's shared rows are. The log may have dropped the record ``head``."""
 
     branch: Branch | None
     head: Position
@@ -155,7 +155,7 @@ class Version(Struct, frozen=True):
 
 def version(reader: Reader) -> Version:
     copy, last = replica(reader), head(reader) or Position(0, "")
-    reached = Position(copy.reached, "") if copy.reached > last.sequence else last
+    reached = copy.reached if copy.reached and copy.reached.sequence > last.sequence else last
     return Version(copy.branch, reached, copy.is_partial)
 
 

@@ -230,5 +230,5 @@ def rewind(call: Call, asked: Pull, answer: UnknownCursor) -> None:
             )
         for record in dropped:
             draft.clear(log.LOG, record.sequence)
-        reached = max(copy.reached, asked.cursor.sequence) if call.has(Level.FITNESS) else 0
+        reached = log.version(call.reader).head if call.has(Level.FITNESS) else None
         draft.put(attributes.ROWS, replace(copy, scan=Scan(), reached=reached).row())
