@@ -12,7 +12,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.common import sealing
-from oned.model.federation import membership, successions
+from oned.model.federation import log, membership, successions
 from oned.model.federation.membership import INVITATIONS, MEMBERS, REPLACED, Membership
 from oned.model.federation.successions import Succession, Successions
 from oned.model.tables import attributes
@@ -120,7 +120,10 @@ def _certificates(reader: Reader, own: Membership) -> list[str]:
 def _with(reader: Reader, own: Membership, found: Successions) -> Membership:
     """Expulsions are extended first, so that those of a zone whose successions go stay whole."""
     own = expulsions.merged(structs.replace(own, successions=found), ())
-    return structs.replace(own, successions=successions.kept(found, _certificates(reader, own)))
+    wanted = _certificates(reader, own)
+    if log.replica(reader).scan:  # The rows of some members have yet to arrive.
+        wanted += [each.certificate for each in found]
+    return structs.replace(own, successions=successions.kept(found, wanted))
 
 
 def carried(own: Membership, later: Membership) -> Membership:
