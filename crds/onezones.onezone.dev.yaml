@@ -470,8 +470,8 @@ spec:
                   enabled: true
               trustedProxies:
                 description: Networks of the HTTP proxies, such as the ingress controller's pods, whose
-                  X-Forwarded-For names the client. Whoever connects from there can claim any address.
-                  A change restarts the servers one by one.
+                  X-Forwarded-For names the client. A client in them can claim any address. A change restarts
+                  the servers one by one.
                 maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic

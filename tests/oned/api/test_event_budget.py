@@ -1,4 +1,4 @@
-"""Subscribers of the event port share one budget, and whoever holds most of it pays."""
+"""Subscribers of the event port share one budget, and the largest is disconnected first."""
 
 import asyncio
 import socket

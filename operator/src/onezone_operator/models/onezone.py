@@ -119,7 +119,7 @@ class OneZoneSpec(Model):
         default_factory=list
     )
     """Networks of the HTTP proxies, such as the ingress controller's pods, whose X-Forwarded-For
-    names the client. Whoever connects from there can claim any address. A change restarts the
+    names the client. A client in them can claim any address. A change restarts the
     servers one by one."""
 
     ldap: Ldap | None = None

@@ -302,7 +302,7 @@ class Link(Protocol):
         ...
 
     async def introduce(self, known: Successions) -> list[Successions]:
-        """Exchange successions with whoever listens at the zone's addresses. This never fails."""
+        """Exchange successions with any server at the zone's addresses. This never fails."""
         ...
 
 
