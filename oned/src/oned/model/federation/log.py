@@ -13,7 +13,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
-from oned.model.federation.membership import LEVEL, Epoch, read
+from oned.model.federation.membership import LEVEL, Epoch
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Reader, Row, Statement
 from oned.model.tables.table import Table
@@ -157,11 +157,6 @@ def version(reader: Reader) -> Version:
     copy, last = replica(reader), head(reader) or Position(0, "")
     reached = copy.reached if copy.reached and copy.reached.sequence > last.sequence else last
     return Version(copy.branch, reached, copy.is_partial)
-
-
-def is_recovering(reader: Reader) -> bool:
-    """Whether this zone is a master that has yet to compare its shared rows with its slaves'."""
-    return read(reader).recovery is not None
 
 
 def head(reader: Reader) -> Position | None:

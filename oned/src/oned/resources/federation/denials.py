@@ -13,7 +13,7 @@ from oned.model.audit import describing
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import transient, wrong_parameter
-from oned.model.federation import log
+from oned.model.federation import log, membership
 from oned.model.tables.entry import Reader
 from oned.resources.accounts import revocations
 
@@ -54,7 +54,7 @@ def carry_out(call: Call, sent: Sequence[Denial]) -> None:
         raise wrong_parameter("These are no denials")
     if any(it[:2] == (ONEADMIN, ACCOUNT) for it in sent):
         raise wrong_parameter("oneadmin cannot be disabled")
-    if log.is_recovering(call.reader) or not revocations.are_recorded(call.reader):
+    if call.membership.recovery or not revocations.are_recorded(call.reader):
         raise transient("the master zone cannot take denials yet")
     call.deed = describing.by_leader("federation.denial")
     user = User.load(call.reader, sent[0].uid)
@@ -82,4 +82,4 @@ def close(call: Call, uid: int) -> None:
 def is_settled(reader: Reader) -> bool:
     """Whether the shared rows are complete, and all zones know denials."""
     is_copying = log.replica(reader).scan is not None
-    return not (is_copying or log.is_recovering(reader)) and revocations.are_recorded(reader)
+    return not (is_copying or membership.read(reader).recovery) and revocations.are_recorded(reader)
