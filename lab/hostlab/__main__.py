@@ -7,7 +7,18 @@ import os
 import sys
 from pathlib import Path
 
-from lab.hostlab import bmc, ceph, full_hosts, guests, nfs, openvswitch, packages, stand_ins
+from lab.hostlab import (
+    bmc,
+    ceph,
+    full_hosts,
+    guests,
+    hosts,
+    nfs,
+    openvswitch,
+    packages,
+    releases,
+    stand_ins,
+)
 from lab.hostlab.lab import DEFAULT_FOLDER, Lab
 from lab.processes import BenchmarkError
 
@@ -35,6 +46,8 @@ VERBS = {
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m lab.hostlab", description=__doc__)
     parser.add_argument("--dir", type=Path, default=DEFAULT_FOLDER, help="the lab's folder")
+    text = f"the hosts' release: 12, 13, or 12,13 in turn (default: {releases.VARIABLE}, or 12)"
+    parser.add_argument("--debian", default="", help=text)
     subparsers = parser.add_subparsers(dest="verb", required=True)
     verbs = {verb: subparsers.add_parser(verb, help=text) for verb, text in VERBS.items()}
     verbs["up"].add_argument("count", nargs="?", type=int, default=2)
@@ -48,22 +61,31 @@ def _arguments() -> argparse.Namespace:
 def _status(lab: Lab) -> None:
     for host in lab.hosts:
         domains = [run.domain for run in host.runs() if run.is_running]
-        print(host.name, host.address, "on" if host.has_power() else "off", *domains)
+        print(
+            host.name,
+            host.address,
+            f"debian-{host.debian}",
+            "on" if host.has_power() else "off",
+            *domains,
+        )
 
 
-def _prepare(verb: str) -> None:
+def _prepare(verb: str, debian: tuple[int, ...]) -> None:
     match verb:
         case _ if reason := packages.unsupported():
             print(f"note: tests with virtual machines will be skipped: {reason}")
         case "prepare":
             packages.install()
             guests.build()
+            for release in debian:
+                hosts.build(release)
         case "prepare-debian":
             packages.install("mmdebstrap")
             guests.build(guests.DEBIAN_SOURCE)
         case "prepare-full":
             packages.install("mmdebstrap")
-            full_hosts.build()
+            for release in debian:
+                full_hosts.build(release)
         case "prepare-ceph":
             packages.install(*ceph.PACKAGES)
         case "prepare-nfs":
@@ -71,7 +93,7 @@ def _prepare(verb: str) -> None:
         case "prepare-ovs":
             packages.install(*openvswitch.PACKAGES)
         case "prepare-uefi":
-            packages.install("ovmf", "swtpm-tools", "qemu-system-arm", "qemu-efi-aarch64")
+            packages.install(*packages.FOR_UEFI)
             guests.build(guests.UEFI_SOURCE)
         case "prepare-stand-ins":
             packages.install(*stand_ins.PACKAGES, "ovmf", "swtpm")
@@ -85,14 +107,14 @@ def main() -> None:
     lab = Lab(arguments.dir)
     match arguments.verb:
         case verb if verb.startswith("prepare"):
-            _prepare(verb)
+            _prepare(verb, releases.chosen(arguments.debian))
         case "ceph":
             if not lab.hosts:
                 sys.exit("error: start the hosts first: python -m lab.hostlab up")
             (cluster := ceph.Ceph(lab)).start()
             print(cluster.attributes)
         case "up":
-            lab.up(arguments.count, full=arguments.full)
+            lab.up(arguments.count, full=arguments.full, debian=releases.chosen(arguments.debian))
             _status(lab)
         case "status":
             _status(lab)

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from lab.goprograms import NotBuilt
-from lab.hostlab import guests, processes
+from lab.hostlab import guests, processes, releases
 from lab.hostlab.hosts import SOURCE, Host
 from lab.hostlab.layout import Layout
 from lab.hostlab.processes import LabError, run, succeeds
@@ -49,8 +49,8 @@ _BLOCK = re.compile(r"^```sh\n(.*?)^```|^\n((?: {4}[^\n]*\n)+)", re.MULTILINE | 
 _APT = 'apt() { [ "$1" = install ] && shift && dpkg-query --status "$@" >/dev/null; }\n'
 
 
-def build() -> None:
-    guests.build(_IMAGE_SOURCE, *PACKAGES)
+def build(release: int) -> None:
+    guests.build(_IMAGE_SOURCE, *releases.build_arguments(release, PACKAGES))
 
 
 def commands(section: str) -> str:
@@ -108,9 +108,10 @@ class FullHost(Host):
     def install(self) -> None:
         if self._disk.exists():
             return
-        image = guests.folder(_IMAGE_SOURCE, *PACKAGES)
+        image = guests.folder(_IMAGE_SOURCE, *releases.build_arguments(self.debian, PACKAGES))
         if not image.exists():
-            raise NotBuilt("full hosts are not built: python -m lab.hostlab prepare-full")
+            command = f"python -m lab.hostlab --debian {self.debian} prepare-full"
+            raise NotBuilt(f"full hosts with Debian {self.debian} are not built: {command}")
         with (self._lab.folder / "san.raw").open("a") as san:
             san.truncate(SAN_BYTES)
         key = self._lab.ssh_directory / "id_ed25519"

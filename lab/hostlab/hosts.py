@@ -9,13 +9,37 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from lab.hostlab import processes, records
+from lab.goprograms import NotBuilt
+from lab.hostlab import guests, packages, processes, records, releases
 from lab.hostlab.layout import Layout
 from lab.hostlab.processes import LabError, run, succeeds
 from lab.processes import wait_until
 
 SOURCE = Path(__file__).resolve().parent
 VIRSH = ("virsh", "-q", "-c", "qemu:///system")
+_TREE_SOURCE = SOURCE / "host-tree"
+_TREE_PACKAGES = (
+    *packages.FOR_HOSTS,
+    *packages.FOR_UEFI,
+    *("ceph-common", "qemu-block-extra", "openvswitch-switch", "curl", "genisoimage", "xz-utils"),
+)
+
+
+def build(release: int) -> None:
+    """Install a release other than the machine's into a tree, with the packages of all features."""
+    if release != releases.MACHINE:
+        packages.install("mmdebstrap")
+        guests.build(_TREE_SOURCE, *releases.build_arguments(release, _TREE_PACKAGES))
+
+
+def _tree(release: int) -> Path:
+    if release == releases.MACHINE:
+        return Path("/")
+    tree = guests.folder(_TREE_SOURCE, *releases.build_arguments(release, _TREE_PACKAGES))
+    if not tree.exists():
+        command = f"python -m lab.hostlab --debian {release} prepare"
+        raise NotBuilt(f"hosts with Debian {release} are not built: {command}")
+    return tree
 
 
 class Host:
@@ -26,6 +50,7 @@ class Host:
     def __init__(self, lab: Layout, number: int) -> None:
         self.name = f"node{number}"
         self.address = lab.address(10 + number)
+        self.debian = (debian := lab.settings.debian)[(number - 1) % len(debian)]
         self._lab, self._number = lab, number
         self._disk = lab.folder / self.name
         self._pid_file = self._disk.with_suffix(".pid")
@@ -91,7 +116,8 @@ class Host:
         """Create the host's disk, unless it has one."""
         if not self._disk.exists():
             new = self._disk.with_suffix(".new")
-            run(SOURCE / "host/install", new, self.name, self._lab.ssh_directory / "id_ed25519")
+            key = self._lab.ssh_directory / "id_ed25519"
+            run(SOURCE / "host/install", new, self.name, key, _tree(self.debian))
             new.rename(self._disk)
 
     def heal(self) -> None:
@@ -123,7 +149,7 @@ class Host:
     def _power_on(self) -> None:
         boot = (SOURCE / "host/boot", self._disk, self.name, f"{self.address}/24")
         device = "kvm" if self._lab.settings.kvm else ""
-        processes.start(self._pid_file, *boot, _cgroup(self._pid_file), device)
+        processes.start(self._pid_file, *boot, _cgroup(self._pid_file), _tree(self.debian), device)
 
     def _answers(self) -> bool:
         if not self.has_power():

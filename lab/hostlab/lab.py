@@ -13,14 +13,14 @@ import shutil
 import subprocess
 import sys
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import asdict
 from operator import methodcaller
 from pathlib import Path
 
-from lab.hostlab import guests, packages, processes, records
+from lab.hostlab import guests, packages, processes, records, releases
 from lab.hostlab.full_hosts import FullHost
 from lab.hostlab.hosts import SOURCE, VIRSH, Host, stop
 from lab.hostlab.layout import Layout, Settings
@@ -91,9 +91,15 @@ class Lab(Layout):
         for host in self.hosts:
             host.run("iptables", "-F", "INPUT", user="root")
 
-    def up(self, count: int = 2, *, kvm: bool = False, full: bool = False) -> None:
-        """Start hosts. Those that run are kept, and a lab keeps its kind of host."""
+    def up(
+        self, count: int = 2, *, kvm: bool = False, full: bool = False, debian: Sequence[int] = ()
+    ) -> None:
+        """Start hosts. Those that run are kept, and a lab keeps its kind of host and its releases.
+
+        Hosts take the releases in ``debian`` in turn. The default is HOSTLAB_DEBIAN, or else 12.
+        """
         packages.require()
+        debian = self.settings.debian if self.settings.hosts else debian or releases.chosen()
         if not 0 < count <= HOSTS_MAX:
             raise LabError(f"a lab has 1 to {HOSTS_MAX} hosts")
         if self.settings.lan is None:
@@ -112,7 +118,7 @@ class Lab(Layout):
         else:
             lan = self.switch.start()
         full = self.settings.full if self.settings.hosts else full
-        self._save(Settings(lan, max(count, self.settings.hosts), kvm or full, full))
+        self._save(Settings(lan, max(count, self.settings.hosts), kvm or full, full, debian))
         with ThreadPoolExecutor() as pool:
             list(pool.map(methodcaller("install"), self.hosts))
             self._write_names()
@@ -151,7 +157,9 @@ class Lab(Layout):
 
 
 @contextmanager
-def temporary(folder: Path, count: int = 2, *, full: bool = False) -> Iterator[Lab]:
+def temporary(
+    folder: Path, count: int = 2, *, full: bool = False, debian: Sequence[int] = ()
+) -> Iterator[Lab]:
     """A lab that is removed afterwards, even if this process is killed."""
     packages.require()
     down = (sys.executable, "-m", "lab.hostlab", "--dir", str(folder.resolve()), "down")
@@ -162,15 +170,17 @@ def temporary(folder: Path, count: int = 2, *, full: bool = False) -> Iterator[L
         start_new_session=True,
     ):
         lab = Lab(folder)
-        lab.up(count, full=full)
+        lab.up(count, full=full, debian=debian)
         yield lab
 
 
 @contextmanager
-def kept(folder: Path, count: int = 2) -> Iterator[Lab]:
+def kept(folder: Path, count: int = 2, *, debian: Sequence[int] = ()) -> Iterator[Lab]:
     """Full hosts that stay up, cleared of the guests, files and zone of an earlier use."""
-    lab = Lab(folder)
-    lab.up(count, full=True)
+    lab, debian = Lab(folder), tuple(debian) or releases.chosen()
+    if lab.settings.hosts and tuple(lab.settings.debian) != debian:
+        raise LabError(f"{folder} has other releases than {debian}: python -m lab.hostlab down")
+    lab.up(count, full=True, debian=debian)
     for host in lab.hosts:
         host.run(f"/shared/.machines/{host.name}/clear", user="root")
     run("find", lab.shared, "-mindepth", 1, "-not", "-path", "*/.machines*", "-delete")

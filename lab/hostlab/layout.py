@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from lab.hostlab import switch
+from lab.hostlab import releases, switch
 
 
 @dataclass(frozen=True)
@@ -17,6 +18,7 @@ class Settings:
     hosts: int = 0
     kvm: bool = False
     full: bool = False
+    debian: Sequence[int] = (releases.MACHINE,)
 
 
 class Layout:

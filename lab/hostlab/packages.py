@@ -1,4 +1,4 @@
-"""The Debian packages that the lab needs. Hosts run the machine's programs, not its services."""
+"""The Debian packages that the lab needs. Hosts of its release run the machine's programs."""
 
 from __future__ import annotations
 
@@ -7,20 +7,26 @@ import platform
 
 from lab import apt
 from lab.goprograms import NotBuilt
+from lab.hostlab import releases
 from lab.hostlab.processes import run
 
-PACKAGES = (
-    # for hosts
+FOR_HOSTS = (
     *("qemu-system-x86", "qemu-utils", "libvirt-daemon-system", "libvirt-clients", "python3"),
     *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables", "procps"),
     # to unpack images
     "zstd",
     # for backup datastores
     *("restic", "rsync"),
-    # to fence hosts, and for their management controllers
-    *("fence-agents", "ipmitool", "openipmi"),
+    # to fence hosts
+    *("fence-agents", "ipmitool"),
     # for the rules of an OpenNebula whose guests are adopted
     *("ipset", "iputils-ping"),
+)
+FOR_UEFI = ("ovmf", "swtpm-tools", "qemu-system-arm", "qemu-efi-aarch64")
+PACKAGES = (
+    *FOR_HOSTS,
+    # for the hosts' management controllers
+    "openipmi",
     # to read context CDs in tests
     "genisoimage",
     # to build the guests
@@ -34,7 +40,8 @@ PACKAGES = (
 def unsupported() -> str | None:
     """Why this machine cannot have a lab."""
     if (platform.system(), platform.machine()) != ("Linux", "x86_64") or (
-        platform.freedesktop_os_release().get("VERSION_CODENAME") != "bookworm"
+        platform.freedesktop_os_release().get("VERSION_CODENAME")
+        != releases.SUITES[releases.MACHINE]
     ):
         return "the host lab needs Debian 12 on x86-64; a virtual machine will do"
     return "the host lab needs root: sudo -E make ..." if os.geteuid() != 0 else None
