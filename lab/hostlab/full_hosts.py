@@ -37,7 +37,7 @@ PACKAGES = (
     *("auditd", "nfs-kernel-server", "iputils-ping", "iptables", "ipset", "tcpdump", "strace"),
     "curl",
     # a SAN, and software that acts on what it finds on a disk
-    *("tgt", "open-iscsi", "multipath-tools", "kpartx", "mdadm", "btrfs-progs", "bcache-tools"),
+    *("open-iscsi", "multipath-tools", "kpartx", "mdadm", "btrfs-progs", "bcache-tools"),
 )
 SAN = "/dev/disk/by-id/virtio-san"
 """A disk that all hosts of a lab share."""
