@@ -11,7 +11,7 @@ from oned.errors import (
     Rejected,
 )
 from oned.model.audit.records import INSERT as AUDIT
-from oned.model.tables.entry import Statement, Value, decode
+from oned.model.tables.entry import Row, Statement, Value, decode
 from oned.model.tables.row_changes import RowChange, Subject, subject
 from oned.raft.types import Entry, Index
 from oned.storage.engine import (
@@ -26,6 +26,9 @@ from oned.storage.tables import KEY_WIDTHS, REPLICATED
 _AUDIT_OR_IGNORE = AUDIT.sql.replace("INSERT", "INSERT OR IGNORE")
 """An entry's audit record cannot be rejected, so it needs no costly savepoint."""
 
+_NEXT_RECORD = "," + AUDIT.sql.rpartition(" ")[2]
+_RECORDS_AT_ONCE = 32
+
 
 @dataclass(slots=True)
 class Applied:
@@ -34,6 +37,8 @@ class Applied:
     rejected: dict[Index, Rejected] = field(default_factory=dict)
     tables: set[str] = field(default_factory=set)
     rows: list[RowChange] = field(default_factory=list)
+    records: list[Row] = field(default_factory=list)
+    """The audit records that wait for ``insert_records``."""
 
     def add(self, later: Applied) -> None:
         """Merge in the result of the next part of the same write."""
@@ -48,6 +53,7 @@ def apply_entry(
     """Run an entry's statements atomically, and return them; none if a constraint rejects one.
 
     The outcome is added to ``applied``, with each changed row of the ``followed`` tables.
+    Call ``insert_records`` after the last entry.
 
     Raises:
         NewerRelease: a statement needs a table or column that this server does not have.
@@ -61,6 +67,8 @@ def apply_entry(
         statements = decode(entry.data).statements
         record = statements[-1] if statements and statements[-1].sql == AUDIT.sql else None
         others = statements[:-1] if record else statements
+        if any(AUDIT.table in each.sql for each in others):  # it may delete those that wait
+            insert_records(writer, applied)
         if has_savepoint := len(others) > 1:  # one statement is atomic by itself
             execute("SAVEPOINT entry")
         for statement in others:
@@ -75,7 +83,7 @@ def apply_entry(
                 execute(statement.sql, statement.parameters)
             tables.add(row.table)
         if record:
-            execute(_AUDIT_OR_IGNORE, record.parameters)
+            applied.records.append(record.parameters)
             tables.add(AUDIT.table)
     except RejectedByTables as error:
         if has_savepoint:
@@ -91,6 +99,17 @@ def apply_entry(
     if has_savepoint:
         execute("RELEASE entry")
     return statements
+
+
+def insert_records(writer: Connection, applied: Applied) -> None:
+    """Store the audit records of the entries so far, before their transaction ends.
+
+    They share statements, because this thread has to win back the GIL after each one.
+    """
+    waiting, applied.records = applied.records, []
+    for at in range(0, len(waiting), _RECORDS_AT_ONCE):
+        part = waiting[at : at + _RECORDS_AT_ONCE]
+        writer.execute(_AUDIT_OR_IGNORE + _NEXT_RECORD * (len(part) - 1), sum(part, ()))
 
 
 def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:

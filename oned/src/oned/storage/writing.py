@@ -16,7 +16,7 @@ from oned.model.tables.entry import Statement
 from oned.raft.types import Entry
 from oned.raft.writes import Write
 from oned.storage import levels, records, server_state
-from oned.storage.applying import Applied, apply_entry
+from oned.storage.applying import Applied, apply_entry, insert_records
 from oned.storage.digests import ReadBack
 from oned.storage.durability_note import Note, NoteFile
 from oned.storage.engine import (
@@ -113,6 +113,7 @@ class Writing(Reading):
                     size += len(entry.data) + PAGE
                     if self._mirror is not None:
                         steps.append(Step(entry.index, entry.term, entry.configuration, statements))
+                insert_records(self._writer, applied)
                 self._writer.execute(records.MARK_APPLIED, (before.applied, write.apply_to))
                 after = after._replace(applied=write.apply_to)
                 if ATTRIBUTES in applied.tables:
