@@ -72,11 +72,7 @@ def apply_entry(
         if has_savepoint := len(others) > 1:  # one statement is atomic by itself
             execute("SAVEPOINT entry")
         for statement in others:
-            row = subject(statement.sql)
-            if row is None or row.table not in REPLICATED:
-                raise NewerRelease(
-                    f"log entry {entry.index} writes a table that this release does not have"
-                )
+            row = _known_subject(entry, statement)
             if row.table in followed:
                 rows.append(_execute_followed(writer, row, statement))
             else:
@@ -110,6 +106,15 @@ def insert_records(writer: Connection, applied: Applied) -> None:
     for at in range(0, len(waiting), _RECORDS_AT_ONCE):
         part = waiting[at : at + _RECORDS_AT_ONCE]
         writer.execute(_AUDIT_OR_IGNORE + _NEXT_RECORD * (len(part) - 1), sum(part, ()))
+
+
+def _known_subject(entry: Entry, statement: Statement) -> Subject:
+    row = subject(statement.sql)
+    if row is None or row.table not in REPLICATED:
+        raise NewerRelease(
+            f"log entry {entry.index} writes a table that this release does not have"
+        )
+    return row
 
 
 def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
