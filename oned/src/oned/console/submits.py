@@ -29,12 +29,13 @@ for _module in iter_modules(forms.__path__, f"{forms.__name__}."):
 
 
 class Filled(Struct, forbid_unknown_fields=True):
-    """A form for the object ``id`` and its part ``item``, with the answers so far."""
+    """A form for the object ``id`` and its part ``item``, with the arguments of ``Form``."""
 
     form: str
     id: Id = -1
     item: Id = -1
     values: dict[str, str] = {}
+    seen: dict[str, str] = {}
 
 
 class Submit(Filled, kw_only=True):
@@ -53,7 +54,7 @@ class Submit(Filled, kw_only=True):
 def _open(viewer: Viewer, filled: Filled) -> Form:
     if filled.form not in FORMS:
         raise Refusal(404, "The console has no such form")
-    return FORMS[filled.form](viewer, filled.id, filled.item, filled.values)
+    return FORMS[filled.form](viewer, filled.id, filled.item, filled.values, filled.seen)
 
 
 async def describe(viewer: Viewer, filled: Filled) -> Json:
@@ -62,7 +63,9 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
     shown: Json = {"title": form.TITLE, "fields": [], "warning": "", "notes": [], "quotas": []}
     try:
         await form.load()
-        fields = [each.describe() for each in form.asked.values()]
+        fields = [
+            it.describe() | {"is_stored": it.name in form.stored} for it in form.asked.values()
+        ]
         shown |= {"fields": fields, "warning": form.warning()}
         shown["notes"] = form.notes()
         call = form.call()
@@ -123,14 +126,15 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
 
 async def _send_once(form: Form, submit: Submit) -> int:
     viewer = form.viewer
+    is_current = await catch_up(viewer.api)
     if submit.attempt != "first":
-        if not await catch_up(viewer.api):
+        if not is_current:
             raise failures.transient(failures.NO_LEADER)
         reader, now = viewer.services.database.reader, viewer.services.now()
         if (answer := receipts.answer_to(reader, viewer.uid, submit.key, now)) is not None:
             return answer
     try:
-        call = await viewer.charged(_checked_call(form))
+        call = await viewer.charged(_checked_call(form, is_current=is_current))
     except Failure as failure:
         viewer.note_refusal(submit.form, submit.id, failure)
         if submit.attempt != "first" and not _has_receipts(viewer, submit, at_master=True):
@@ -155,10 +159,13 @@ def _has_receipts(viewer: Viewer, submit: Submit, *, at_master: bool) -> bool:
     return submit.level >= receipts.RECEIPTS.level and not is_remote
 
 
-async def _checked_call(form: Form) -> ApiCall:
+async def _checked_call(form: Form, *, is_current: bool) -> ApiCall:
     await form.load()
+    if form.stored and not is_current:  # Old values would be written back.
+        raise failures.transient(failures.NO_LEADER)
     if unknown := form.typed.keys() - form.asked.keys():
         raise Refused("", f"This form does not ask for {min(unknown)[:40]}")
+    form.check_current()
     for name, field in form.asked.items():
         if field.is_required and not form.values[name]:
             raise Refused(name, "Fill in this field")

@@ -37,6 +37,7 @@ class _Content(NamedTuple):
 
 class Import(Form):
     NAME, TITLE = "app-import", "Import app"
+    EDITS = False
 
     @cached_property
     def _app(self) -> etree._Element:

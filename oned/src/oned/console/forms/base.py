@@ -35,12 +35,15 @@ class Form:
         oid: the object to act on, or -1.
         item: a part of it, such as a disk, or -1.
         typed: the answers so far, as they were typed.
+        seen: for each stored field among them, the value that it had when the user began to type.
 
     Attributes:
         NAME: by which pages ask for it.
         TITLE: of its dialog and submit button.
         WARNING: what the user is asked to accept first, if it stops or destroys anything.
         REHEARSES: whether any server can decide its call in a dry run, and cheaply.
+        EDITS: whether the defaults of its fields are what the object ``oid`` has now. See
+            ``stored``. Turn it off if they are proposals that vary, such as a time or a host.
         VECTOR: the vector, such as DISK, whose items its fields are named after.
         page: shows the result, if ``follow_up`` knows a better one than that of the first call.
     """
@@ -49,6 +52,7 @@ class Form:
     TITLE: ClassVar[str]
     WARNING: ClassVar[str] = ""
     REHEARSES: ClassVar[bool] = True
+    EDITS: ClassVar[bool] = True
     VECTOR: ClassVar[str] = ""
     page = ""
 
@@ -57,8 +61,16 @@ class Form:
             former = FORMS.setdefault(cls.NAME, cls)
             assert former is cls, f"{former.__name__} has the name {cls.NAME} too"
 
-    def __init__(self, viewer: Viewer, oid: int, item: int, typed: Mapping[str, str]) -> None:
+    def __init__(
+        self,
+        viewer: Viewer,
+        oid: int,
+        item: int,
+        typed: Mapping[str, str],
+        seen: Mapping[str, str] | None = None,
+    ) -> None:
         self.viewer, self.id, self.item, self.typed = viewer, oid, item, typed
+        self._seen = seen or {}
 
     async def load(self) -> None:
         """Read what ``fields`` needs, if that takes pauses."""
@@ -91,9 +103,40 @@ class Form:
         return {field.name: field for field in self.fields()}
 
     @cached_property
+    def stored(self) -> dict[str, Field]:
+        """The fields that show a value of the object, which others may change meanwhile.
+
+        One that the user has not touched keeps the value that the object has at the submit.
+        """
+        edits = self.EDITS and self.id >= 0
+        return {name: it for name, it in self.asked.items() if edits and it.shows_default}
+
+    @cached_property
+    def changed(self) -> list[str]:
+        """The names of the stored fields to which the user has given another value."""
+        return [
+            name
+            for name, it in self.stored.items()
+            if name in self.typed
+            and not it.is_same(self.typed[name], it.default)
+            and not it.is_same(self.typed[name], self._seen.get(name, it.default))
+        ]
+
+    @cached_property
     def values(self) -> dict[str, str]:
         """The answers as the API takes them; empty for a field that was left empty."""
-        return {name: it.read(self.typed.get(name, it.preset)) for name, it in self.asked.items()}
+        kept = self.stored.keys() - self.changed
+        return {
+            name: it.kept() if name in kept else it.read(self.typed.get(name, it.preset))
+            for name, it in self.asked.items()
+        }
+
+    def check_current(self) -> None:
+        """Refuse to overwrite a value that the user has not seen."""
+        for name in self.changed:
+            field = self.stored[name]
+            if not field.is_same(self._seen.get(name, field.default), field.default):
+                raise Refused(name, "This was changed while the form was open")
 
     def explain(self, failure: Failure) -> Refused:
         """Find a failure's field. There is none if the fields themselves could not be read."""

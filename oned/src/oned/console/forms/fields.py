@@ -84,6 +84,27 @@ class Field:
             return self.default
         return self.choices[0].value
 
+    @property
+    def shows_default(self) -> bool:
+        """Whether it begins with its ``default``, in a control that the user can see and edit."""
+        return self.preset == self.default and self.control not in {"hidden", "password", "file"}
+
+    def is_same(self, text: str, other: str) -> bool:
+        """Whether two answers mean the same, such as 1 GB and 1024."""
+        try:
+            return text == other or self.read(text) == self.read(other)
+        except Refused:
+            return False
+
+    def kept(self) -> str:
+        """Read the default. A stored value that the type refuses must not block other changes."""
+        try:
+            return self.read(self.default)
+        except Refused:
+            if not self.default:
+                raise
+            return self.default
+
     def read(self, text: str) -> str:
         """Return an answer as the API takes it, or raise ``Refused``. An empty one stays empty."""
         if self.control == "fixed":

@@ -107,6 +107,7 @@ class Restore(Form):
     """``item`` is an increment, or -1 for the last."""
 
     NAME, TITLE = "image-restore", "Restore as template"
+    EDITS = False
 
     def fields(self) -> Iterator[Field]:
         yield name_field()

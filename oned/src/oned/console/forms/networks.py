@@ -111,9 +111,8 @@ class EditNetwork(Form):
 
     def call(self) -> ApiCall:
         changed = Template()
-        for name, field in self.asked.items():
-            if self.values[name] != field.default:
-                changed.set(name, self.values[name])
+        for name in self.changed:
+            changed.set(name, self.values[name])
         return ApiCall("one.vn.update", self.id, changed.to_text(), _APPEND)
 
 

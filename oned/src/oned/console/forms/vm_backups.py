@@ -26,6 +26,7 @@ class BackUp(VmForm):
     """By default, only administrators may start a backup, but owners may schedule one."""
 
     NAME, TITLE = "vm-backup", "Back up"
+    EDITS = False
 
     def fields(self) -> Iterator[Field]:
         yield backup_datastore(self.viewer, self.vm.backups.config.get("LAST_DATASTORE_ID", ""))
@@ -77,7 +78,7 @@ class ChangeSettings(VmForm):
         yield field("BACKUP_VOLATILE", "Include volatile disks", "NO")
 
     def call(self) -> ApiCall:
-        config = as_vector("BACKUP_CONFIG", self.values)
+        config = as_vector("BACKUP_CONFIG", self.given(*self.changed))
         return ApiCall("one.vm.updateconf", self.id, config, verbs.APPEND)
 
 

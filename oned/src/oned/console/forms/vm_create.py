@@ -46,6 +46,7 @@ class CreateVm(Form):
     """``id`` is the template."""
 
     NAME, TITLE = "vm-create", "Create VM"
+    EDITS = False
 
     @cached_property
     def source(self) -> VmTemplate:

@@ -38,8 +38,7 @@ class Resize(VmForm):
             yield size_field(name, str(value))
 
     def call(self) -> ApiCall:
-        changed = [name for name in SIZES if self.values[name] != self.asked[name].default]
-        return ApiCall("one.vm.resize", self.id, self.template(*changed).to_text())
+        return ApiCall("one.vm.resize", self.id, self.template(*self.changed).to_text())
 
 
 def _bus(default: str, *options: Option) -> Field:
@@ -98,6 +97,7 @@ class AttachIso(VmForm):
 
 class ResizeDisk(VmForm):
     NAME, TITLE = "vm-disk-resize", "Resize disk"
+    EDITS = False
 
     def fields(self) -> Iterator[Field]:
         present = int(self.device("DISK")["SIZE"])

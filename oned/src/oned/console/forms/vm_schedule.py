@@ -26,6 +26,7 @@ _REPEATS = {
 
 class Schedule(VmForm):
     NAME, TITLE = "vm-schedule", "Schedule action"
+    EDITS = False
     VECTOR = "SCHED_ACTION"
 
     @property

@@ -38,9 +38,8 @@ class Describe(VmForm):
 
     def call(self) -> ApiCall:
         template = Template()
-        for name, value in self.values.items():
-            if value or name in self.vm.template:
-                template.add(name, value)
+        for name in self.changed:
+            template.add(name, self.values[name])
         return ApiCall("one.vm.update", self.id, template.to_text(), verbs.APPEND)
 
 
@@ -68,6 +67,7 @@ class Unlock(VmForm):
 
 class Migrate(VmForm):
     NAME, TITLE = "vm-migrate", "Migrate"
+    EDITS = False
 
     _hosts: list[Option]
     _not_live = ""

@@ -74,8 +74,25 @@ export function valueOf(form, field) {
   return CONTROLS[field.control].read?.(elements) ?? elements[0].value;
 }
 
-/** A field with its label, hint and problem. `prefix` makes its IDs unique. */
-export function drawField(field, prefix, problem) {
+/** A field's value in words. */
+function wording({ control, value, options, unit }) {
+  if (control === "check") return value === "YES" ? "Yes" : "No";
+  if (control === "size" && value) return split(value, unit).join(" ");
+  const labels = (control === "several" ? value.split(",") : [value]).map((each) => options.find((it) => it.value === each)?.label ?? each);
+  return labels.join(", ") || "Empty";
+}
+
+/** The value that a field has got while its user typed another. `settle(keepsOwn)` takes their choice. */
+export const drawConflict = (field, settle) =>
+  h("div.conflict.callout.warn", { role: "group", "aria-label": `New value of ${field.label}` },
+    h("small", "New value"),
+    field.control === "lines" ? h("pre", { tabindex: 0 }, wording(field)) : h("b", wording(field)),
+    h("div",
+      h("button", { type: "button", onclick: () => settle(false) }, "Use the new value"),
+      h("button", { type: "button", onclick: () => settle(true) }, "Keep mine")));
+
+/** A field with its label, hint, problem and conflict. `prefix` makes its IDs unique. */
+export function drawField(field, prefix, problem, conflict) {
   const id = `${prefix}-${encodeURIComponent(field.name)}`;
   const control = CONTROLS[field.control].draw(field, {
     id, name: field.name, "aria-required": field.is_required && "true", "aria-invalid": Boolean(problem) && "true",
@@ -86,5 +103,6 @@ export function drawField(field, prefix, problem) {
   return h(`div.field.is-${field.control}`, { "data-key": `${field.name} ${field.control}` },
     label,
     h("small", { id: `${id}-hint`, "data-key": "hint" }, field.hint),
-    h("p.problem", { id: `${id}-problem`, role: "alert" }, problem));
+    h("p.problem", { id: `${id}-problem`, role: "alert" }, problem),
+    conflict);
 }

@@ -2,7 +2,7 @@
 
 import { notice } from "./actions.js";
 import { live, request } from "./connection.js";
-import { drawField, valueOf } from "./controls.js";
+import { drawConflict, drawField, valueOf } from "./controls.js";
 import { h, patch } from "./dom.js";
 import { MB, bytes, count } from "./format.js";
 import { meter } from "./widgets.js";
@@ -15,11 +15,16 @@ const ANSWER_MS = 15000;
 /** After this long nothing is sent again: nobody expects a VM to stop minutes after the click. */
 const RESEND_MS = 30000;
 const INQUIRY_MS = 600000;
+/** Below this zone level, a server may be too old to take `seen`, so only the page compares. */
+const SEEN_LEVEL = 6;
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const isUnreachable = ({ status }) => status === 0 || status === 503;
-const filled = ({ form, id, item, values = {} }) =>
-  ({ form, id, item, values: Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)])) });
+const filled = ({ form, id, item, values = {}, seen }) => ({
+  form, id, item,
+  values: Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)])),
+  seen: live.level >= SEEN_LEVEL ? seen : undefined,
+});
 
 /** Resolves to a form's title, fields, warning, notes and quotas, and its refusal if it has one. */
 export async function describe(target) {
@@ -79,11 +84,27 @@ let serial = 0;
  */
 function mount(target, described, { subject, ended, cancel, prepare }) {
   const [element, prefix] = [h("form.generated", { novalidate: true }), `form${++serial}`];
-  const touched = new Set();
-  let [shown, refusal, status] = [described, described.refusal, ""];
+  /** What each field showed when the user first changed it; and of stored fields, what the user knows the object to have. */
+  const [touched, seen] = [new Map(), new Map()];
+  let [shown, refusal, status, answered] = [described, described.refusal, "", target];
   let [isSending, isOutdated, asked, typing] = [false, false, 0, 0];
   const title = () => [shown.title, subject].filter(Boolean).join(": ");
   const values = (fields) => Object.fromEntries(fields.map((it) => [it.name, valueOf(element, it)]));
+  const isStale = ({ name, value }) => seen.has(name) && seen.get(name) !== value;
+  const controlOf = (name) => [...element.querySelectorAll("[name]")].find((it) => it.name === name);
+
+  /** The user keeps their own answer to a field that has changed meanwhile, or else takes the new value. */
+  function settle({ name, value }, keepsOwn) {
+    if (keepsOwn) seen.set(name, value);
+    else {
+      for (const each of [touched, seen]) each.delete(name);
+      controlOf(name).closest(".field").remove(); // A control that was typed in ignores its new value.
+    }
+    refusal = null;
+    draw();
+    controlOf(name).focus();
+    refresh();
+  }
 
   function draw() {
     const { fields, warning, notes, quotas } = shown;
@@ -94,7 +115,9 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     const sections = [...new Set(fields.map((it) => it.section))].map((section) =>
       h(section ? "fieldset" : "div.fields", { "data-key": section }, section && h("legend", section),
         fields.filter((it) => it.section === section).map((it) =>
-          drawField({ ...it, value: String(target.values?.[it.name] ?? it.value) }, prefix, it === blamed && refusal.text))));
+          drawField({ ...it, value: String(target.values?.[it.name] ?? touched.get(it.name) ?? it.value) }, prefix,
+            isStale(it) ? "This was changed while the form was open." : it === blamed && refusal.text,
+            isStale(it) && drawConflict(it, (keepsOwn) => settle(it, keepsOwn))))));
     patch(element,
       cancel && h("h2", title()),
       sections,
@@ -111,15 +134,24 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
   async function refresh() {
     const mine = ++asked;
     const given = values(shown.fields.filter((it) => touched.has(it.name) && it.control !== "password"));
-    const answer = await describe({ ...target, values: { ...target.values, ...given } });
+    const question = { ...target, values: { ...target.values, ...given }, seen: Object.fromEntries(seen) };
+    const answer = await describe(question);
+    // A field's value also follows the user's other answers, such as a quota's datastore. Asking with the former ones tells which it was.
+    const moved = answer.fields.filter((it) => isStale(it) && !shown.fields.some((old) => old.name === it.name && isStale(old)));
+    const former = moved.length ? (await describe(answered)).fields : [];
     if (mine !== asked || answer.isMissing) return;
-    [refusal, isOutdated] = [answer.refusal, false];
+    for (const { name, value } of moved) if (former.some((it) => it.name === name && !isStale(it))) seen.set(name, value);
+    [refusal, isOutdated, answered] = [answer.refusal, false, question];
     if (answer.fields.length || !shown.fields.length) shown = answer; // A passing refusal must not take away what was typed.
     draw();
   }
 
   element.addEventListener("input", ({ target: { name, tagName, type } }) => {
-    touched.add(name);
+    const field = shown.fields.find((it) => it.name === name);
+    if (field && !touched.has(name)) {
+      touched.set(name, field.value);
+      if (field.is_stored) seen.set(name, field.value);
+    }
     isOutdated = true;
     clearTimeout(typing);
     if (!isSending) typing = setTimeout(refresh, tagName === "SELECT" || type === "checkbox" ? 0 : TYPING_MS);
@@ -131,14 +163,16 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     clearTimeout(typing);
     isSending = true;
     const wasHarmless = !shown.warning;
-    if (isOutdated) await refresh(); // The last change may bring other fields, or a warning to read first.
-    if (!element.isConnected || (wasHarmless && shown.warning)) {
+    // The last change may bring other fields, or a warning to read first.
+    if (isOutdated || (seen.size && live.level < SEEN_LEVEL)) await refresh();
+    if (!element.isConnected || (wasHarmless && shown.warning) || shown.fields.some(isStale)) {
       isSending = false;
-      return draw();
+      draw();
+      return element.querySelector("[aria-invalid]")?.focus();
     }
     refusal = null;
     const files = Object.fromEntries([...element.querySelectorAll("[type=file]")].map((it) => [it.name, it.files[0]]));
-    const given = values(shown.fields);
+    const given = values(shown.fields.filter((it) => !it.is_stored || touched.has(it.name) || it.name in (target.values ?? {})));
     draw();
     const waiting = (text) => {
       status = text;
@@ -148,7 +182,9 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     const prepared = prepare ? await prepare(waiting).catch((error) => void (refusal = { text: error.message })) : {};
     isSending = Boolean(prepared) && element.isConnected;
     if (!isSending) return waiting("");
-    const answer = await run(title(), { ...target, values: { ...given, ...prepared } }, { waiting, isShown: () => element.isConnected });
+    const sent = { ...target, values: { ...given, ...prepared }, seen: Object.fromEntries(seen) };
+    const answer = await run(title(), sent, { waiting, isShown: () => element.isConnected });
+    if (!answer.ok && seen.has(answer.field)) await refresh(); // It may have another value now.
     [isSending, status] = [false, ""];
     if (!answer.ok) refusal = { field: answer.field, text: answer.error };
     draw();
