@@ -6,7 +6,7 @@ MAC. Every network given to these functions must be in the draft.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from oned.model.calls.draft import Draft
@@ -14,6 +14,7 @@ from oned.model.calls.failures import Failure, internal_error
 from oned.model.pools import markup, objects
 from oned.model.tables.levels import Level
 from oned.resources.networks import ranges, shared_leases
+from oned.resources.networks.gateways import Gateways
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
 from oned.resources.networks.model import Network
@@ -29,8 +30,12 @@ PROBES_MAX = 2048
 """Lookups in one call. Only overlapping ranges with interleaved leases need more than a few."""
 
 
-def take(draft: Draft, network: Network, holder: int, nic: Mapping[str, str]) -> Lease:
+def take(
+    draft: Draft, network: Network, holder: int, nic: Mapping[str, str], *, is_router: bool = False
+) -> Lease:
     """Lease the address that a NIC asks for, or else the next free address.
+
+    A gateway's address comes after all others, unless the NIC is a virtual router's.
 
     Raises:
         Failure: no such address is free.
@@ -43,7 +48,8 @@ def take(draft: Draft, network: Network, holder: int, nic: Mapping[str, str]) ->
     if ranges.names_address(nic):
         lease = search.take_any(ranges.matching(network.ranges, nic), holder)
     else:
-        lease = search.take_next(holder)
+        gateways = None if is_router else Gateways(network, nic)
+        lease = (gateways and search.take_next(holder, gateways)) or search.take_next(holder)
     if lease is None:
         raise _no_lease(network, nic)
     return lease
@@ -119,12 +125,15 @@ def _check_count(draft: Draft, network: Network, added: int = 1) -> None:
 
 @dataclass(slots=True)
 class _Spent:
-    """The work of all searches in a draft. ``filled`` has the ranges that they found full."""
+    """The work of all searches in a draft.
+
+    ``filled`` has the ranges that they found full, each with whether it left gateways out.
+    """
 
     ranges: int = 0
     attributes: int = 0
     probes: int = 0
-    filled: dict[int, set[int]] = field(default_factory=dict)
+    filled: dict[int, set[tuple[int, bool]]] = field(default_factory=dict)
 
     @classmethod
     def of(cls, draft: Draft) -> _Spent:
@@ -163,18 +172,21 @@ class _Search:
                 return Lease(each, index)
         return None
 
-    def take_next(self, holder: int) -> Lease | None:
+    def take_next(self, holder: int, avoided: Gateways | None = None) -> Lease | None:
         filled = self._spent.filled.setdefault(self._network.oid, set())
         for each in self._network.ranges:
-            if each.id in filled or each.is_shared or each.is_draining:
+            if each.is_shared or each.is_draining:
+                continue
+            skipped = avoided.indexes(each) if avoided else set()
+            if (each.id, False) in filled or (each.id, bool(skipped)) in filled:
                 continue
             cursor = (editor := self._editor(each)).cursor()
             for start, end in ((cursor, each.capacity), (0, min(cursor, each.capacity))):
-                if (index := self._first_free(each, start, end)) is not None:
+                if (index := self._first_free(each, start, end, skipped)) is not None:
                     editor.take(index, holder)
                     editor.move_cursor((index + 1) % each.capacity)
                     return Lease(each, index)
-            filled.add(each.id)
+            filled.add((each.id, bool(skipped)))
         return None
 
     def find_block(self, within: Range, window: range, size: int) -> int | None:
@@ -192,9 +204,11 @@ class _Search:
             start = max(in_the_way)
         return None
 
-    def _first_free(self, within: Range, index: int, end: int) -> int | None:
+    def _first_free(
+        self, within: Range, index: int, end: int, skipped: Container[int] = ()
+    ) -> int | None:
         while index < end:
-            if (later := self._skip(within, index)) == index:
+            if (later := index + 1 if index in skipped else self._skip(within, index)) == index:
                 return index
             index = later
         return None

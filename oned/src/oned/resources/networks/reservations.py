@@ -26,6 +26,7 @@ from oned.resources.networks import (
     ranges,
     vlan_ids,
 )
+from oned.resources.networks.gateways import Gateways
 from oned.resources.networks.model import RESERVATIONS, Network, Reservation, check_size
 from oned.resources.networks.ranges import PARENT, Lease, Range
 from oned.template import types
@@ -118,7 +119,7 @@ def _extend(
 
 
 def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tuple[Range, range]]:
-    """Return the ranges, and the indexes in them, that a request allows."""
+    """Return the ranges, and the indexes in them, that a request allows. Gateways come last."""
     among = [each for each in parent.ranges if not each.is_draining]
     if "AR_ID" in wanted:
         found = parent.find_range(checks.required(wanted, "AR_ID", attributes.RANGE_ID))
@@ -128,7 +129,9 @@ def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tupl
             raise action_error("The addresses of a SHARED range cannot be reserved")
         among = [found]
     if not ranges.names_address(wanted):
-        return [(each, range(each.capacity)) for each in among]
+        whole, gateways = [(each, range(each.capacity)) for each in among], Gateways(parent)
+        clear = [(each, span) for each in among for span in gateways.between(each)]
+        return clear + [it for it in whole if gateways.indexes(it[0])]
     if "AR_ID" not in wanted:
         raise action_error(
             "AR_ID must be specified for IP/MAC based reservations", attribute="AR_ID"

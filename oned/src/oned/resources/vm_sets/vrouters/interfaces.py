@@ -53,7 +53,8 @@ def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
     number = max((int(it["NIC_ID"]) for it in router.nics), default=-1) + 1
     nic |= {"NIC_ID": str(number), "NETWORK": network.name, "NETWORK_ID": str(network.oid)}
     if checks.is_yes(nic, "FLOATING_IP"):
-        lease = leases.take(draft, network, holders.of(ObjectType.VROUTER, router.oid), nic)
+        holder = holders.of(ObjectType.VROUTER, router.oid)
+        lease = leases.take(draft, network, holder, nic, is_router=True)
         leased = {**lease.range.address(lease.offset), "AR_ID": str(lease.range.id)}
         nic = checks.given(nic, without=_LEASE)
         nic |= {f"VROUTER_{key}": leased[key] for key in _LEASE if key in leased}

@@ -12,7 +12,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported
 from oned.model.common import checks, references
-from oned.resources.networks import bandwidth, definitions, leases, ranges
+from oned.resources.networks import bandwidth, definitions, gateways, leases, ranges
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes
 from oned.resources.vms.attributes import requirements
@@ -212,7 +212,10 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
 
 
 def _address(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
-    lease = leases.take(draft, network, vm.oid, nic)
+    is_router = "VROUTER_ID" in vm.spec
+    lease = leases.take(draft, network, vm.oid, nic, is_router=is_router)
+    if not is_router and (warning := gateways.unasked(network, nic, lease)):
+        transitions.warn(draft, vm, warning)
     items = {"AR_ID": str(lease.range.id)}
     if lease.range.is_shared:
         mac = definitions.random_mac(draft.call, nic["TARGET"])

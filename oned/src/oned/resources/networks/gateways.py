@@ -1,0 +1,64 @@
+"""Finds the addresses of a network that belong to a gateway, and so should not go to a VM."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from oned.resources.networks import ipv6
+from oned.resources.networks.model import Network
+from oned.resources.networks.ranges import IP_KEYS, Lease, Range
+from oned.template import types
+
+_NAMES = ("GATEWAY", "GATEWAY6")
+
+
+class Gateways:
+    """The gateways that a network or any of its ranges names, and those of one NIC."""
+
+    def __init__(self, network: Network, nic: Mapping[str, str] | None = None) -> None:
+        parts = (network.template, nic or {}, *(each.attributes for each in network.ranges))
+        texts = {text for part in parts for name in _NAMES if (text := part.get(name, ""))}
+        found = [address for text in texts if (address := types.IP.read(text, None))]
+        self._ip = {int(it) for it in found if it.version == types.IP4.version}
+        self._ip6 = {int(it) for it in found if it.version == types.IP6.version}
+
+    def __bool__(self) -> bool:
+        return bool(self._ip or self._ip6)
+
+    def indexes(self, within: Range) -> set[int]:
+        """Return the indexes of a range whose lease includes a gateway's address."""
+        found: set[int] = set()
+        for first, addresses in ((within.ip, self._ip), (within.ip6, self._ip6)):
+            if first is not None:
+                found.update(it - first for it in addresses)
+        if within.has_slaac:
+            found.update(self._derived(within))
+        return {index for index in found if 0 <= index < within.capacity}
+
+    def _derived(self, within: Range) -> Iterator[int]:
+        prefixes = within.prefixes().values()
+        for address in self._ip6:
+            mac = ipv6.to_mac(address)
+            if any(ipv6.from_mac(prefix, mac) == address for prefix in prefixes):
+                yield mac - within.mac
+
+    def between(self, within: Range) -> Iterator[range]:
+        """Yield the spans of a range's indexes that have no gateway."""
+        start = 0
+        for end in (*sorted(self.indexes(within)), within.capacity):
+            if start < end:
+                yield range(start, end)
+            start = end + 1
+
+
+def unasked(network: Network, nic: Mapping[str, str], lease: Lease) -> str:
+    """Return a warning if a NIC has got a gateway's address without naming that address."""
+    if not nic.keys().isdisjoint(IP_KEYS):
+        return ""
+    if lease.offset not in Gateways(network, nic).indexes(lease.range):
+        return ""
+    cause = "its MAC belongs to that address" if "MAC" in nic else "no other address was free"
+    return (
+        f"NIC {nic['NIC_ID']} has the address of a gateway of network {network.oid}, since {cause}."
+        " Unless this VM is the gateway, detach the NIC, and put that address on hold"
+    )
