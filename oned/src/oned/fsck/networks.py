@@ -8,6 +8,7 @@ from oned.fsck.content import Content, Derived
 from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import NETWORK, ROUTER, VM, Key, Object
 from oned.model.tables.levels import Level
+from oned.template import types
 
 _IDS = ("VLAN_ID", "OUTER_VLAN_ID")
 _NIC = "TEMPLATE/NIC"
@@ -22,6 +23,11 @@ _RESERVATIONS = Derived(
     "reservations",
     lambda oid, parent: f"reservation {oid} of network {parent}",
     lambda oid, _: [Key(NETWORK, oid).unchanged],
+)
+_CLOSED = Derived(
+    "closed_networks",
+    lambda oid: f"the closed network {oid}",
+    lambda oid: [Key(NETWORK, oid).unchanged],
 )
 _PORTS = Derived(
     "vrouter_ports",
@@ -43,9 +49,16 @@ def check(content: Content) -> Iterator[Finding]:
     yield from content.compare(_RESERVATIONS, [it for it in parents.items() if it[1] >= 0])
     if content.level >= Level.OPERATIONS:
         yield from _check_vlan_ids(content)
+    if content.level >= Level.FITNESS:
+        yield from content.compare(_CLOSED, [(oid,) for oid, it in networks.items() if _closed(it)])
     yield from _check_ports(content)
     for table in ("network_versions", "network_sweeps"):
         yield from content.orphans(table, "network_id", NETWORK)
+
+
+def _closed(network: Object) -> bool:
+    text = network.first("TEMPLATE").text("EXPLICIT_ACCESS")
+    return types.BOOLEAN.lenient("YES").canonical(text) == "YES"
 
 
 def _vlan_ids(network: Object) -> set[int]:

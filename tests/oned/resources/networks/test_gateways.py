@@ -22,7 +22,7 @@ def network(zone, text):
 def vm(zone, nics=NIC, key="IP"):
     """Create a VM, and return its addresses and whether it has the warning."""
     oid = zone.call("vm.allocate", parse(f"CPU=1 MEMORY=64 {nics}"), True)
-    warnings = "".join(zone.shown("vm", oid, "USER_TEMPLATE/WARNING"))
+    warnings = "".join(zone.shown("vm", oid, "USER_TEMPLATE/TEMPLATE_WARNING"))
     return *zone.shown("vm", oid, f"TEMPLATE/NIC/{key}"), "address of a gateway" in warnings
 
 
@@ -78,7 +78,7 @@ def test_a_virtual_router_gets_it_first(zone, items, key):
     zone.call("vrouter.allocate", parse(f"NAME=r NIC=[NETWORK_ID=0{items}]"))
     zone.call("vrouter.instantiate", 0, 1, 0, "", True, parse(""))
     assert zone.shown("vm", 0, f"TEMPLATE/NIC/{key}") == ["10.0.0.1"]
-    assert not any(zone.shown("vm", 0, "USER_TEMPLATE/WARNING"))
+    assert not any(zone.shown("vm", 0, "USER_TEMPLATE/TEMPLATE_WARNING"))
 
 
 @pytest.mark.parametrize(("size", "first"), [(2, "10.0.0.2"), (3, "10.0.0.1")])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import chain
 from typing import NamedTuple
 
 from oned.model.access.acl import ALL, CLUSTER, GROUP, ID, INDIVIDUAL, KINDS, ObjectType, Rule
@@ -105,17 +106,26 @@ class Rules:
 
         ``clusters`` is None for a private object, which only rules on its id or group reach.
         """
-        targets = set() if clusters is None else {ALL, *(CLUSTER | each for each in clusters)}
-        if oid >= 0:
-            targets.add(INDIVIDUAL | oid)
-        if gid >= 0:
-            targets.add(GROUP | gid)
+        targets = _targets(oid, gid, clusters)
         return any(
             rule.rights & right == right
             and rule.resource & kind
             and rule.resource & (KINDS | ID) in targets
             for rule in self._of(caller)
         )
+
+    def giving(
+        self, right: Right, kind: ObjectType, oid: int, gid: int, clusters: Iterable[int] | None
+    ) -> list[Rule]:
+        """Return the rules by which ``allow`` gives anybody a right on an object."""
+        targets = _targets(oid, gid, clusters)
+        return [
+            rule
+            for rule in chain.from_iterable(self._by_user.values())
+            if rule.resource & (KINDS | ID) in targets
+            and rule.rights & right == right
+            and rule.resource & kind
+        ]
 
     def visible(self, caller: Caller, kind: ObjectType) -> Visible:
         """Return the objects of ``kind`` that rules let the caller use."""
@@ -141,6 +151,16 @@ class Rules:
 
     def numbered(self, oid: int) -> Rule | None:
         return next((rule for rule in self.rules if rule.oid == oid), None)
+
+
+def _targets(oid: int, gid: int, clusters: Iterable[int] | None) -> set[int]:
+    """The selectors of rules that cover an object."""
+    targets = set() if clusters is None else {ALL, *(CLUSTER | each for each in clusters)}
+    if oid >= 0:
+        targets.add(INDIVIDUAL | oid)
+    if gid >= 0:
+        targets.add(GROUP | gid)
+    return targets
 
 
 def row(rule: Rule) -> RuleRow:

@@ -163,7 +163,7 @@ def visible(
     if ruled.everything and not kind.private_in:
         return Condition()
     texts = [mine, "other_u = 1", f"group_u = 1 AND gid IN ({numbers(caller.groups)})"]
-    public = f"oid NOT IN (SELECT oid FROM {kind.private_in})" if kind.private_in else "1"  # noqa: S608
+    public = " AND ".join(f"oid NOT IN (SELECT oid FROM {it})" for it in kind.private_in) or "1"  # noqa: S608
     if ruled.everything:
         texts.append(public)
     elif members := frozenset[int]().union(*(_members(reader, kind, it) for it in ruled.clusters)):

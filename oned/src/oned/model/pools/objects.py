@@ -60,7 +60,7 @@ class Kind:
         mostly_same: the tags of elements without a usual form that most objects have in common.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
-        private_in: the table whose column ``oid`` lists its private objects, if it has any.
+        private_in: the tables whose column ``oid`` lists its private objects, if it has any.
         configured_as: what its settings in oned.conf begin with, unless that is its root.
         shared: whether all zones of a federation have the same objects. A test demands a choice.
     """
@@ -79,7 +79,7 @@ class Kind:
     is_read_mostly: bool = False
     called: str = ""
     stored_in: str = ""
-    private_in: str = ""
+    private_in: tuple[str, ...] = ()
     configured_as: str = ""
     mostly_same: tuple[str, ...] = ()
     shared: bool | None = None

@@ -148,8 +148,11 @@ RANGES = Schema(
 )
 """Only the shape of AR attributes: each is read together with the range that it changes."""
 
+EXPLICIT_ACCESS = "EXPLICIT_ACCESS"
+"""Keeps ACL rules and VDCs for all networks, or for a cluster, from covering the network."""
+
 NETWORK = Schema(
-    {**_INHERITED, **drivers.IN_NETWORK},
+    {**_INHERITED, **drivers.IN_NETWORK, EXPLICIT_ACCESS: types.BOOLEAN.lenient("YES")},
     guarded=(*_GUARDED, drivers.OVS_FILTERING),
     hinted=(*_HINTED, "AUTOMATIC_VLAN_ID"),
     rewritten=LINK.rewritten,
@@ -160,3 +163,8 @@ _LEASE = Schema(
     closed=True,
 )
 LEASES = Schema({"LEASES": _LEASE}, closed=True)
+
+
+def closes(text: str) -> bool:
+    """Read EXPLICIT_ACCESS. A doubtful value closes the network."""
+    return bool(text) and NETWORK.canonical({EXPLICIT_ACCESS: text})[EXPLICIT_ACCESS] == "YES"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from oned.model.common import checks
 from oned.resources.networks import ipv6
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import IP_KEYS, Lease, Range
@@ -16,7 +17,8 @@ class Gateways:
     """The gateways that a network or any of its ranges names, and those of one NIC."""
 
     def __init__(self, network: Network, nic: Mapping[str, str] | None = None) -> None:
-        parts = (network.template, nic or {}, *(each.attributes for each in network.ranges))
+        parts: list[checks.Values] = [network.template, nic or {}]
+        parts += [each.attributes for each in network.ranges]
         texts = {text for part in parts for name in _NAMES if (text := part.get(name, ""))}
         found = [address for text in texts if (address := types.IP.read(text, None))]
         self._ip = {int(it) for it in found if it.version == types.IP4.version}

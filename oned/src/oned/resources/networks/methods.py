@@ -28,7 +28,7 @@ from oned.resources.networks import (
     vlan_ids,
 )
 from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
-from oned.resources.networks.model import RESERVATIONS, Network
+from oned.resources.networks.model import CLOSED, RESERVATIONS, Network
 from oned.template import Template
 from oned.template.schema import nth
 
@@ -39,12 +39,20 @@ def _complete(call: Call, network: Network, new: Template) -> None:
     new.remove("AR")
     if new.values("NAME") == [network.name] and "NAME" not in network.template:
         new.remove("NAME")
-    if "SECURITY_GROUPS" not in new and (groups := network.template.get("SECURITY_GROUPS")):
-        new.set("SECURITY_GROUPS", groups)
+    for name in ("SECURITY_GROUPS", attributes.EXPLICIT_ACCESS):
+        if name not in new and (kept := network.template.get(name)):
+            new.set(name, kept)
+    if not network.is_closed:
+        _check_closing(call, new)
     if network.is_reservation:
         for name, value in reservations.link_attributes(network.template).items():
             if name not in new:
                 new.set(name, value)
+
+
+def _check_closing(call: Call, new: Template) -> None:
+    if attributes.closes(new.get(attributes.EXPLICIT_ACCESS)):
+        call.require(CLOSED.level, f"{attributes.EXPLICIT_ACCESS} = YES")
 
 
 @UPDATED.of(Network)
@@ -136,6 +144,7 @@ def set_up(
     new.remove("NAME")
     new.remove("AR")
     checks.accept(attributes.NETWORK, new)
+    _check_closing(call, new)
     new.set("SECURITY_GROUPS", filtering.listed({0, *filtering.group_ids(new)}))
     for cluster_id in cluster_ids:
         clusters.join(draft, network, cluster_id)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple, Self
 
 from oned.model.access.acl import ObjectType
+from oned.model.calls.draft import derive
 from oned.model.calls.failures import internal_error
 from oned.model.pools.elements import (
     ID,
@@ -28,7 +29,7 @@ from oned.model.pools.paths import BodyPath
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.clusters import Member
-from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
+from oned.resources.networks.attributes import EXPLICIT_ACCESS, LINK, NETWORK_ADDRESS, closes
 from oned.resources.networks.ranges import DERIVED, Range
 from oned.resources.networks.stored_ranges import StoredRanges
 from oned.template import Template
@@ -76,6 +77,15 @@ RESERVATIONS = Table(
 )
 
 
+class Closed(NamedTuple):
+    """A network with EXPLICIT_ACCESS."""
+
+    oid: int
+
+
+CLOSED = Table("closed_networks", Closed, level=Level.FITNESS, shared=False)
+
+
 def _vlan(name: str) -> Element:
     full = quoted(name)
     return full._replace(write=lambda value: full.write(value) if value else f"<{full.tag}/>")
@@ -103,7 +113,7 @@ class Network(Member):
         taken_by="NET",
         per_owner=True,
         called="virtual network",
-        private_in=RESERVATIONS.name,
+        private_in=(RESERVATIONS.name, CLOSED.name),
         stored_in="network_pool",
         level=Level.VMS,
         shared=False,
@@ -141,8 +151,12 @@ class Network(Member):
         return self.parent_id >= 0
 
     @property
+    def is_closed(self) -> bool:
+        return closes(self.template.get(EXPLICIT_ACCESS))
+
+    @property
     def is_private(self) -> bool:
-        return self.is_reservation
+        return self.is_reservation or self.is_closed
 
     def find_range(self, range_id: int) -> Range | None:
         if isinstance(self.ranges, StoredRanges):
@@ -174,6 +188,8 @@ class Network(Member):
 
 
 _TEMPLATE, _POOL = BodyPath(Network.KIND, "TEMPLATE"), BodyPath(Network.KIND, "AR_POOL")
+
+derive(Network, CLOSED, lambda _call, it: Closed(it.oid) if it.is_closed else None)
 
 
 def check_size(network: Network) -> None:

@@ -169,11 +169,21 @@ def build_record(image: Image, use: str, clusters: set[int]) -> Vector:
     )
 
 
+def named_in(template: Template) -> Iterator[dict[str, str]]:
+    """Yield the references of a VM template to files, with the items that a DISK would have."""
+    for name, item in (("OS", "KERNEL_DS"), ("OS", "INITRD_DS"), (_CONTEXT, "FILES_DS")):
+        yield from _parse((template.vector(name) or Vector()).get(item, ""), {})
+
+
 def _references(vm: Vm, text: str) -> Iterator[dict[str, str]]:
     """Parse ``$FILE[...]`` variables, and the entries of the VM's present FILES_DS."""
+    if not is_off(text):
+        yield from _parse(text, {it["IMAGE"]: it["IMAGE_ID"] for it in _records(vm, _CONTEXT)})
+
+
+def _parse(text: str, held: Mapping[str, str]) -> Iterator[dict[str, str]]:
     if is_off(text):
         return
-    held = {it["IMAGE"]: it["IMAGE_ID"] for it in _records(vm, _CONTEXT)}
     for count, found in enumerate(_matches(_REFERENCE, text.strip())):
         if count >= FILES_MAX:
             raise internal_error(f"A VM has {FILES_MAX} context files at most")
