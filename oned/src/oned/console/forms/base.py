@@ -109,7 +109,7 @@ class Form:
         One that the user has not touched keeps the value that the object has at the submit.
         """
         edits = self.EDITS and self.id >= 0
-        return {name: it for name, it in self.asked.items() if edits and it.shows_default}
+        return {name: it for name, it in self.asked.items() if edits and it.shows_value}
 
     @cached_property
     def changed(self) -> list[str]:

@@ -1,4 +1,4 @@
-"""Renaming, sharing and deleting, which work alike for many kinds of objects."""
+"""Renaming and deleting, which work alike for many kinds of objects."""
 
 from __future__ import annotations
 
@@ -8,10 +8,7 @@ from typing import ClassVar
 from lxml import etree
 
 from oned.console.forms.base import ApiCall, Form
-from oned.console.forms.fields import Field, Option
-from oned.console.views.objects import sharing
-
-_UNCHANGED = -1
+from oned.console.forms.fields import Field
 
 
 def name_field(default: str = "") -> Field:
@@ -39,28 +36,6 @@ class _Rename(_OfObject):
         return ApiCall(f"one.{self.NOUN}.rename", self.id, self.values["NAME"])
 
 
-class _Share(_OfObject):
-    TITLE = "Share"
-
-    def fields(self) -> Iterator[Field]:
-        now = sharing(self.shown())
-        options = [
-            Option("nobody", "Nobody else"),
-            Option("group", f"The group {now['group_name']}"),
-            Option("everybody", "Everybody"),
-        ]
-        hint = "ACL rules may allow others too."
-        label, default = "Who may use it", now["shared_with"]
-        yield Field("USERS", label, default=default, hint=hint, is_required=True, options=options)
-
-    def call(self) -> ApiCall:
-        users = self.values["USERS"]
-        group, others = int(users in {"group", "everybody"}), int(users == "everybody")
-        rest = (_UNCHANGED, _UNCHANGED)
-        bits = (_UNCHANGED, *rest, group, *rest, others, *rest)
-        return ApiCall(f"one.{self.NOUN}.chmod", self.id, *bits)
-
-
 class _Delete(_OfObject):
     TITLE = "Delete"
 
@@ -82,4 +57,3 @@ for _noun, _warning in _DELETING.items():
     type("Delete", (_Delete,), {"NAME": f"{_noun}-delete", "NOUN": _noun, "WARNING": _warning})
 for _noun in ("image", "template", "vn", "secgroup"):
     type("Rename", (_Rename,), {"NAME": f"{_noun}-rename", "NOUN": _noun})
-    type("Share", (_Share,), {"NAME": f"{_noun}-share", "NOUN": _noun})

@@ -58,6 +58,7 @@ class Field:
         supplies: other attributes, vectors or parameters that its answer becomes. A failure that
             names one is shown at this field.
         section: the heading under which it appears.
+        is_proposal: its default is no value of the object, though the form ``EDITS`` that.
     """
 
     name: str
@@ -70,6 +71,7 @@ class Field:
     control: str = ""
     supplies: tuple[str, ...] = ()
     section: str = ""
+    is_proposal: bool = False
 
     @property
     def choices(self) -> Sequence[Option] | None:
@@ -85,9 +87,10 @@ class Field:
         return self.choices[0].value
 
     @property
-    def shows_default(self) -> bool:
-        """Whether it begins with its ``default``, in a control that the user can see and edit."""
-        return self.preset == self.default and self.control not in {"hidden", "password", "file"}
+    def shows_value(self) -> bool:
+        """Whether its control can show the user a value that an object has."""
+        is_visible = self.control not in {"hidden", "password", "file"}
+        return is_visible and not self.is_proposal and self.preset == self.default
 
     def is_same(self, text: str, other: str) -> bool:
         """Whether two answers mean the same, such as 1 GB and 1024."""

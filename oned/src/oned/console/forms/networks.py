@@ -4,19 +4,33 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import cached_property
+from ipaddress import IPv4Address, ip_network
+from typing import Any
 
-from oned.console.forms.base import ApiCall, Form
+from lxml import etree
+
+from oned.console.forms import subnets
+from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
-from oned.console.forms.fields import Field, Option, declared, options_of
+from oned.console.forms.fields import Field, Option, Refused, declared, options_of
 from oned.console.forms.hosts import cluster_field
+from oned.console.forms.sharing import chmod
+from oned.console.forms.subnets import Address, Span, subnet_of
+from oned.console.viewer import Viewer
 from oned.console.views import summaries
+from oned.model.access.permissions import Right
 from oned.resources.networks import drivers, filtering
-from oned.resources.networks.attributes import NETWORK
+from oned.resources.networks.attributes import EXPLICIT_ACCESS, NETWORK
+from oned.resources.networks.model import CLOSED, Network
 from oned.template import Template, Vector, types
 
 _APPEND = 1
 _GROUPS = "SECURITY_GROUPS"
-_OF_GUESTS = {"NETWORK_MASK": "Network mask", "GATEWAY": "Gateway", "DNS": "DNS servers"}
+_MASK = "NETWORK_MASK"
+_OF_GUESTS = {_MASK: "Network mask", "GATEWAY": "Gateway", "GATEWAY6": "IPv6 gateway"}
+_START, _COUNT = subnets.Start(), types.Integer(1)
+_DNS = Field("DNS", "DNS servers", declared(NETWORK, "DNS"))
 _DRIVERS = {
     "fw": "Linux bridge with security groups",
     "bridge": "Linux bridge",
@@ -28,29 +42,112 @@ _DRIVERS = {
 }
 
 
-class _WithRange(Form):
-    VECTOR = "AR"
+def _gateway_note(gateway: Address) -> str:
+    return (
+        f"The gateway {gateway} is among these addresses. Virtual routers may take it. A VM gets it"
+        " only if it asks for it, or if no other is free."
+    )
 
+
+class _WithRange(Form):
+    """Asks for a prefix, or for a first address and a count; and for what guests are told."""
+
+    VECTOR = "AR"
+    EDITS = False
+
+    def inherited(self, _name: str) -> str:
+        """Return the network's value of an attribute, which applies if its field stays empty."""
+        return ""
+
+    @property
     def _is_ip6(self) -> bool:
         return ":" in self.typed.get("IP", "")
 
+    @property
+    def _has_prefix(self) -> bool:
+        return "/" in self.typed.get("IP", "")
+
+    @property
+    def _gateway_name(self) -> str:
+        return "GATEWAY6" if self._is_ip6 else "GATEWAY"
+
     def range_fields(self, section: str = "") -> Iterator[Field]:
-        first = Field("IP", "First address", types.IP, is_required=True, section=section)
-        yield replace(first, supplies=("AR/IP6",))
-        count = types.Integer(1)
-        yield Field("SIZE", "Number of addresses", count, is_required=True, section=section)
-        if self._is_ip6():
-            kind = declared(NETWORK, "PREFIX_LENGTH")
-            yield Field("PREFIX_LENGTH", "Prefix length", kind, "64", section=section)
+        def field(name: str, label: str, kind: types.Type[Any], empty: str = "") -> Field:
+            return Field(name, label, kind, hint=empty and f"Empty: {empty}.", section=section)
 
-    def range(self) -> Vector:
-        kind, key = ("IP6_STATIC", "IP6") if self._is_ip6() else ("IP4", "IP")
-        return Vector({"TYPE": kind, key: self.values["IP"], **self.given("SIZE", "PREFIX_LENGTH")})
+        first = replace(field("IP", "Prefix or first address", _START), is_required=True)
+        yield replace(first, hint="Such as 192.0.2.0/24, or 192.0.2.100.", supplies=("AR/IP6",))
+        size = field("SIZE", "Number of addresses", _COUNT, "all of the prefix")
+        yield size if self._has_prefix else replace(size, is_required=True, hint="")
+        if not self._is_ip6:
+            empty = "that of the prefix" if self._has_prefix else self.inherited(_MASK)
+            yield field(_MASK, _OF_GUESTS[_MASK], types.MASK, empty)
+        elif not self._has_prefix:
+            length = field("PREFIX_LENGTH", "Prefix length", types.Integer(0, 128))
+            yield replace(length, default="64", is_required=True)
+        gateway = field(
+            "GATEWAY", "Gateway", types.IP, self.inherited(self._gateway_name) or "none"
+        )
+        yield replace(gateway, supplies=("GATEWAY6",))
 
+    @cached_property
+    def _gateway(self) -> Address | None:
+        return types.IP.read(self.values["GATEWAY"] or self.inherited(self._gateway_name), None)
 
-def _guest_fields(now: Template, section: str = "") -> Iterator[Field]:
-    for name, label in _OF_GUESTS.items():
-        yield Field(name, label, declared(NETWORK, name), now.get(name), section=section)
+    @cached_property
+    def _span(self) -> Span | None:
+        """The range, once the user has entered enough of it."""
+        if not self.values["IP"]:
+            return None
+        start, length = _START.parse(self.values["IP"])
+        mask = self.values.get(_MASK) or self.values.get("PREFIX_LENGTH", "")
+        size = _COUNT.read(self.values["SIZE"], 0)
+        if length is None:
+            mask = mask or ("" if self._is_ip6 else self.inherited(_MASK))
+            span = Span(start, size, subnet_of(start, mask))
+        else:
+            subnet = ip_network((start, length), strict=False)
+            if mask and subnet_of(start, mask) != subnet:
+                raise Refused(_MASK, f"The mask of the prefix {subnet} is {subnet.netmask}")
+            span = Span.within(subnet, start, self._gateway, size)
+        span.check("IP", "SIZE")
+        if self.values["GATEWAY"] and self._gateway and not span.reaches(self._gateway):
+            raise Refused("GATEWAY", span.unreachable(self._gateway))
+        return span if span.size else None
+
+    def notes(self) -> list[str]:
+        if (span := self._span) is None:
+            return []
+        notes = []
+        if self._has_prefix:
+            notes.append(
+                f"VMs get the addresses from {span.first} to {span.first + span.size - 1}."
+            )
+        if self._gateway and self._gateway in span:
+            notes.append(_gateway_note(self._gateway))
+        elif self._gateway and not span.reaches(self._gateway):
+            notes.append(f"{span.unreachable(self._gateway)}. Enter one for this range.")
+        if self._gateway and not span.subnet:
+            notes.append("Enter a mask or a prefix, so that guests know what needs the gateway.")
+        return notes
+
+    def range(self) -> dict[str, str]:
+        kind, key = ("IP6_STATIC", "IP6") if self._is_ip6 else ("IP4", "IP")
+        if (span := self._span) is None:
+            return {"TYPE": kind, key: self.values["IP"]}
+        items = {"TYPE": kind, key: str(span.first), "SIZE": str(span.size)}
+        if self._is_ip6 and span.subnet:
+            items["PREFIX_LENGTH"] = str(span.subnet.prefixlen)
+        return items
+
+    def settings(self) -> dict[str, str]:
+        """Return what the guests of this range are told, unless the network says the same."""
+        found = {self._gateway_name: self.values["GATEWAY"]}
+        if self._span and (subnet := self._span.subnet) and not self._is_ip6:
+            found |= {_MASK: str(subnet.netmask)}
+            if self._has_prefix or self.inherited("NETWORK_ADDRESS"):
+                found |= {"NETWORK_ADDRESS": str(subnet.network_address)}
+        return {name: it for name, it in found.items() if it and it != self.inherited(name)}
 
 
 class NewNetwork(_WithRange):
@@ -69,27 +166,55 @@ class NewNetwork(_WithRange):
             label = f"{driver.uplink.upper()} ID"
             yield Field(driver.uplink_id, label, drivers.ID, hint="Empty: a free one.")
         yield cluster_field(self)
+        if self.viewer.call().has(CLOSED.level):
+            yield _group_field(self.viewer)
         yield from self.range_fields("Addresses")
-        yield from _guest_fields(Template(), "Addresses")
+        yield replace(_DNS, section="Addresses")
 
     def call(self) -> ApiCall:
-        template = self.template("NAME", "VN_MAD", "BRIDGE", "PHYDEV", *drivers.IDS, *_OF_GUESTS)
+        template = self.template("NAME", "VN_MAD", "BRIDGE", "PHYDEV", *drivers.IDS, "DNS")
+        for name, value in self.settings().items():
+            template.set(name, value)
+        if self.number("GROUP") >= 0:
+            template.set(EXPLICIT_ACCESS, "YES")
         for name in drivers.IDS:
             if name in self.asked and not self.values[name]:
                 template.set(f"AUTOMATIC_{name}", "YES")
-        template.add("AR", self.range())
+        template.add("AR", Vector(self.range()))
         return ApiCall("one.vn.allocate", template.to_text(), self.number("CLUSTER"))
+
+    async def follow_up(self, answer: int, send: Send) -> list[str]:
+        if (gid := self.number("GROUP")) >= 0:
+            await send(ApiCall("one.vn.chown", answer, -1, gid))
+            await send(chmod(Network, answer, group=True))
+        return []
+
+
+def _group_field(viewer: Viewer) -> Field:
+    groups = options_of(viewer, "one.grouppool.info")
+    options = type(groups)(Option(it.value, f"Only the group {it.label}") for it in groups)
+    options.insert(0, Option("", "The groups whose VDC includes it"))
+    hint = "By default, the VDC of every group includes all networks."
+    return Field("GROUP", "Who may use it", hint=hint, options=options)
 
 
 class EditNetwork(Form):
     NAME, TITLE = "vn-edit", "Save network"
 
+    @cached_property
+    def network(self) -> Network:
+        return self.viewer.call().load_authorized(Network, self.id, Right.USE, lock=False)
+
     def fields(self) -> Iterator[Field]:
         network = self.viewer.network(self.id)
         now = Template()
-        for name in (*_OF_GUESTS, _GROUPS):
+        for name in (*_OF_GUESTS, "DNS", _GROUPS):
             now.set(name, network.findtext(f"TEMPLATE/{name}") or "")
-        yield from _guest_fields(now)
+        has_ip6 = any(it.ip6 is not None or it.has_slaac for it in self.network.ranges)
+        for name, label in _OF_GUESTS.items():
+            if name != "GATEWAY6" or has_ip6 or now.get(name):
+                yield Field(name, label, declared(NETWORK, name), now.get(name))
+        yield replace(_DNS, default=now.get("DNS"))
         driver = summaries.driver(network)
         if filtering.is_on_switch(driver) and self.viewer.caller.is_admin:
             yield Field(
@@ -109,7 +234,40 @@ class EditNetwork(Form):
                 _GROUPS, "Security groups", default=default, options=options, control="several"
             )
 
+    def _spans(self, name: str) -> list[Span]:
+        """The IPv4 ranges that do not override this attribute, with the mask they would have."""
+        spans = []
+        for each in self.network.ranges:
+            if each.ip is not None and not each.attributes.get(name):
+                is_own = each.attributes.get(_MASK) or _MASK not in self.changed
+                mask = self.network.attribute(each.id, _MASK) if is_own else self.values[_MASK]
+                spans.append(Span(first := IPv4Address(each.ip), each.size, subnet_of(first, mask)))
+        return spans
+
+    @cached_property
+    def _gateway(self) -> Address | None:
+        """The gateway, if the user has changed it or the mask."""
+        is_affected = _MASK in self.changed or "GATEWAY" in self.changed
+        return types.IP.read(self.values["GATEWAY"], None) if is_affected else None
+
+    def _check_together(self) -> None:
+        for span in self._spans(_MASK) if _MASK in self.changed else ():
+            span.check(_MASK, _MASK)
+        if (gateway := self._gateway) and (spans := self._spans("GATEWAY")):
+            if not any(it.reaches(gateway) for it in spans):
+                name = "GATEWAY" if "GATEWAY" in self.changed else _MASK
+                raise Refused(name, spans[0].unreachable(gateway))
+
+    def notes(self) -> list[str]:
+        if (gateway := self._gateway) is None:
+            return []
+        self._check_together()
+        spans = self._spans("GATEWAY")
+        notes = [f"{it.unreachable(gateway)}." for it in spans if not it.reaches(gateway)][:1]
+        return notes + [_gateway_note(gateway) for it in spans if gateway in it][:1]
+
     def call(self) -> ApiCall:
+        self._check_together()
         changed = Template()
         for name in self.changed:
             changed.set(name, self.values[name])
@@ -119,12 +277,19 @@ class EditNetwork(Form):
 class AddRange(_WithRange):
     NAME, TITLE = "vn-add-range", "Add range"
 
+    @cached_property
+    def _shown(self) -> etree._Element:
+        return self.viewer.network(self.id)
+
+    def inherited(self, name: str) -> str:
+        return declared(NETWORK, name).canonical(self._shown.findtext(f"TEMPLATE/{name}") or "")
+
     def fields(self) -> Iterator[Field]:
         return self.range_fields()
 
     def call(self) -> ApiCall:
         template = Template()
-        template.add("AR", self.range())
+        template.add("AR", Vector(self.range() | self.settings()))
         return ApiCall("one.vn.add_ar", self.id, template.to_text())
 
 

@@ -91,13 +91,14 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
   const title = () => [shown.title, subject].filter(Boolean).join(": ");
   const values = (fields) => Object.fromEntries(fields.map((it) => [it.name, valueOf(element, it)]));
   const isStale = ({ name, value }) => seen.has(name) && seen.get(name) !== value;
+  const forget = (name) => [touched, seen].forEach((it) => it.delete(name));
   const controlOf = (name) => [...element.querySelectorAll("[name]")].find((it) => it.name === name);
 
   /** The user keeps their own answer to a field that has changed meanwhile, or else takes the new value. */
   function settle({ name, value }, keepsOwn) {
     if (keepsOwn) seen.set(name, value);
     else {
-      for (const each of [touched, seen]) each.delete(name);
+      forget(name);
       controlOf(name).closest(".field").remove(); // A control that was typed in ignores its new value.
     }
     refusal = null;
@@ -143,6 +144,7 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     for (const { name, value } of moved) if (former.some((it) => it.name === name && !isStale(it))) seen.set(name, value);
     [refusal, isOutdated, answered] = [answer.refusal, false, question];
     if (answer.fields.length || !shown.fields.length) shown = answer; // A passing refusal must not take away what was typed.
+    for (const name of touched.keys()) if (!shown.fields.some((it) => it.name === name)) forget(name);
     draw();
   }
 

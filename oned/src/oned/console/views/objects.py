@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from lxml import etree
 
+from oned.console import audience
 from oned.console.views import summaries
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
@@ -23,7 +24,10 @@ from oned.template import Template
 
 
 class ObjectView(View):
-    """Adds ``may_manage``, which says whether to show the buttons that change the object."""
+    """Adds ``may_manage``, which says whether to show the buttons that change the object.
+
+    With that right, an object that has ``sharing`` also lists its ``users``.
+    """
 
     KIND: ClassVar[Kind]
     RIGHT: ClassVar[Right] = Right.MANAGE
@@ -37,14 +41,17 @@ class ObjectView(View):
         shown, call = await self.details(), self.viewer.call()
         found = call.load(MODELS[self.KIND.type], shown["id"])
         needed = access.needs(self.RIGHT, found, self.KIND, lock=False)
-        return shown | {"may_manage": not access.refusal(call.caller, needed, call.rules)}
+        may_manage = not access.refusal(call.caller, needed, call.rules)
+        if may_manage and "shared_with" in shown:
+            shown["users"] = audience.describe(call, found)
+        return shown | {"may_manage": may_manage}
 
     async def details(self) -> Json:
         raise NotImplementedError
 
 
 def sharing(element: etree._Element) -> Json:
-    """Who besides the owner may use an object, and whether it is locked."""
+    """Whom an object's permissions let use it besides the owner, and whether it is locked."""
     used = texts(element, everybody="PERMISSIONS/OTHER_U", group="PERMISSIONS/GROUP_U")
     shared = next((name for name, bit in used.items() if bit == "1"), "nobody")
     return texts(element, group_name="GNAME", lock="LOCK/LOCKED") | {"shared_with": shared}

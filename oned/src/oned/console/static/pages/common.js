@@ -36,7 +36,7 @@ export const ownerButtons = (noun, it, parent) =>
 
 export const ownerFacts = (it) => ({
   ID: it.id, Owner: it.owner, Group: it.group_name,
-  "Shared with": { everybody: "Everybody", group: "Its group" }[it.shared_with],
+  "Shared with": it.users ? it.users.map((text) => h("div.text", text)) : { everybody: "Everybody", group: "Its group" }[it.shared_with],
   Lock: it.lock && "Locked",
 });
 

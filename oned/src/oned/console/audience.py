@@ -1,0 +1,113 @@
+"""Works out who may use an object, through its permissions, ACL rules and VDCs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from oned.model.access.acl import ALL, GROUP, ID, INDIVIDUAL, ObjectType, Rule
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Right
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.pools.objects import Kind, PoolObject
+from oned.resources.accounts.vdcs.grants import GRANTS
+from oned.resources.accounts.vdcs.model import Vdc
+
+NAMED_MAX = 12
+"""Users and groups that are named for one object. Further ones are counted."""
+
+Audience = dict[int, Rule | None]
+"""Each selector of users, as in a rule, with a rule that admits them; None for a permission."""
+
+
+class Access(NamedTuple):
+    """What Share can change of an object."""
+
+    group: bool
+    everybody: bool
+    is_private: bool
+
+    @classmethod
+    def of(cls, found: PoolObject) -> Access:
+        bits = found.permissions
+        return cls(bits.group(Right.USE), bits.other(Right.USE), found.is_private)
+
+
+def of(call: Call, found: PoolObject, access: Access | None = None) -> Audience:
+    """Return who may use an object besides its owner and administrators, now or with ``access``."""
+    access = access or Access.of(found)
+    clusters = None if access.is_private else found.cluster_ids
+    rules = call.rules.giving(Right.USE, found.KIND.type, found.oid, found.gid, clusters)
+    audience: Audience = {rule.user: rule for rule in reversed(rules)}
+    if access.group:
+        audience[GROUP | found.gid] = None
+    if access.everybody:
+        audience[ALL] = None
+    for always in (INDIVIDUAL | found.uid, INDIVIDUAL | ONEADMIN, GROUP | ONEADMIN):
+        audience.pop(always, None)
+    return {ALL: audience[ALL]} if ALL in audience else audience
+
+
+def all_groups(call: Call) -> set[int]:
+    """Return the selectors of the groups whose members need a permission or a rule."""
+    groups = call.reader.rows("SELECT oid FROM group_pool WHERE oid != ?", (ONEADMIN,))
+    return {GROUP | int(gid or 0) for (gid,) in groups}
+
+
+def describe(call: Call, found: PoolObject, access: Access | None = None) -> list[str]:
+    """Put ``of`` into phrases, for a caller who may manage the object.
+
+    Only administrators may read ACL rules. So a tenant learns which of their own groups may use it,
+    and whether others may, but no other name, number, rule or VDC.
+    """
+    audience = of(call, found, access)
+    if not call.caller.is_admin:
+        return list(_for_tenant(call, found, audience))
+    by_cause: dict[str, list[str]] = {}
+    ordered = sorted(audience, key=lambda it: (audience[it] is not None, not it & GROUP, it))
+    for selector in ordered[:NAMED_MAX]:
+        by_cause.setdefault(_cause(call, audience[selector]), []).append(_who(call, selector))
+    phrases = [f"{', '.join(names)}{cause}" for cause, names in by_cause.items()]
+    if more := ordered[NAMED_MAX:]:
+        phrases.append(f"{len(more)} more groups or users")
+    return phrases
+
+
+def _for_tenant(call: Call, found: PoolObject, audience: Audience) -> Iterator[str]:
+    caller, cause = call.caller, ", by an administrator's rule"
+    own = {ALL, INDIVIDUAL | caller.uid, *(GROUP | gid for gid in caller.groups)}
+    known = sorted(it for it, rule in audience.items() if it in own or rule is None)[:NAMED_MAX]
+    for selector in known:
+        yield _who(call, selector) + (cause if audience[selector] else "")
+    others = audience.keys() - known
+    group = call.peek(Group, found.gid) if others and found.gid in caller.groups else None
+    if group and (admins := others & {INDIVIDUAL | uid for uid in group.admins}):
+        others -= admins
+        yield f"the administrators of group {group.name}"
+    if others:
+        yield f"other groups or users{cause}"
+
+
+def _who(call: Call, selector: int) -> str:
+    if selector == ALL:
+        return "everybody"
+    kind = Group.KIND if selector & GROUP else User.KIND
+    return f"{kind.word} {_name(call, kind, selector & ID)}"
+
+
+def _cause(call: Call, rule: Rule | None) -> str:
+    if rule is None:
+        return ""
+    if rule.user & GROUP and rule.resource & (ObjectType.NET | ObjectType.DATASTORE):
+        for grant in GRANTS.find(call.reader, group_id=rule.user & ID):
+            if grant.rule() == rule.with_id(-1):
+                return f", through the VDC {_name(call, Vdc.KIND, grant.vdc_id)}"
+    return f", through ACL rule {rule.oid}"
+
+
+def _name(call: Call, kind: Kind, oid: int) -> str:
+    """A rule may name an ID that nobody has yet."""
+    found = call.reader.rows(f"SELECT name FROM {kind.table} WHERE oid = ?", (oid,))  # noqa: S608
+    return str(found[0][0]) if found else f"#{oid}"

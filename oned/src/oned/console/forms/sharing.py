@@ -1,0 +1,225 @@
+"""Shares an object together with what it depends on, and says who can then use it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+from typing import ClassVar
+
+from oned.console import audience
+from oned.console.audience import Access
+from oned.console.forms import dependencies
+from oned.console.forms.base import ApiCall, Form, Send
+from oned.console.forms.fields import Field, Option
+from oned.model.access.acl import ALL, GROUP
+from oned.model.access.permissions import KEEP, Right
+from oned.model.calls import access
+from oned.model.common.verbs import APPEND
+from oned.model.pools.objects import PoolObject
+from oned.resources.images.model import Image
+from oned.resources.networks.attributes import EXPLICIT_ACCESS
+from oned.resources.networks.model import CLOSED, Network
+from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.templates.vm_templates import VmTemplate
+from oned.resources.vmgroups.model import VmGroup
+from oned.template import types
+from oned.transactions.fair_scheduling import pause
+
+NOBODY, OWN_GROUP, VDCS, EVERYBODY = "nobody", "group", "vdcs", "everybody"
+_NOUNS: dict[type[PoolObject], str] = {
+    Image: "image",
+    VmTemplate: "template",
+    Network: "vn",
+    SecurityGroup: "secgroup",
+    VmGroup: "vmgroup",
+}
+
+
+def chmod(
+    model: type[PoolObject], oid: int, *, group: bool | None = None, others: bool | None = None
+) -> ApiCall:
+    """Give or take USE; None leaves it. MANAGE goes with it, since it could take USE back."""
+    bits = {None: (KEEP, KEEP, KEEP), True: (1, KEEP, KEEP), False: (0, 0, KEEP)}
+    return ApiCall(f"one.{_NOUNS[model]}.chmod", oid, *bits[None], *bits[group], *bits[others])
+
+
+def _key(found: PoolObject) -> str:
+    return f"{_NOUNS[type(found)]}-{found.oid}"
+
+
+def _called(found: PoolObject) -> str:
+    return f"{dependencies.noun(found)} {found.name}"
+
+
+class _Share(Form):
+    """One choice sets the permissions, and closes or opens a network."""
+
+    MODEL: ClassVar[type[PoolObject]]
+    TITLE = "Share"
+
+    @cached_property
+    def _found(self) -> PoolObject:
+        return self.viewer.call().load_authorized(self.MODEL, self.id, Right.MANAGE, lock=False)
+
+    @cached_property
+    def _needs(self) -> dependencies.Dependencies:
+        return dependencies.of(self.viewer.call(), self._found)
+
+    @cached_property
+    def _can_close(self) -> bool:
+        is_whole = isinstance(self._found, Network) and not self._found.is_reservation
+        return is_whole and self.viewer.call().has(CLOSED.level)
+
+    def _ruled(self, *, is_private: bool) -> set[int]:
+        """Whom rules alone let use it."""
+        unshared = Access(group=False, everybody=False, is_private=is_private)
+        return set(audience.of(self.viewer.call(), self._found, unshared))
+
+    @cached_property
+    def _everybody(self) -> set[int]:
+        """A network that the VDCs of all groups include needs no further sharing."""
+        return audience.all_groups(self.viewer.call())
+
+    @cached_property
+    def _audiences(self) -> dict[str, audience.Audience]:
+        return {}
+
+    def _users_of(self, needed: PoolObject) -> audience.Audience:
+        if _key(needed) not in self._audiences:
+            self._audiences[_key(needed)] = audience.of(self.viewer.call(), needed)
+        return self._audiences[_key(needed)]
+
+    def _is_usable(self, needed: PoolObject, by: set[int]) -> bool:
+        users = self._users_of(needed)
+        return ALL in users or by <= users.keys()
+
+    async def load(self) -> None:
+        for each in self._needs.objects:  # Each takes a pass over all rules.
+            self._users_of(each)
+            await pause()
+
+    @cached_property
+    def _present(self) -> str:
+        now = Access.of(self._found)
+        if now.everybody:
+            return EVERYBODY
+        is_open = self._can_close and not now.is_private
+        if is_open and self._ruled(is_private=False) != self._ruled(is_private=True):
+            return VDCS
+        return OWN_GROUP if now.group else NOBODY
+
+    def fields(self) -> Iterator[Field]:
+        found = self._found
+        is_ruled = self._ruled(is_private=self._can_close or found.is_private)
+        options = [
+            Option(NOBODY, "Only those whom a rule allows" if is_ruled else "Nobody else"),
+            Option(OWN_GROUP, f"The group {found.gname}"),
+            *([Option(VDCS, "The groups whose VDC includes it")] if self._can_close else []),
+            Option(EVERYBODY, "Everybody"),
+        ]
+        kind = types.Choice(*(it.value for it in options))
+        yield Field(
+            "USERS", "Who may use it", kind, self._present, is_required=True, options=options
+        )
+        if offered := self._offered:
+            # Sharing a network or a persistent image lets others change more than their own copy.
+            usual = [it for it in offered.values() if isinstance(it, Image) and not it.persistent]
+            yield Field(
+                "ALSO",
+                "Also share what it needs",
+                default=",".join(map(_key, usual)) if self._present == NOBODY else "",
+                hint="With the same users. Nobody loses access to these.",
+                options=[Option(key, it.name, _detail(it)) for key, it in offered.items()],
+                control="several",
+                is_proposal=True,
+            )
+
+    @cached_property
+    def _offered(self) -> dict[str, PoolObject]:
+        """What it needs, if the user may share that, and not everybody can use it yet."""
+        call = self.viewer.call()
+        return {
+            _key(it): it
+            for it in self._needs.objects
+            if not self._is_usable(it, self._everybody)
+            and not access.refusal(call.caller, access.needs(Right.MANAGE, it, it.KIND), call.rules)
+        }
+
+    @cached_property
+    def _wanted(self) -> Access:
+        now, choice = Access.of(self._found), self.values["USERS"]
+        if "USERS" not in self.changed:
+            return now
+        if choice == VDCS:
+            return Access(now.group, everybody=False, is_private=False)
+        is_private = now.is_private or (self._can_close and choice != EVERYBODY)
+        return Access(choice != NOBODY, choice == EVERYBODY, is_private)
+
+    @cached_property
+    def _lacking(self) -> list[PoolObject]:
+        """What it needs, and those whom the user has chosen cannot use yet."""
+        choice, own = self.values["USERS"], self._everybody & {GROUP | self._found.gid}
+        chosen = {NOBODY: set(), OWN_GROUP: own, EVERYBODY: self._everybody}
+        wanted = chosen[choice] if choice in chosen else self._ruled(is_private=False)
+        return [it for it in self._needs.objects if not self._is_usable(it, wanted)]
+
+    def _can_share(self, needed: PoolObject) -> bool:
+        """Permissions can name only an object's own group."""
+        is_for_group = self.values["USERS"] == OWN_GROUP
+        return _key(needed) in self._offered and (needed.gid == self._found.gid or not is_for_group)
+
+    @cached_property
+    def _added(self) -> list[PoolObject]:
+        ticked = self.values.get("ALSO", "").split(",")
+        return [it for it in self._lacking if _key(it) in ticked and self._can_share(it)]
+
+    def _obstacles(self) -> Iterator[str]:
+        for each in self._lacking:
+            if each in self._added:
+                continue
+            if self._can_share(each):
+                advice = "Share that too"
+            elif _key(each) in self._offered:
+                advice = f"Give that to the group {self._found.gname}, or share it with everybody"
+            else:
+                advice = "Ask its owner to share it"
+            yield f"It needs the {_called(each)}, which not all of them may use. {advice}."
+        if self.values["USERS"] != NOBODY:
+            yield from self._needs.problems
+
+    def notes(self) -> list[str]:
+        phrases = audience.describe(self.viewer.call(), self._found, self._wanted)
+        always = f"its owner {self._found.uname} and the zone's administrators"
+        users = f"Besides {always}, it can be used by: {'; '.join(phrases)}."
+        notes = [users if phrases else f"Only {always} can use it."]
+        if self._wanted.is_private and not self._found.is_private:
+            notes.append("VMs that are in this network keep their addresses.")
+        if self._added and self.values["USERS"] == VDCS:
+            notes.append("What you also share becomes usable by everybody.")
+        return [*notes, *self._obstacles()]
+
+    def call(self) -> ApiCall:
+        now, wanted = Access.of(self._found), self._wanted
+        group = None if wanted.group == now.group else wanted.group
+        others = None if wanted.everybody == now.everybody else wanted.everybody
+        return chmod(self.MODEL, self.id, group=group, others=others)
+
+    async def follow_up(self, answer: int, send: Send) -> list[str]:
+        notes, is_for_group = list(self._obstacles()), self.values["USERS"] == OWN_GROUP
+        if self._can_close and self._wanted.is_private != self._found.is_private:
+            text = f"{EXPLICIT_ACCESS} = {types.BOOLEAN.format(self._wanted.is_private)}"
+            await send(ApiCall("one.vn.update", answer, text, APPEND))
+        for each in self._added:
+            await send(chmod(type(each), each.oid, group=True, others=not is_for_group or None))
+        return notes
+
+
+def _detail(found: PoolObject) -> str:
+    is_written = isinstance(found, Image) and found.persistent
+    return (
+        "persistent image: their VM would write to it" if is_written else dependencies.noun(found)
+    )
+
+
+for _model in (Image, VmTemplate, Network, SecurityGroup):
+    type("Share", (_Share,), {"NAME": f"{_NOUNS[_model]}-share", "MODEL": _model})

@@ -1,0 +1,98 @@
+"""Checks a range of addresses together with its mask and gateway.
+
+The API takes any combination, since some routed setups need an odd one. In a form it is a typo.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_interface, ip_network
+
+from oned.console.forms.fields import Refused
+from oned.template import types
+
+Address = IPv4Address | IPv6Address
+Subnet = IPv4Network | IPv6Network
+
+IP6_SIZE_MAX = 2**32
+"""Of a range that follows from a prefix. No more addresses of a range are leased."""
+
+
+class Start(types.Type[tuple[Address, int | None]]):
+    """An address, and a prefix length if one follows it."""
+
+    def parse(self, text: str) -> tuple[Address, int | None]:
+        address, slash, length = types.bare(text).partition("/")
+        try:
+            first = types.IP.parse(address)
+            return first, ip_interface(f"{first}/{length}").network.prefixlen if slash else None
+        except ValueError:
+            raise types.BadValue("like 192.0.2.0/24, 192.0.2.100 or 2001:db8::/64") from None
+
+    def format(self, value: tuple[Address, int | None]) -> str:
+        return str(value[0]) if value[1] is None else f"{value[0]}/{value[1]}"
+
+
+def subnet_of(address: Address, mask: str) -> Subnet | None:
+    """``mask`` is a network mask or a prefix length. None if it is empty or does not suit."""
+    try:
+        return ip_network(f"{address}/{mask}", strict=False)
+    except ValueError:
+        return None
+
+
+def _hosts(subnet: Subnet) -> range:
+    """The addresses that a guest can have: not the subnet's own, nor its broadcast address."""
+    first, end = int(subnet.network_address), int(subnet.broadcast_address) + 1
+    if subnet.prefixlen >= subnet.max_prefixlen - 1:
+        return range(first, end)
+    return range(first + 1, end - 1 if isinstance(subnet, IPv4Network) else end)
+
+
+@dataclass(frozen=True)
+class Span:
+    """A range, and the subnet that its guests are told; None if they are told none."""
+
+    first: Address
+    size: int
+    subnet: Subnet | None
+
+    @classmethod
+    def within(cls, subnet: Subnet, start: Address, gateway: Address | None, size: int) -> Span:
+        """Take a subnet's addresses from ``start`` on, without a gateway at either end.
+
+        With a ``size`` below 1, take all.
+        """
+        hosts = _hosts(subnet)
+        first, end = max(int(start), hosts.start), hosts.stop
+        if gateway and gateway.version == subnet.version and end - first > 1:
+            first, end = first + (int(gateway) == first), end - (int(gateway) == end - 1)
+        size = size if size > 0 else min(max(end - first, 1), IP6_SIZE_MAX)
+        return cls(type(start)(first), size, subnet)
+
+    def __contains__(self, address: Address) -> bool:
+        is_same = address.version == self.first.version
+        return is_same and 0 <= int(address) - int(self.first) < self.size
+
+    def check(self, first_field: str, size_field: str) -> None:
+        """Refuse addresses that a guest in the subnet cannot have."""
+        if self.subnet is None:
+            return
+        hosts, first = _hosts(self.subnet), int(self.first)
+        if first not in hosts:
+            raise Refused(first_field, f"A VM in {self.subnet} cannot have {self.first}")
+        if self.size > (most := hosts.stop - first):
+            text = f"The number of addresses from {self.first} in {self.subnet} is at most {most}"
+            raise Refused(size_field, text)
+
+    def reaches(self, gateway: Address) -> bool:
+        """Whether guests can send to it directly, as far as their subnet is known."""
+        if gateway.version != self.first.version:
+            return False
+        if self.subnet is None or (isinstance(gateway, IPv6Address) and gateway.is_link_local):
+            return True
+        return int(gateway) in _hosts(self.subnet)
+
+    def unreachable(self, gateway: Address) -> str:
+        place = self.subnet or f"an IPv{self.first.version} network"
+        return f"VMs in {place} cannot reach the gateway {gateway}"
