@@ -91,7 +91,11 @@ def test_a_network_from_a_prefix_is_closed_and_shared_with_a_template(demo, visi
     send(admin)
     admin.sees("group colleague, through the VDC default")
     network = admin.page.url.rpartition("/")[2]
+    admin.fill_in("Hold address", {"Address": "192.0.2.2"})
+    admin.sees("On hold")
     admin.inspect("open-network")
+    admin.fill_in("Release address", opener="Release 192.0.2.2")
+    admin.sees("0 of 253 leased")
     admin.fill_in("Share", {"Who may use it": "Nobody else"})
     expect(admin.page.locator("main")).not_to_contain_text("colleague")
     assert "office" not in demo.call("vnpool.info", -2, -1, -1, session=session)

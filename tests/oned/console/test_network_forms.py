@@ -83,3 +83,17 @@ async def test_a_range_in_another_subnet_has_its_own_settings(admin, one):
     context = (await one("vm.info", 0)).TEMPLATE["CONTEXT"]
     told = [context[f"ETH1_{it}"] for it in ("IP", "NETWORK", "MASK", "GATEWAY")]
     assert told == ["10.0.0.2", "10.0.0.0", "255.255.0.0", "10.0.0.1"]
+
+
+@pytest.mark.parametrize(
+    ("prefix", "first"), [("10.0.0.0/24", "10.0.0.1"), ("fd00::/64", "fd00::1")]
+)
+async def test_an_address_is_held_and_released(admin, prefix, first):
+    await submit(admin, "vn-create", **LAN, IP=prefix)
+    assert "refusal" not in await describe(admin, "vn-hold", 0)
+    await submit(admin, "vn-hold", 0, IP=first)
+    (lease,) = (await admin.view(view="network", id=0))["data"]["rows"]
+    assert (lease["address"], lease["vm"]) == (first, -1)
+    assert "in use" in (await submit(admin, "vn-hold", 0, IP=first))["error"]
+    await submit(admin, "vn-release", 0, IP=first)
+    assert (await admin.view(view="network", id=0))["data"]["rows"] == []

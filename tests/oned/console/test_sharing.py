@@ -57,7 +57,7 @@ async def test_a_network_is_closed_and_opened_again(admin, alice, bob, one):
     await one("vdc.addgroup", vdc, 100)
     shown = await describe(admin, "vn-share", 0)
     assert chosen(shown) == "Only those whom a rule allows"
-    assert shown["notes"][0].endswith("used by: group shop, through the VDC retail.")
+    assert shown["notes"][0].endswith("used by group shop, through the VDC retail.")
     await bob("vm.allocate", VM, True)
 
     assert "error" in await alice.view(view="network", id=0)
@@ -119,6 +119,14 @@ async def test_a_template_is_shared_with_what_it_needs(admin, bob, one, database
 
     await submit(admin, "template-share", 0, USERS="nobody")  # Other templates may need them.
     assert len((await bob("imagepool.info", -2, -1, -1)).IMAGE) == 3
+
+
+async def test_everybody_includes_future_groups(admin, one, database):
+    add_image(database, 0, "os", gid=1, gname="users", permissions=Permissions(0o640))
+    await one("vn.allocate", LAN, -1)
+    await one("template.allocate", f"NAME=t {VM} DISK=[IMAGE_ID=0]")
+    offer = (await describe(admin, "template-share", 0))["fields"][1]
+    assert [it["label"] for it in offer["options"]] == ["os"]
 
 
 @pytest.mark.usefixtures("bob")

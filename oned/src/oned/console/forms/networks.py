@@ -45,7 +45,7 @@ _DRIVERS = {
 def _gateway_note(gateway: Address) -> str:
     return (
         f"The gateway {gateway} is among these addresses. Virtual routers may take it. A VM gets it"
-        " only if it asks for it, or if no other is free."
+        " only if it asks for it, or if no other is free. Hold the address to rule that out."
     )
 
 
@@ -299,3 +299,25 @@ class RemoveRange(Form):
 
     def call(self) -> ApiCall:
         return ApiCall("one.vn.rm_ar", self.id, self.item)
+
+
+class HoldAddress(Form):
+    NAME, TITLE = "vn-hold", "Hold address"
+    VECTOR, METHOD = "LEASES", "one.vn.hold"
+
+    def fields(self) -> Iterator[Field]:
+        hint = "No VM gets it until you release it."
+        yield Field("IP", "Address", types.IP, hint=hint, is_required=True)
+
+    def call(self) -> ApiCall:
+        template = Template()
+        template.add("LEASES", Vector({"IP": self.values["IP"]}))
+        return ApiCall(self.METHOD, self.id, template.to_text())
+
+
+class ReleaseAddress(HoldAddress):
+    NAME, TITLE, METHOD = "vn-release", "Release address", "one.vn.release"
+    WARNING = "A VM may get this address."
+
+    def fields(self) -> Iterator[Field]:
+        yield Field("IP", "Address", types.IP, is_required=True, control="hidden")

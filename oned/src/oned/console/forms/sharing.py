@@ -12,6 +12,7 @@ from oned.console.forms import dependencies
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.fields import Field, Option
 from oned.model.access.acl import ALL, GROUP
+from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import KEEP, Right
 from oned.model.calls import access
 from oned.model.common.verbs import APPEND
@@ -76,8 +77,7 @@ class _Share(Form):
         return set(audience.of(self.viewer.call(), self._found, unshared))
 
     @cached_property
-    def _everybody(self) -> set[int]:
-        """A network that the VDCs of all groups include needs no further sharing."""
+    def _groups(self) -> set[int]:
         return audience.all_groups(self.viewer.call())
 
     @cached_property
@@ -91,7 +91,9 @@ class _Share(Form):
 
     def _is_usable(self, needed: PoolObject, by: set[int]) -> bool:
         users = self._users_of(needed)
-        return ALL in users or by <= users.keys()
+        if ALL in by and isinstance(needed, Network) and not needed.is_private:
+            by = self._groups  # The default VDC takes in future groups too.
+        return ALL in users or by - {GROUP | ONEADMIN} <= users.keys()
 
     async def load(self) -> None:
         for each in self._needs.objects:  # Each takes a pass over all rules.
@@ -141,7 +143,7 @@ class _Share(Form):
         return {
             _key(it): it
             for it in self._needs.objects
-            if not self._is_usable(it, self._everybody)
+            if not self._is_usable(it, {ALL})
             and not access.refusal(call.caller, access.needs(Right.MANAGE, it, it.KIND), call.rules)
         }
 
@@ -158,8 +160,8 @@ class _Share(Form):
     @cached_property
     def _lacking(self) -> list[PoolObject]:
         """What it needs, and those whom the user has chosen cannot use yet."""
-        choice, own = self.values["USERS"], self._everybody & {GROUP | self._found.gid}
-        chosen = {NOBODY: set(), OWN_GROUP: own, EVERYBODY: self._everybody}
+        choice = self.values["USERS"]
+        chosen = {NOBODY: set(), OWN_GROUP: {GROUP | self._found.gid}, EVERYBODY: {ALL}}
         wanted = chosen[choice] if choice in chosen else self._ruled(is_private=False)
         return [it for it in self._needs.objects if not self._is_usable(it, wanted)]
 
@@ -190,7 +192,7 @@ class _Share(Form):
     def notes(self) -> list[str]:
         phrases = audience.describe(self.viewer.call(), self._found, self._wanted)
         always = f"its owner {self._found.uname} and the zone's administrators"
-        users = f"Besides {always}, it can be used by: {'; '.join(phrases)}."
+        users = f"It can be used by {'; '.join(phrases)}."
         notes = [users if phrases else f"Only {always} can use it."]
         if self._wanted.is_private and not self._found.is_private:
             notes.append("VMs that are in this network keep their addresses.")

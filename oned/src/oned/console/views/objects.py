@@ -43,7 +43,7 @@ class ObjectView(View):
         needed = access.needs(self.RIGHT, found, self.KIND, lock=False)
         may_manage = not access.refusal(call.caller, needed, call.rules)
         if may_manage and "shared_with" in shown:
-            shown["users"] = audience.describe(call, found)
+            shown["users"] = audience.describe(call, found) or ["nobody"]
         return shown | {"may_manage": may_manage}
 
     async def details(self) -> Json:

@@ -2,6 +2,7 @@
 
 import { h } from "../dom.js";
 import { count } from "../format.js";
+import { formButton } from "../forms.js";
 import { by, card, facts, heading, link, listCard, meter, mono, muted, paging, wholeTable } from "../widgets.js";
 import { addButton, buttonFor, factsCard, listPage, nameColumn, ownerButtons, ownerColumn, ownerFacts } from "./common.js";
 
@@ -37,10 +38,13 @@ export const network = {
     const remove = (it) => button("Remove", "vn-remove-range", { item: it.id, style: "small.risky", label: `Remove the range from ${it.first}` });
     const ranges = { "First address": first, Type: by("type"), Leases: leases, ...(main.may_manage && { Actions: remove }) };
     const columns = { Address: by("address", (it) => all(it.addresses, it.mac)), MAC: by("mac", (it) => mono(it.mac)), Holder: by("holder", holder) };
+    const release = ({ vm, address }) => vm < 0 && address &&
+      formButton("Release", { form: "vn-release", id: main.id, values: { IP: address } }, { subject: address, style: "small", label: `Release ${address}` });
+    if (main.may_manage && main.rows.some((it) => it.vm < 0)) columns.Actions = release;
     const groups = main.security_groups.map(({ id, name }, index) => [index > 0 && ", ", name ? link(`secgroups/${id}`, name) : `#${id}`]);
     const others = main.used - main.total;
     return [
-      heading(main.name, { parent: ["networks", "Networks"] }, main.may_manage && [button("Edit", "vn-edit"), ownerButtons("vn", main, "networks")]),
+      heading(main.name, { parent: ["networks", "Networks"] }, main.may_manage && [button("Edit", "vn-edit"), button("Hold address", "vn-hold"), ownerButtons("vn", main, "networks")]),
       factsCard(facts({
         ...ownerFacts(main), Driver: main.driver, Bridge: main.bridge, VLAN: main.vlan, Mask: main.mask, Gateway: main.gateway, "IPv6 gateway": main.gateway6, DNS: main.dns,
         "Security groups": groups.length > 0 && (main.is_filtered ? groups : "Not enforced on this network"),
