@@ -1,4 +1,5 @@
 """Every page and dialog passes axe-core, light and dark, fits a phone, and works by keyboard.
+None shows an API word, a bare ID or a negative number.
 
 The pages come from the console's routes, and the dialogs from its forms, so none can be forgotten.
 With ONEZONE_SCREENSHOTS=DIRECTORY, these tests leave a picture of each.
@@ -11,7 +12,7 @@ from playwright.sync_api import expect
 
 from lab import marketsite
 from oned.console import submits
-from tests.console import scenery
+from tests.console import scenery, words
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
@@ -56,6 +57,7 @@ def open_page(user, path):
 def check(user, name):
     """Tab must reach everything that can be used, and show where it is."""
     user.inspect(name)
+    user.faults += [f"{name}: {it}" for it in words.of_page(user.page)]
     for count in (_WATCH_FOCUS, "unreached.size && 30"):  # A date has several stops.
         for _ in range(user.page.evaluate(count) + 1):
             user.page.keyboard.press("Tab")
@@ -89,6 +91,9 @@ def test_the_navigation_of_a_tenant_leads_only_to_pages_that_work(demo, visit, o
         open_page(tenant, path)
         expect(tenant.page.locator("h1")).not_to_have_text("Not available")
         tenant.inspect(f"tenant-{path}")
+        tenant.faults += [f"tenant-{path}: {it}" for it in words.of_page(tenant.page)]
+        for empty in tenant.page.locator("div.empty").all():  # It says what to do next.
+            expect(empty.locator("p").first).not_to_be_empty()
     others = ("shop-", "maria", "ci-runner", "pg-data", f'"vm":{objects["vms"]}')
     for path in (*paths(tenant, objects), f"images/{objects['backup']}"):
         open_page(tenant, path)

@@ -25,6 +25,7 @@ def healed(demo):
 
 def test_a_page_outlives_the_leader_that_serves_it(demo, visit):
     admin = visit(demo.url, demo.session)
+    admin.go("zone", "serves this page")
     page = admin.page
     own = page.locator(".server", has_text="serves this page")
     if (name := own.get_attribute("data-name")) != demo.leader():
@@ -46,7 +47,7 @@ def test_a_page_outlives_the_leader_that_serves_it(demo, visit):
     admin.inspect("zone-degraded")
     admin.go("vms/0", "demo-vm-0")
     admin.confirm("Power off")
-    admin.has_state("Poweroff")
+    admin.has_state("Powered off")
     assert page.evaluate("window.isSamePage")
 
 
@@ -108,7 +109,7 @@ def test_a_creation_whose_answer_is_lost_makes_one_vm(demo, visit, arrives):
 
 def test_a_page_of_the_former_release_can_still_act(demo, visit):
     vm, page = demo.run_vm("former"), visit(demo.url, demo.session).page
-    page.get_by_role("heading", name="Zone").first.wait_for()
+    page.get_by_role("heading", name="Overview").first.wait_for()
     post = """([path, body]) => fetch(path, {
       method: "POST", body: JSON.stringify(body), headers: { "X-OneZone-Console": "1" },
     }).then((it) => it.json())"""

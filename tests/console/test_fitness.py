@@ -41,6 +41,7 @@ def zone(tmp_path):
 def test_an_impaired_leader_is_shown_and_released(zone, visit):
     endpoint = zone.endpoints()["server-1"]
     admin = visit(endpoint.replace("/RPC2", "/console/"), zone.session)
+    admin.go("zone", "Servers")
     page, card = admin.page, admin.page.locator(".server[data-name='server-2']")
     expect(card).to_contain_text("Fit to lead")
 

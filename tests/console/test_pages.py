@@ -35,7 +35,7 @@ def test_the_pages_show_the_zone(demo, visit):
         "datastores": "On each host",
         "images": "3 VMs",
         "networks": "3 of 240 leased",
-        "networks/0": "VM 2",
+        "networks/0": "demo-vm-2",
         "quotas": "User oneadmin",
         "runbook?name=OneZoneQuorumLost": "onezone",
         "vms/999": "Not available",
@@ -86,12 +86,12 @@ def test_a_vm_is_operated_and_its_host_is_flushed(demo, visit):
     admin.has_state("On")
     admin.go(f"vms/{vm}", "operated")
     admin.confirm("Power off")
-    admin.has_state("Poweroff")
+    admin.has_state("Powered off")
     admin.button("Start").click()
     admin.has_state("Running")
     admin.page.get_by_text("More").click()
     admin.confirm("Terminate")
-    admin.has_state("Done")
+    admin.has_state("Terminated")
 
 
 def test_a_tenant_finds_nothing_of_another(demo, visit):
@@ -110,7 +110,7 @@ def test_a_tenant_finds_nothing_of_another(demo, visit):
     tenant.sees("own-vm")
     for path, text in {
         "vms?search=private": "Nothing matches",
-        "networks/0": f"VM {own}",
+        "networks/0": "own-vm",
         f"vms/{theirs}": "Not authorized",
         "operations": "Nothing is in progress",
         f"vms/{theirs}/screen": "Not authorized",

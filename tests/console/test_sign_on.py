@@ -142,7 +142,7 @@ def test_oneadmin_is_not_the_providers_and_logs_in_while_that_hangs(
         stranger.go("vms", BUTTON)
         stranger.page.wait_for_timeout(5000)  # The provider's description is kept that long.
         stranger.button(BUTTON).click()
-        visit(stranger.url, demo.session).sees("Healthy")
+        visit(stranger.url, demo.session).sees("healthy")
         stranger.sees("Single sign-on is unavailable")
     finally:
         os.kill(provider.process.pid, SIGCONT)

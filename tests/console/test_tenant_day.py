@@ -79,7 +79,7 @@ def test_from_an_ssh_key_to_a_restored_backup(demo, marketplace, visit):
     tenant.inspect("day-resize")
     tenant.button("Cancel").click()
     tenant.fill_in("Power off")
-    tenant.has_state("Poweroff")
+    tenant.has_state("Powered off")
     tenant.fill_in("Resize", {"vCPUs": "2", "Memory": "512"})
     assert found("TEMPLATE/VCPU") + found("TEMPLATE/MEMORY") == ["2", "512"]
 
@@ -92,7 +92,7 @@ def test_from_an_ssh_key_to_a_restored_backup(demo, marketplace, visit):
     page.route("**/submit", kill_leader_and_lose_answer, times=1)
     tenant.fill_in("Attach disk", {"Size": "2"})
     tenant.sees("Volatile")
-    tenant.has_state("Poweroff")
+    tenant.has_state("Powered off")
     assert demo.leader() != leader
     assert found("TEMPLATE/DISK/SIZE")[1:] == ["2048"]
 

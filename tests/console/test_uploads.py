@@ -93,8 +93,9 @@ def test_an_upload_shows_progress_and_survives_the_leader(cloud, zone, tenant, d
     tenant.inspect("upload-progress")
     zone.inject(Fault.KILL, zone.leader()[0])
     held[0].abort()
+    tenant.sees("The image is ready", "#notices")
     tenant.has_state("Ready")
-    tenant.sees("The transfer has ended", "#notices")
+    expect(tenant.page.locator("#notices")).to_be_empty()
     assert has_arrived(cloud)
 
 
@@ -138,6 +139,7 @@ def test_a_quota_refuses_a_large_file_at_once_and_a_large_disk_afterwards(cloud,
     subprocess.run(["qemu-img", "create", "-q", "-f", "qcow2", disk, "1G"], check=True)
     upload(tenant, disk)
     tenant.has_state("Error")
+    tenant.sees("lets you delete the image", "#notices .bad")
     tenant.sees("quota for space in datastore")
     tenant.confirm("Delete")
     settle(lambda: cloud.pool("image") or stored(cloud))

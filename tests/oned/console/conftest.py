@@ -37,7 +37,9 @@ async def serve(database, config, clock, tmp_path):
         api = ApiServer(database, changed, sources=sources, keys=[file])
         started.append((api, Console(api, Feed(lambda _tables: None), dict)))
         await api.start()
-        return Browser(http, api.port)
+        browser = Browser(http, api.port)
+        browser.api = api
+        return browser
 
     yield start
     await http.close()

@@ -10,6 +10,8 @@ changed_objects   what has changed, so that a ``selection`` need not read a long
 cache             what lists are searched and sorted by, shared by all pages
 peers             asks other servers for what only they know
 problems          turns the servers' reports into warnings
+capacity          adds up storage, counting what is shared once
+names             of objects; ``tasks`` names calls, and ``messages`` presents stored errors
 forms             what buttons do; ``submits`` describes them, and carries each out exactly once
 actions           what the buttons of 0.3's pages do, with ``outcomes``: they outlive an upgrade
 ssh_keys          reads public keys as people paste them

@@ -137,14 +137,22 @@ class Selection:
     def counts(self) -> dict[str, int]:
         return {name: self._groups.count(code) for code, name in enumerate(self._pool.groups)}
 
-    async def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
-        """Return the rows of a page of one group, or of all groups if ``group`` is empty."""
+    async def values(self, column: Column) -> dict[int, Any]:
+        """Return a column's value of each object, by ID."""
+        return await self._values(column, list(self._ids))
+
+    def ids(self, group: str, offset: int, limit: int) -> list[int]:
+        """Return a page of one group, or of all groups if ``group`` is empty."""
         in_order = reversed if self._is_reversed else iter
         ids: Iterator[int] = in_order(self._order)
         if group:
             is_wanted = bytes(name == group for name in self._pool.groups).ljust(256, b"\0")
             ids = compress(ids, in_order(self._groups.translate(is_wanted)))
-        wanted = list(islice(ids, offset, offset + limit))
+        return list(islice(ids, offset, offset + limit))
+
+    async def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
+        """Return the rows of ``ids``."""
+        wanted = self.ids(group, offset, limit)
         rows = {oid: self._rows[oid] for oid in wanted if oid in self._rows}
         self._rows = rows = rows | await self._read_rows([it for it in wanted if it not in rows])
         return [rows[oid] for oid in wanted if oid in rows]

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from oned.console.forms import flushes
 from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.fields import Field, options_of
-from oned.model.calls import wording
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.resources.hosts.model import DRIVERS
 from oned.template import types
 
 _ENABLE, _DISABLE = 0, 1
-_REFUSALS_SHOWN = 5
 
 
 class NewHost(Form):
@@ -69,18 +68,21 @@ class Flush(Disable):
     NAME, TITLE = "host-flush", "Flush"
     WARNING = "This disables the host, and lets the scheduler move its VMs to other hosts."
 
+    async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
+        return flushes.notes(self.viewer, await flushes.obstacles(self.viewer, self.id))
+
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        refusals = []
+        """A VM that cannot move yet is marked too: it leaves once it can."""
+        staying = await self.viewer.charged(flushes.obstacles(self.viewer, answer))
         for found in self.viewer.document("one.host.info", answer).findall("VMS/ID"):
+            oid = int(found.text or 0)
             try:
-                await send(ApiCall("one.vm.action", "resched", int(found.text or 0)))
+                await send(ApiCall("one.vm.action", "resched", oid))
             except Failure as failure:
                 if failure.kind is not FailureKind.REFUSED or failure.code is Code.AUTHENTICATION:
                     raise
-                refusals.append(f"VM {found.text} stays. {wording.sentence(failure.reason)}")
-        if more := refusals[_REFUSALS_SHOWN:]:
-            refusals[_REFUSALS_SHOWN:] = [f"{len(more)} more VMs stay."]
-        return refusals
+                staying[oid] = failure.reason
+        return flushes.notes(self.viewer, staying)
 
 
 class Fenced(Form):

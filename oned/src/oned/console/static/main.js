@@ -2,6 +2,7 @@
 
 import { clearNotices } from "./actions.js";
 import { live, request } from "./connection.js";
+import { closeDialogs } from "./dialogs.js";
 import { h, patch } from "./dom.js";
 import { loginForm } from "./login.js";
 import { PAGES, SECTIONS } from "./routes.js";
@@ -40,7 +41,7 @@ function leave() {
 
 /** Update `page` from the URL. `page.has` holds the page's state while it is open. */
 function route(account) {
-  if (location.hash.length < 3) history.replaceState(null, "", account.sees_zone ? "#/zone" : "#/vms");
+  if (location.hash.length < 3) history.replaceState(null, "", "#/overview");
   const [path, query] = location.hash.slice(2).split("?");
   if (page?.path !== path) {
     const isFirst = !page?.account;
@@ -59,7 +60,7 @@ function route(account) {
 /** Change parameters in the URL, so that a reload or a link shows the same view. */
 function set(changes) {
   const kept = Object.entries({ ...page.params, ...changes }).filter(([, value]) => value);
-  history.replaceState(null, "", `#/${page.path}${kept.length ? "?" : ""}${new URLSearchParams(kept)}`);
+  history.replaceState(history.state, "", `#/${page.path}${kept.length ? "?" : ""}${new URLSearchParams(kept)}`);
   draw();
 }
 
@@ -98,7 +99,7 @@ function draw() {
 
 function forgetUser() {
   clearNotices();
-  document.querySelector("dialog")?.close();
+  closeDialogs();
 }
 
 const brand = (detail) => h("div.brand", h("img", { src: "logo.svg", alt: "" }), h("div", h("strong", "OneZone"), detail && h("small", detail)));

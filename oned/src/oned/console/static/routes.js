@@ -1,5 +1,6 @@
 // The pages by path, and the navigation.
 
+import { activity, vmActivity } from "./pages/activity.js";
 import { app, apps } from "./pages/apps.js";
 import { cost } from "./pages/cost.js";
 import { create } from "./pages/create.js";
@@ -8,6 +9,7 @@ import { host, hosts } from "./pages/hosts.js";
 import { backups, image, images } from "./pages/images.js";
 import { network, networks } from "./pages/networks.js";
 import { operations } from "./pages/operations.js";
+import { overview } from "./pages/overview.js";
 import { quotas } from "./pages/quotas.js";
 import { runbook } from "./pages/runbook.js";
 import { screen } from "./pages/screen.js";
@@ -26,6 +28,7 @@ import { zone } from "./pages/zone.js";
  * error is shown in its place. `views` may be called before `page.account` is known.
  */
 export const PAGES = {
+  overview, activity, "vms/:/activity": vmActivity,
   vms, "vms/new": create, "vms/:": vm, "vms/:/screen": screen,
   "vms/:/hardware": vmHardware, "vms/:/snapshots": vmSnapshots, "vms/:/backups": vmBackups, "vms/:/schedule": vmSchedule,
   templates, "templates/:": template,
@@ -44,6 +47,7 @@ export const PAGES = {
 
 /** Each entry has a label, and perhaps the property of the account without which it is hidden. */
 export const SECTIONS = {
+  Cloud: { overview: ["Overview"], activity: ["Activity"] },
   Compute: { vms: ["VMs"], templates: ["Templates"], operations: ["Operations"] },
   Storage: { images: ["Images"], backups: ["Backups"], apps: ["Marketplace"], datastores: ["Datastores"] },
   Networking: { networks: ["Networks"], secgroups: ["Security groups"] },

@@ -1,6 +1,7 @@
 // Uploads the file of an image in parts. After a failure it continues, through whichever server answers.
 
 import { notice } from "./actions.js";
+import { socketUrl } from "./connection.js";
 import { h, patch } from "./dom.js";
 import { KB, MB, bytes } from "./format.js";
 import { openForm, submit } from "./forms.js";
@@ -103,6 +104,31 @@ async function transfer(id, file, signal, show) {
   return "";
 }
 
+/** Resolves to the image's view once it is no longer busy, through whichever server answers; to null if that takes too long. */
+async function verdict(id, signal, isWanted) {
+  const deadline = Date.now() + PATIENCE_MS;
+  const isOver = () => signal.aborted || !isWanted() || Date.now() > deadline;
+  while (!isOver()) {
+    const socket = new WebSocket(socketUrl("live"));
+    const answer = await new Promise((resolve) => {
+      let stall = setTimeout(resolve, STALL_MS);
+      socket.onopen = () => socket.send(JSON.stringify({ image: { view: "image", id } }));
+      socket.onclose = () => resolve();
+      socket.onmessage = ({ data }) => {
+        const message = JSON.parse(data);
+        clearTimeout(stall);
+        stall = setTimeout(resolve, STALL_MS);
+        if (message.key && message.data?.group !== "busy") resolve(message);
+        else if (isOver()) resolve();
+      };
+    });
+    socket.close();
+    if (answer) return answer;
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+  }
+  return null;
+}
+
 async function send(id, file) {
   const [title, cancelling, tray] = [`Upload: ${file.name}`, new AbortController(), h("div.notice.info.upload")];
   const show = (done, detail) => patch(tray,
@@ -115,6 +141,8 @@ async function send(id, file) {
   running.add(id);
   const problem = await transfer(id, file, cancelling.signal, show);
   running.delete(id);
+  if (!problem) show(file.size, "The datastore checks the file…");
+  const image = !problem && (await verdict(id, cancelling.signal, () => tray.isConnected));
   if (!tray.isConnected) return; // The user has logged out.
   tray.remove();
   const page = link(`images/${id}`, "The image's page");
@@ -122,5 +150,8 @@ async function send(id, file) {
     const answer = await submit({ form: "image-delete", id });
     notice(answer.ok ? "good" : "bad", title, "Cancelled.", answer.ok ? "The image is deleted." : `The image is not deleted. ${answer.error}`);
   } else if (problem) notice("bad", title, problem, [page, " lets you continue the upload, or delete the image."]);
-  else notice("info", title, ["The transfer has ended. ", page, " shows whether the datastore accepts the file."]);
+  else if (!image) notice("info", title, ["The datastore still checks the file. ", page, " will show the result."]);
+  else if (image.error) notice("bad", title, "The image is deleted, or no longer yours.");
+  else if (image.data.group === "error") notice("bad", title, image.data.error, [page, " lets you delete the image."]);
+  else notice("good", title, "The image is ready.");
 }

@@ -6,6 +6,8 @@ import { count, words } from "./format.js";
 export const PAGE_ROWS = 50;
 
 const ICONS = {
+  overview: "M4 4h7v9H4zm11 0h5v5h-5zM4 17h7v3H4zm11-4h5v7h-5z",
+  activity: "M9 6h11M9 12h11M9 18h11M4 6h1m-1 6h1m-1 6h1",
   zone: "M12 3a2.5 2.5 0 1 0 0 5 2.5 2.5 0 0 0 0-5M5 16a2.5 2.5 0 1 0 0 5 2.5 2.5 0 0 0 0-5m14 0a2.5 2.5 0 1 0 0 5 2.5 2.5 0 0 0 0-5M10.7 8l-4.4 8m7-8 4.4 8M7.5 18.5h9",
   vms: "M3 5h18v11H3zm6 15h6m-3-4v4",
   operations: "M3 12h4l3-7 4 14 3-7h4",
@@ -32,13 +34,13 @@ export const icon = (name) => h("svg.icon", { viewBox: "0 0 24 24", "aria-hidden
 const TONES = {
   good: ["running", "on", "ready", "used", "enabled"],
   info: ["busy", "checking"],
-  warn: ["waiting"],
+  warn: ["waiting", "pending"],
   bad: ["failed", "error"],
 };
 
 export const toneOf = (group) => Object.keys(TONES).find((tone) => TONES[tone].includes(group)) ?? "plain";
 export const badge = (tone, text) => h(`span.badge.${tone}`, text);
-export const state = (row) => badge(toneOf(row.group), words(row.state ?? row.group));
+export const state = (row) => badge(toneOf(row.group), row.state_label ?? words(row.state ?? row.group));
 export const link = (path, ...text) => h("a", { href: `#/${path}` }, text);
 export const muted = (...text) => h("span.muted", text);
 export const mono = (...text) => h("span.mono", text);
@@ -46,6 +48,9 @@ export const command = (text) => h("pre", text);
 
 /** Text whose `commands` are in backticks. */
 export const inline = (text) => text.split("`").map((part, index) => (index % 2 ? h("code", part) : part));
+
+/** A link to an object. Without a name, it is deleted or not shared with the user. */
+export const reference = (path, id, name, noun) => (name ? link(`${path}/${id}`, h("bdi", name)) : muted(noun, " ", h("small", `#${id}`)));
 
 /** A name with a second, smaller line. */
 export const named = (name, detail) => h("div.named", h("bdi", name), detail && h("small", detail));

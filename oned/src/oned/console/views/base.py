@@ -36,6 +36,7 @@ class Query(Struct, frozen=True, forbid_unknown_fields=True):
     offset: _Count = 0
     limit: Annotated[int, Meta(ge=0, le=100)] = 50
     seconds: _Count = 3600
+    until: Annotated[int, Meta(ge=0, lt=2**40)] = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,6 +68,24 @@ class View:
     async def read(self) -> Json:
         """Compute the data, or raise ``Failure``."""
         raise NotImplementedError
+
+
+class Paced(View):
+    """A view of a whole zone, where something changes all the time. It follows less closely."""
+
+    SECONDS = 2
+
+    _paced: tuple[int, Hashable] | None = None
+
+    def changes(self) -> Hashable:
+        """Return what ``stamp`` does in other views."""
+        return super().stamp()
+
+    def stamp(self) -> Hashable:
+        period = self.viewer.every(self.SECONDS)
+        if self._paced is None or self._paced[0] != period:
+            self._paced = period, self.changes()
+        return self._paced[1]
 
 
 @cache

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from ipaddress import ip_address
 
+from oned.console import messages
 from oned.console.cache import Column
 from oned.console.selection import sort_key
+from oned.model.calls import wording
 from oned.model.pools.objects import Kind
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.vm_states import State
@@ -58,12 +60,17 @@ def _vm_state(vm: str) -> State:
 
 
 def vm_state(vm: str) -> str:
-    return _vm_state(vm).name
+    return wording.state(_vm_state(vm).name)
 
 
 _host_id = by_number("HISTORY_RECORDS/HISTORY/HID", Vm.KIND)
 _host_name = text_of("HISTORY_RECORDS/HISTORY/HOSTNAME", Vm.KIND)
 _address = text_of(f"TEMPLATE/NIC|NIC_ALIAS|PCI/{_ADDRESSES}", Vm.KIND)
+_error = text_of("USER_TEMPLATE/ERROR")
+
+
+def vm_error_time(vm: str) -> int:
+    return messages.time_of(_error(vm)) if "<ERROR>" in vm else 0
 
 
 def vm_host_id(vm: str) -> int:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from oned.console.names import Names
 from oned.console.viewer import parse
 from oned.console.views import summaries
 from oned.console.views.base import Json, numbers, texts
 from oned.console.views.objects import ObjectView, sharing
-from oned.console.views.pools import POOLS
 from oned.model.access.permissions import Right
 from oned.model.calls.failures import wrong_parameter
 from oned.resources.hosts.model import Host
@@ -46,6 +46,13 @@ class NetworkView(ObjectView):
             wanted = slice(query.offset, query.offset + query.limit)
             text = await finish(sorted_leases(call, found, query.sort, wanted))
             leases = list(parse(f"<LEASES>{text}</LEASES>"))
+        rows = [
+            texts(lease, mac="MAC")
+            | numbers(lease, vm="VM", network="VNET", router="VROUTER")
+            | {"address": summaries.address(lease), "addresses": summaries.addresses(lease)}
+            for lease in leases
+        ]
+        Names(self.viewer).add(rows, vm="vm", network="vnet", router="vrouter")
         return summaries.network_row(network) | {
             **sharing(network),
             "is_filtered": filtering.is_filtered(summaries.driver(network)),
@@ -63,19 +70,11 @@ class NetworkView(ObjectView):
                 for each in network.iterfind("AR_POOL/AR")
             ],
             "total": total,
-            "rows": [
-                texts(lease, mac="MAC")
-                | numbers(lease, vm="VM", network="VNET", router="VROUTER")
-                | {"address": summaries.address(lease), "addresses": summaries.addresses(lease)}
-                for lease in leases
-            ],
+            "rows": rows,
         }
 
     def _groups(self, named: str) -> list[Json]:
         """A security group that the user may not see has no name."""
         ids = types.ListOf(types.Integer()).read(named, ())
-        visible, parameters = self.viewer.read(*POOLS["secgroups"].method).chosen.ids()
-        sql = f"SELECT oid, name FROM secgroup_pool WHERE oid IN ({visible})"  # noqa: S608
-        sql += f" AND oid IN ({', '.join(map(str, ids))})"
-        names = {row[0]: row[1] for row in self.viewer.call().reader.rows(sql, parameters)}
-        return [{"id": oid, "name": names.get(oid)} for oid in ids]
+        names = Names(self.viewer)
+        return [{"id": oid, "name": names.of("secgroup", oid)} for oid in ids]

@@ -8,6 +8,7 @@ from typing import ClassVar
 from lxml import etree
 
 from oned.console import audience
+from oned.console.names import Names
 from oned.console.views import summaries
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
@@ -69,7 +70,9 @@ class ImageView(ObjectView):
 
     async def details(self) -> Json:
         image, call = self.viewer.document("one.image.info", self.query.id), self.viewer.call()
-        return summaries.image_row(image) | {
+        row = summaries.image_row(image)
+        Names(self.viewer).add([row], vm="vm")
+        return row | {
             **sharing(image),
             **texts(image, format="FORMAT", path="PATH", app="TEMPLATE/FROM_APP_NAME"),
             **texts(image, description="TEMPLATE/DESCRIPTION", warning="TEMPLATE/WARNING"),
@@ -117,6 +120,7 @@ class SecurityGroupView(ObjectView):
         group = self.viewer.security_group(self.query.id)
         is_used = MEMBERS.find(self.viewer.call().reader, group_id=self.query.id, limit=1)
         rules = [summaries.rule_row(it) for it in template_of(group).vectors("RULE")]
+        Names(self.viewer).add(rules, network_id="vnet")
         return (
             summaries.secgroup_row(group)
             | sharing(group)

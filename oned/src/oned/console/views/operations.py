@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from lxml import etree
 
-from oned.console import peers
+from oned.console import peers, tasks
 from oned.console.views.base import Json, View, numbers, texts
 from oned.console.views.pools import POOLS
 from oned.model.calls.access import numbers as sql_list
@@ -89,7 +89,7 @@ class LocalOperationsView(View):
                 row |= {"has_failed": each.findtext("FAILED") == "1"} | _order(each.find("ORDER"))
             else:
                 row |= texts(each, kind="ACTION", step="ACTION") | _order(each)
-            yield row
+            yield row | {"task": tasks.of_operation(str(row["kind"]))}
 
 
 def _order(order: etree._Element | None) -> Json:

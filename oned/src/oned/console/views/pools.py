@@ -9,6 +9,7 @@ from typing import Any
 from lxml import etree
 
 from oned.console.cache import Column
+from oned.console.names import Names
 from oned.console.selection import Classifier, Pool, Selection
 from oned.console.views import columns, summaries
 from oned.console.views.base import Json, View
@@ -193,10 +194,13 @@ class ListView(View):
         query, selection = self.query, self._selection
         await selection.refresh()
         counts = selection.counts()
+        rows = await selection.page(query.group, query.offset, query.limit)
+        if query.view == "backups":
+            Names(self.viewer).add(rows, vm="vm")
         return {
             "counts": counts,
             "total": counts.get(query.group, 0) if query.group else sum(counts.values()),
-            "rows": await selection.page(query.group, query.offset, query.limit),
+            "rows": rows,
         }
 
 

@@ -8,7 +8,9 @@ from ipaddress import summarize_address_range
 
 from lxml import etree
 
+from oned.console import messages
 from oned.console.views.base import Json, identity, numbers, texts
+from oned.model.calls import wording
 from oned.model.tables.entry import Row
 from oned.model.vm_states import State
 from oned.resources.datastores import model as datastores
@@ -72,12 +74,15 @@ def vm_row(vm: etree._Element) -> Json:
     )
     if state.is_on_host:
         row |= texts(vm, host=f"{record}/HOSTNAME") | numbers(vm, host_id=f"{record}/HID")
+    said = texts(vm, error="USER_TEMPLATE/ERROR", reason="USER_TEMPLATE/SCHED_MESSAGE")
     return row | {
         "state": state.name,
+        "state_label": wording.state(state.name),
         "group": VM_GROUP_OF_CODES[state.value],
         "addresses": [it for nic in nics(vm) for it in addresses(nic)],
         "is_leaving": vm.findtext("RESCHED") == "1",
-        **texts(vm, error="USER_TEMPLATE/ERROR", reason="USER_TEMPLATE/SCHED_MESSAGE"),
+        "error_time": messages.time_of(said["error"]),
+        **{name: messages.plain(text) for name, text in said.items()},
     }
 
 

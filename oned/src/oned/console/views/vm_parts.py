@@ -7,6 +7,8 @@ from contextlib import suppress
 
 from lxml import etree
 
+from oned.console import messages
+from oned.console.names import Names
 from oned.console.selection import sort_key
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
@@ -22,6 +24,7 @@ from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.resources.vms.storage.disks import is_cdrom, is_read_only
+from oned.template import types
 from oned.transactions.fair_scheduling import pause
 
 _SHOWN_OF_ACTIONS = ("id", "action", "args", "time", "period", "days", "end_type", "end_value")
@@ -91,10 +94,17 @@ def has_local_disks(viewer: Viewer, vm: Vm) -> bool:
 def scheduled_actions(viewer: Viewer, vm: Vm) -> list[Json]:
     """Those that have yet to run come first, by their time."""
     rows = SCHEDULES.find(viewer.call().reader, vm=vm.oid) if vm.sched_actions else []
+    names = Names(viewer)
     return [
-        {name: getattr(it, name) for name in (*_SHOWN_OF_ACTIONS, "done", "message", "is_pending")}
+        {name: getattr(it, name) for name in (*_SHOWN_OF_ACTIONS, "done", "is_pending")}
+        | {"message": messages.plain(it.message)}
+        | {"datastore_name": it.action == "backup" and names.of("datastore", _first(it.args))}
         for it in sorted(rows, key=lambda it: (not it.is_pending, it.time))
     ]
+
+
+def _first(arguments: str) -> int:
+    return types.Integer().read(arguments.partition(",")[0], -1)
 
 
 class FirewallView(View):
@@ -151,6 +161,7 @@ class BackupsView(View):
             "is_incremental": config.is_incremental,
             "keep_last": config.keep_last,
             "job": config.job,
+            "job_name": Names(self.viewer).of("backupjob", config.job),
             "saved": [it["TARGET"] for it in saved],
             "left_out": [it["TARGET"] for it in settings.eligible(vm) if it not in saved],
         }

@@ -7,6 +7,7 @@ from collections.abc import Hashable, Iterator
 
 from lxml import etree
 
+from oned.console import messages
 from oned.console.views import summaries, vm_parts
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.calls import access
@@ -91,7 +92,7 @@ class VmView(_OfVm):
             "has_local_disks": vm_parts.has_local_disks(viewer, vm),
             "backups": len(vm.backups.images),
             "schedule": vm_parts.scheduled_actions(viewer, vm),
-            "log": log_entries(log),
+            "log": [it | {"message": messages.plain(it["message"])} for it in log_entries(log)],
             "log_entries": len(log),
         }
 
@@ -100,11 +101,11 @@ def placement(found: etree._Element) -> Json:
     """Return the hosts that fit a VM, and the others grouped by the reason that excludes them."""
     by_reason: dict[str, list[Json]] = defaultdict(list)
     for host in found.iterfind("HOST"):
-        by_reason[host.findtext("REASON") or ""].append(
+        by_reason[messages.plain(host.findtext("REASON") or "")].append(
             numbers(host, id="ID") | texts(host, name="NAME")
         )
     return {
-        "notes": [note.text for note in found.iterfind("NOTE")],
+        "notes": [messages.plain(note.text or "") for note in found.iterfind("NOTE")],
         **numbers(found, best="CHOICE/HOST_ID"),
         "suitable": by_reason.pop("", []),
         "excluded": [

@@ -51,11 +51,19 @@ _ACCOUNTS = ("user_pool", "group_pool", rules.TABLE)
 @cache
 def types() -> dict[str, Kind | None]:
     """Return the types of objects, named as their commands are, with the kinds that have owners."""
-    kinds = {str(each.name).lower(): model.KIND for each, model in MODELS.items()}
-    return {_ACL: None} | {
-        _RENAMED.get(name, name): kind if "UID" in kind.tags else None
-        for name, kind in kinds.items()
-    }
+    kinds = (model.KIND for model in MODELS.values())
+    return {_ACL: None} | {type_of(it): it if "UID" in it.tags else None for it in kinds}
+
+
+def type_of(kind: Kind) -> str:
+    name = str(kind.type.name).lower()
+    return _RENAMED.get(name, name)
+
+
+def type_in(method: str) -> str:
+    """Return the type that a method's name begins with. It need not be one of ``types``."""
+    noun = method.removeprefix("one.").partition(".")[0]
+    return _SYNONYMS.get(noun, noun)
 
 
 class _Plan(NamedTuple):
@@ -74,7 +82,7 @@ def _plan(method: Method) -> _Plan:
     if plan is not None and plan.parameters is method.parameters:
         return plan
     plan = _PLANS[method.name] = _Plan(method.parameters, [], [])
-    noun = method.name.removeprefix("one.").partition(".")[0]
+    noun = type_in(method.name)
     for at, each in enumerate(method.parameters):
         is_text = each.type is Type.STRING
         if each.secret or each.is_template or (is_text and each.name not in PLAIN_TEXTS):

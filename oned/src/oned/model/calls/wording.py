@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 METRICS = {
     "VMS": "VMs",
     "CPU": "CPU",
@@ -24,6 +26,28 @@ _NOUNS = {
     "marketplaceapp": "app",
     "vm group": "VM group",
 }
+_STATES = {
+    "HOLD": "On hold",
+    "POWEROFF": "Powered off",
+    "DONE": "Terminated",
+    "CLONING": "Copying images",
+    **dict.fromkeys(("MIGRATE", "SAVE_MIGRATE", "PROLOG_MIGRATE", "BOOT_MIGRATE"), "Migrating"),
+    "PROLOG": "Preparing disks",
+    "BOOT": "Booting",
+    "SAVE_STOP": "Stopping",
+    "SAVE_SUSPEND": "Suspending",
+    **dict.fromkeys(("EPILOG_STOP", "EPILOG_UNDEPLOY"), "Storing disks"),
+    **dict.fromkeys(("EPILOG", "CLEANUP"), "Cleaning up"),
+    "SHUTDOWN": "Shutting down",
+    **dict.fromkeys(("HOTPLUG_SNAPSHOT", "DISK_SNAPSHOT"), "Changing snapshots"),
+    "HOTPLUG_SAVEAS": "Saving a disk",
+    "HOTPLUG_RESIZE": "Resizing",
+    "HOTPLUG": "Changing devices",
+    "DISK_RESIZE": "Resizing a disk",
+    "BACKUP": "Backing up",
+    "RESTORE": "Restoring",
+}
+"""By the beginning of a state's name. The first that matches counts."""
 _MB_IN_GB = 1024
 
 
@@ -51,8 +75,15 @@ def noun(word: str) -> str:
     return _NOUNS.get(word, word)
 
 
-def in_state(state: str) -> str:
-    return f"This cannot be done while the state is “{state.replace('_', ' ').capitalize()}”"
+@cache
+def state(name: str) -> str:
+    """Name the state of a VM, given OpenNebula's name for it."""
+    found = next((it for start, it in _STATES.items() if name.startswith(start)), name.capitalize())
+    return f"{found} failed" if name.endswith("_FAILURE") else found
+
+
+def in_state(name: str) -> str:
+    return f"This cannot be done while the state is “{state(name)}”"
 
 
 def sentence(text: str) -> str:

@@ -90,12 +90,12 @@ def check_free_name(
             raise internal_error(
                 f"NAME is already taken by {resource.kind.taken_by} {taken}.",
                 attribute="NAME",
-                reason=_taken(resource.kind, taken),
+                reason=_taken(resource.kind),
             )
 
 
-def _taken(kind: Kind, oid: int) -> str:
-    return f"This name is taken by {wording.noun(kind.word)} {oid}"
+def _taken(kind: Kind) -> str:
+    return f"This name is taken by another {wording.noun(kind.word)}"
 
 
 @contextmanager
@@ -330,7 +330,7 @@ def register_rename(
             raise action_error(
                 f"{word} cannot be renamed to {name} because it collides with {word} {taken}",
                 attribute="NAME",
-                reason=_taken(kind, taken),
+                reason=_taken(kind),
             )
         fault = resource.name_fault(name)
         if fault:

@@ -36,12 +36,12 @@ class Series:
     def row(self, oid: int, number: int, body: str) -> Piece:
         return Piece(key(oid, number), body)
 
-    def read(self, reader: Reader, oid: int) -> str:
-        """Return a VM's pieces of XML, oldest first."""
+    def read(self, reader: Reader, oid: int, having: str = "", most: int = READ_MAX) -> str:
+        """Return a VM's newest pieces of XML that contain ``having``, oldest first."""
         found = reader.rows(
             f"SELECT body FROM {self.table} WHERE oid >= ? AND oid < ?"  # noqa: S608  # a constant
-            " ORDER BY oid DESC LIMIT ?",
-            (oid * _NUMBERS, (oid + 1) * _NUMBERS, READ_MAX),
+            " AND instr(body, ?) ORDER BY oid DESC LIMIT ?",
+            (oid * _NUMBERS, (oid + 1) * _NUMBERS, having, most),
         )
         return "".join([str(body) for (body,) in reversed(found)])
 

@@ -21,7 +21,7 @@ export const listPage = (view, { title, noun = title.toLowerCase(), search = "Se
   views: (page) => ({ main: listQuery(view, page) }),
   render: (page, { main }) => [
     heading(title, {}, page.account.may_create.includes(view) && buttons?.()),
-    list(page, main, { search, columns: columns(page), nothing: empty(view, `No ${noun} yet`, h("p", advice)) }),
+    list(page, main, { search, columns: columns(page), nothing: empty(view, `No ${noun} yet`, h("p", advice), buttons && !page.account.may_create.includes(view) && h("p", "You may not add any. Ask an administrator.")) }),
   ],
 });
 

@@ -27,7 +27,7 @@ export const cost = {
         main.months.map((it) => h("option", { value: it, "data-key": it, selected: it === main.month }, nameOf(it))));
     const title = heading("Cost", { detail: "Of the VMs that you own or may use, in the unit of the zone's prices. Months are in UTC." }, months, calculate);
     if (!main) return [title, h("p.muted", "Adding up the month…")];
-    if (!months) return [title, h("div.card", empty("cost", "No month has been calculated yet", h("p", "An administrator calculates each month's cost.")))];
+    if (!months) return [title, h("div.card", empty("cost", "No month has been calculated yet", h("p", calculate ? "Choose Calculate to add up a month." : "Ask an administrator to calculate the month's cost.")))];
     const tile = ([label, field]) => h("div.card.tile", muted(label), h("b", amount(main.sums[field])), field === "cost" && h("small", plural(main.total, "bill")));
     return [
       title,

@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { MB, bytes, count, moment, plural, words } from "../format.js";
 import { continueUpload, isUploading, uploadImage } from "../uploads.js";
-import { by, callout, card, facts, heading, link, listCard, mono, muted, paging, state, wholeTable } from "../widgets.js";
+import { by, callout, card, facts, heading, link, listCard, mono, muted, named, paging, reference, state, wholeTable } from "../widgets.js";
 import { addButton, ageColumn, buttonFor, deleteButton, factsCard, listPage, nameColumn, ownerButtons, ownerColumn, ownerFacts, trouble } from "./common.js";
 import { progress } from "./operations.js";
 import { vmColumns } from "./vms.js";
@@ -12,7 +12,10 @@ const TYPES = { OS: "OS disk", CDROM: "CD-ROM", DATABLOCK: "Data disk", RAMDISK:
 const typeOf = (it) => [TYPES[it.type] ?? words(it.type), it.persistent > 0 && muted(" · persistent")];
 const stateColumn = by("group", (it) => [state(it), it.group === "error" && h("small.note", it.error)]);
 const sizeColumn = by("size_mb", (it) => bytes(it.size_mb * MB));
-const savedVm = (it) => it.vm !== null && link(`vms/${it.vm}`, `VM ${it.vm}`);
+const savedVm = (it) => it.vm !== null && reference("vms", it.vm, it.vm_name, "A VM");
+
+/** The zone names a backup by its VM's ID and the time in UTC, as in "3 29-Dec 20.04.20". */
+const nameOf = (it) => (it.type === "BACKUP" && /^\d+ \d\d-\w{3} [\d.]{8}$/.test(it.name) ? `${it.vm_name ?? "Backup"}, ${moment(it.created)}` : it.name);
 
 export const imageColumns = () => ({
   Name: nameColumn("images"), State: stateColumn, Owner: ownerColumn, Type: by("type", typeOf), Datastore: by("datastore"), Size: sizeColumn,
@@ -20,7 +23,7 @@ export const imageColumns = () => ({
 });
 
 export const backupColumns = (page) => ({
-  Name: nameColumn("images"), State: stateColumn, Owner: ownerColumn, Of: by("vm", savedVm), Datastore: by("datastore"), Size: sizeColumn,
+  Name: by("name", (it) => named(link(`images/${it.id}`, nameOf(it)), `#${it.id}`)), State: stateColumn, Owner: ownerColumn, Of: by("vm", savedVm), Datastore: by("datastore"), Size: sizeColumn,
   "Restore points": by("increments", (it) => count(it.increments || 1)),
   Age: ageColumn(page),
 });
@@ -32,7 +35,7 @@ export const images = listPage("images", {
   advice: ["Upload a disk or an ISO, or take one from the ", link("apps", "marketplace"), "."],
 });
 
-export const backups = listPage("backups", { title: "Backups", columns: backupColumns, advice: "Back up a VM on its page." });
+export const backups = listPage("backups", { title: "Backups", columns: backupColumns, advice: ["Open one of the ", link("vms", "virtual machines"), ", and choose Back up in its Backups tab."] });
 
 export const image = {
   views: (page) => ({
@@ -41,8 +44,9 @@ export const image = {
     vms: { view: "vms", image: page.id, ...paging(page) },
   }),
 
-  render(page, { main, work, vms }) {
-    if (!main) return null;
+  render(page, { main: shown, work, vms }) {
+    if (!shown) return null;
+    const main = { ...shown, name: nameOf(shown) };
     const [button, isBackup] = [buttonFor(main), main.type === "BACKUP"];
     const section = (page.has.section = isBackup ? "backups" : "images");
     const restore = (label, options) => button(label, "image-restore", { ...options, done: ({ id }) => (location.hash = `#/templates/${id}`) });

@@ -3,9 +3,10 @@
 import { h } from "../dom.js";
 import { count } from "../format.js";
 import { formButton } from "../forms.js";
-import { by, card, facts, heading, link, listCard, meter, mono, muted, paging, wholeTable } from "../widgets.js";
+import { by, card, facts, heading, listCard, meter, mono, muted, paging, reference, wholeTable } from "../widgets.js";
 import { addButton, buttonFor, factsCard, listPage, nameColumn, ownerButtons, ownerColumn, ownerFacts } from "./common.js";
 
+const RANGE_TYPES = { ETHER: "MAC only", IP4: "IPv4", IP6: "IPv6", IP6_STATIC: "IPv6, static", IP4_6: "IPv4 and IPv6", IP4_6_STATIC: "IPv4 and static IPv6" };
 const leases = by("used", (it) => meter(it.used, it.size, `${count(it.used)} of ${count(it.size)} leased`));
 const all = (addresses, instead) => (addresses?.length ? addresses : [instead]).map((it) => it && h("div.mono.text", it));
 const first = by("first", (it) => all(it.addresses, it.first));
@@ -21,12 +22,12 @@ export const networks = listPage("networks", {
     Leases: leases,
   }),
   buttons: () => addButton("Add network", "vn-create", "networks"),
-  advice: "A network gives VMs their addresses. None is shared with you.",
+  advice: "Add a network, which gives VMs their addresses.",
 });
 
-function holder({ vm, network: reservation, router }) {
-  if (vm !== null) return vm < 0 ? "On hold" : link(`vms/${vm}`, `VM ${vm}`);
-  return reservation !== null ? link(`networks/${reservation}`, `Reservation ${reservation}`) : router !== null && `Router ${router}`;
+function holder({ vm, vm_name, network: reservation, network_name, router, router_name }) {
+  if (vm !== null) return vm < 0 ? "On hold" : reference("vms", vm, vm_name, "A VM");
+  return reservation !== null ? reference("networks", reservation, network_name, "A reservation") : router !== null && (router_name ?? "A router");
 }
 
 export const network = {
@@ -36,12 +37,12 @@ export const network = {
     if (!main) return null;
     const button = buttonFor(main);
     const remove = (it) => button("Remove", "vn-remove-range", { item: it.id, style: "small.risky", label: `Remove the range from ${it.first}` });
-    const ranges = { "First address": first, Type: by("type"), Leases: leases, ...(main.may_manage && { Actions: remove }) };
+    const ranges = { "First address": first, Type: by("type", (it) => RANGE_TYPES[it.type] ?? it.type), Leases: leases, ...(main.may_manage && { Actions: remove }) };
     const columns = { Address: by("address", (it) => all(it.addresses, it.mac)), MAC: by("mac", (it) => mono(it.mac)), Holder: by("holder", holder) };
     const release = ({ vm, address }) => vm < 0 && address &&
       formButton("Release", { form: "vn-release", id: main.id, values: { IP: address } }, { subject: address, style: "small", label: `Release ${address}` });
     if (main.may_manage && main.rows.some((it) => it.vm < 0)) columns.Actions = release;
-    const groups = main.security_groups.map(({ id, name }, index) => [index > 0 && ", ", name ? link(`secgroups/${id}`, name) : `#${id}`]);
+    const groups = main.security_groups.map(({ id, name }, index) => [index > 0 && ", ", reference("secgroups", id, name, "A group that is not shared with you")]);
     const others = main.used - main.total;
     return [
       heading(main.name, { parent: ["networks", "Networks"] }, main.may_manage && [button("Edit", "vn-edit"), button("Hold address", "vn-hold"), ownerButtons("vn", main, "networks")]),

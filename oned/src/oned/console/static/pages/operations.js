@@ -17,17 +17,17 @@ export const operations = {
 
   render(page, { main }) {
     const columns = {
-      Object: by("name", (it) => named(link(`${it.subject}s/${it.id}`, it.name), `${it.subject === "vm" ? "VM" : "Image"} ${it.id}`)),
-      Operation: by("kind", (it) => named(words(it.kind), it.user && `by ${it.user}`)),
+      Object: by("name", (it) => named(link(`${it.subject}s/${it.id}`, it.name), `${it.subject === "vm" ? "VM" : "Image"} · #${it.id}`)),
+      Operation: by("task", (it) => named(it.task, it.user && `by ${it.user}`)),
       Step: by("step", (it) => words(it.step)),
       Host: by("host"),
       For: by("-since", (it) => duration(page.live.now() - it.since)),
       Progress: progress,
     };
     const keyOf = (it) => `${it.subject} ${it.id} ${it.kind}`;
-    const idle = empty("check", "Nothing is in progress", h("p", "Boots, migrations, snapshots and copies of images appear here while they run."));
+    const idle = empty("check", "Nothing is in progress", h("p", "Boots, migrations, snapshots and copies of images appear here while they run. Afterwards, they are in the ", link("activity", "activity"), "."));
     return [
-      heading("Operations"),
+      heading("Operations", {}, h("a.button", { href: "#/activity?group=failed" }, "Failed tasks")),
       main && h("div.card.flush",
         main.more > 0 && h("p.hint", `These are the objects with the lowest IDs. ${count(main.more)} more objects are busy.`),
         // Sorting a part would pass it off as the whole.

@@ -2,19 +2,19 @@
 
 import { h } from "../dom.js";
 import { words } from "../format.js";
-import { by, card, facts, heading, link, mono, wholeTable } from "../widgets.js";
+import { by, card, facts, heading, mono, reference, wholeTable } from "../widgets.js";
 import { addButton, buttonFor, factsCard, listPage, nameColumn, ownerButtons, ownerColumn, ownerFacts } from "./common.js";
 
 export const secgroups = listPage("secgroups", {
   title: "Security groups",
   columns: () => ({ Name: nameColumn("secgroups"), Owner: ownerColumn, "Inbound rules": by("inbound"), "Outbound rules": by("outbound") }),
   buttons: () => addButton("Add security group", "secgroup-create", "secgroups"),
-  advice: "A security group says which traffic a VM's network interface passes.",
+  advice: "Add a security group to say which traffic a VM's network interface passes.",
 });
 
 const protocolOf = (it) => ({ ALL: "All", ICMPV6: "ICMPv6", IPSEC: "IPsec" })[it.protocol] ?? it.protocol;
 const portsOf = (it) => it.range || (it.icmp_type ? `Type ${it.icmp_type}` : "All");
-const otherSide = (it) => (it.network_id ? link(`networks/${it.network_id}`, `Network ${it.network_id}`) : it.addresses ? mono(it.addresses) : "Any");
+const otherSide = (it) => (it.network_id ? reference("networks", it.network_id, it.network_id_name, "A network") : it.addresses ? mono(it.addresses) : "Any");
 
 export const secgroup = {
   views: ({ id }) => ({ main: { view: "secgroup", id } }),

@@ -15,7 +15,7 @@ export const templates = listPage("templates", {
     Age: ageColumn(page),
   }),
   buttons: () => addButton("Add template", "template-create", "templates"),
-  advice: ["A template describes a VM. The apps of the ", link("apps", "marketplace"), " come with one."],
+  advice: ["Add a template, which describes a VM, or import one from the ", link("apps", "marketplace"), "."],
 });
 
 export const template = {

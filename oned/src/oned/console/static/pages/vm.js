@@ -5,7 +5,7 @@ import { MB, bytes, count, moment, plural, words } from "../format.js";
 import { formButton } from "../forms.js";
 import { graphs, period } from "../graphs.js";
 import { menu } from "../menu.js";
-import { badge, callout, card, facts, heading, link, mono, muted, state } from "../widgets.js";
+import { badge, callout, facts, heading, link, mono, muted, state } from "../widgets.js";
 import { progress } from "./operations.js";
 import { hostOf } from "./vms.js";
 
@@ -44,10 +44,10 @@ export function vmHeading(page, vm, open) {
       buttons(MAIN_ACTIONS), menu("More", edits, buttons(MORE_ACTIONS), buttons(RISKY_ACTIONS, "risky"))),
     h("nav.tabs", { "aria-label": "This VM" },
       tab("", "Overview"), tab("/hardware", "Hardware"), tab("/snapshots", "Snapshots", vm.snapshots.length), tab("/backups", "Backups", vm.backups),
-      tab("/schedule", "Schedule", vm.schedule.filter((it) => it.is_pending).length), tab("/screen", "Screen")),
-    vm.error && callout("bad", "Last error", h("p.text", vm.error)),
+      tab("/schedule", "Schedule", vm.schedule.filter((it) => it.is_pending).length), tab("/activity", "Activity"), tab("/screen", "Screen")),
+    vm.error && callout("bad", "Last error", h("p.text", vm.error), vm.error_time > 0 && h("p", `${moment(vm.error_time)} · `, link(`vms/${vm.id}/activity`, "What led to it"))),
     vm.lock && callout("info", "This VM is locked", h("p", `${LOCKS[vm.lock] ?? LOCKS[1]} until it is unlocked.`), h("div.buttons", vmButton(vm, "Unlock", "unlock", { style: "small" }))),
-    open?.rows.map((it) => callout(it.has_failed ? "bad" : "info", `${it.has_failed ? "Failed" : "In progress"}: ${it.kind}`, h("p", `Step ${it.step}`, it.host && ` on ${it.host}`), progress(it))),
+    open?.rows.map((it) => callout(it.has_failed ? "bad" : "info", `${it.has_failed ? "Failed" : "In progress"}: ${it.task}`, h("p", `Step “${words(it.step)}”`, it.host && ` on ${it.host}`), progress(it))),
   ];
 }
 
@@ -68,10 +68,6 @@ export const vm = {
       nextAction(main),
       summary(page, main),
       (main.host || load?.cpu.length > 0) && graphs(page, load),
-      card("Log",
-        h("ol.log", { tabindex: 0, "aria-label": "Log" }, main.log.toReversed().map((it) =>
-          h(`li.severity-${it.severity.replace(/\W/g, "")}`, h("time", moment(it.time)), h("span.text", it.message)))),
-        main.log_entries > main.log.length && h("p.muted", `The newest ${main.log.length} of ${count(main.log_entries)} entries.`)),
     ];
   },
 };

@@ -10,7 +10,7 @@ const WEEKDAYS = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Frida
 const [ONCE, WEEKLY, MONTHLY, HOURLY] = [-1, 0, 1, 3];
 const [END_COUNT, END_DATE] = [1, 2];
 
-const deviceOf = (vm, id) => vm.disks.find((it) => it.id === id)?.target ?? `disk ${id}`;
+const deviceOf = (vm, id) => vm.disks.find((it) => it.id === id)?.target ?? "a detached disk";
 
 export const vmSnapshots = {
   views: vmViews,
@@ -47,12 +47,12 @@ export const vmBackups = {
   render(page, { main, open, backups }) {
     if (!main || !backups) return main && vmHeading(page, main, open);
     const columns = {
-      Backup: by("time", (it) => (it.name ? named(link(`images/${it.id}`, moment(it.time)), it.name) : muted(`Image ${it.id}, which you may not use`))),
+      Backup: by("time", (it) => (it.name ? named(link(`images/${it.id}`, moment(it.time)), `#${it.id}`) : named("Not shared with you", `#${it.id}`))),
       State: (it) => it.name && state(it),
       Content: (it) => it.name && [it.disks.map((id) => deviceOf(main, id)).join(", "), it.points > 1 && muted(` · ${plural(it.points, "point")} in time`)],
       Size: by("size_mb", (it) => it.name && bytes(it.size_mb * MB)),
       Datastore: by("datastore"),
-      Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, subject: `${main.name} to ${moment(it.time)}`, label: `Restore ${it.name}` })),
+      Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, subject: `${main.name} to ${moment(it.time)}`, label: `Restore the backup of ${moment(it.time)}` })),
     };
     const scheduled = main.schedule.filter((it) => it.action === "backup");
     const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
@@ -69,7 +69,7 @@ export const vmBackups = {
         Kept: backups.keep_last ? `The last ${backups.keep_last}` : "All",
         Disks: backups.saved.join(", ") || "None",
         "Left out": backups.left_out.length > 0 && badge("warn", backups.left_out.join(", ")),
-        "Backup job": backups.job >= 0 && String(backups.job),
+        "Backup job": backups.job >= 0 && (backups.job_name ?? "One that is not shared with you"),
         Next: link(`vms/${main.id}/schedule`, scheduled.filter((it) => it.is_pending).map((it) => moment(it.time))[0] ?? "Not scheduled"),
       })),
     ];
@@ -85,9 +85,9 @@ function repeats({ period, days, end_type, end_value }) {
   return [text, end_type === END_COUNT && `, ${plural(end_value, "more time")}`, end_type === END_DATE && `, until ${moment(end_value)}`];
 }
 
-function target(vm, { action, args }) {
+function target(vm, { action, args, datastore_name }) {
   const first = args && Number(args.split(",")[0]);
-  if (action === "backup") return args && first >= 0 && `To datastore ${first}`;
+  if (action === "backup") return datastore_name && `To ${datastore_name}`;
   return action === "disk-snapshot-create" ? `Of ${deviceOf(vm, first)}` : args;
 }
 

@@ -3,26 +3,22 @@
 import { h } from "../dom.js";
 import { count, date, duration, moment, words } from "../format.js";
 import { formButton } from "../forms.js";
-import { badge, by, callout, card, command, facts, heading, icon, link, mono, muted, toneOf, wholeTable } from "../widgets.js";
+import { badge, by, callout, card, command, facts, heading, icon, link, mono, muted, wholeTable } from "../widgets.js";
 
 const ROLE_TONES = { leader: "accent", solo: "accent", follower: "good", candidate: "warn", down: "bad" };
 const FITNESS = { fit: ["good", "Fit to lead"], impaired: ["warn", "Impaired"], unknown: ["plain", "Fitness unknown"] };
 
 export const zone = {
-  views: () => ({ main: { view: "zone" }, vms: { view: "vms", limit: 0 } }),
+  views: () => ({ main: { view: "zone" } }),
 
-  render(page, { main, vms }) {
+  render(page, { main }) {
     if (!main) return heading("Zone");
     const { problems, level, notices = [] } = main;
-    const health = problems.some((it) => it.is_critical) ? ["bad", "Needs attention"] : problems.length ? ["warn", "Degraded"] : ["good", "Healthy"];
     return [
-      heading("Zone", { beside: badge(...health) }),
-      activation(main.activation, main.activation_advice, main.id),
-      main.is_disabled && callout("warn", "This zone is disabled", h("p", "It refuses changes until you enable it:"), command(`onezone enable ${main.id}`)),
+      heading("Zone", { beside: badge(...healthOf(problems)) }),
+      standing(main),
       problems.length + notices.length > 0 && h("ul.problems", problems.map(problem), notices.map((it) => h("li.callout.info", explained(it)))),
       h("div.tiles",
-        tile("Virtual machines", "vms", vms?.counts),
-        tile("Hosts", "hosts", main.hosts),
         h("div.card.tile", muted("Raft term"), h("b", count(main.term)), h("small", `${count(main.commit)} entries committed`)),
         h("div.card.tile", muted("Level"), h("b", level.zone ?? "–"),
           h("small", level.held ? "held" : level.zone === level.known ? "the latest" : `this release supports ${level.known}`))),
@@ -32,6 +28,14 @@ export const zone = {
     ];
   },
 };
+
+export const healthOf = (problems) => (problems.some((it) => it.is_critical) ? ["bad", "Needs attention"] : problems.length ? ["warn", "Degraded"] : ["good", "Healthy"]);
+
+/** Why the zone does not work as usual, although its servers may be healthy. */
+export const standing = (it) => [
+  activation(it.activation, it.activation_advice, it.id),
+  it.is_disabled && callout("warn", "This zone is disabled", h("p", "It refuses changes until you enable it:"), command(`onezone enable ${it.id}`)),
+];
 
 function activation(phase, advice, id) {
   if (phase === "asking") return callout("info", advice);
@@ -45,15 +49,8 @@ function activation(phase, advice, id) {
 
 const explained = ({ text, remedy }) => h("div", h("p", text), remedy && h("p.remedy", remedy));
 
-const problem = (it) =>
+export const problem = (it) =>
   h(`li.callout.${it.is_critical ? "bad" : "warn"}`, explained(it), link(`runbook?name=${it.runbook}`, "Runbook"));
-
-function tile(title, path, counts = {}) {
-  const present = Object.entries(counts).filter(([, number]) => number);
-  const total = present.reduce((sum, [, number]) => sum + number, 0);
-  return h("div.card.tile", muted(link(path, title)), h("b", count(total)),
-    h("small.dots", present.map(([group, number]) => h(`span.${toneOf(group)}`, `${count(number)} ${group}`)), !total && "none yet"));
-}
 
 /** The leader on top, with a line to each server that it replicates to. */
 function picture(page, servers) {

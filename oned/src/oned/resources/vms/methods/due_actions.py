@@ -58,11 +58,13 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
             )
             started = _start(call, deed, vm, action)
         except (Failure, TemplateError) as refusal:
-            refusals.append(f"{action.title} is refused: {refusal}")
+            code = refusal.code if isinstance(refusal, Failure) else Code.INTERNAL
+            # Only the text says whose right is missing.
+            cause = refusal if code is Code.AUTHORIZATION else refusal.reason
+            refusals.append(f"{action.title} is refused: {cause}")
             if not action.message.endswith(str(refusal)):
                 draft.put(SCHEDULES, action._replace(message=dated(str(refusal), now)))
                 transitions.log(draft, vm, "W", f"{action.title} will be retried: {refusal}")
-                code = refusal.code if isinstance(refusal, Failure) else Code.INTERNAL
                 call.deed = deed._replace(error=code.name)
         else:
             call.deed = deed

@@ -1,0 +1,59 @@
+"""Presents messages that were stored for the command line: errors, and the scheduler's reasons.
+
+They may quote users and hosts. So only the prefixes that the zone adds and whole phrases of its own
+are replaced, never single words. A refusal needs none of this: it has a ``reason``.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from datetime import UTC, datetime
+
+from oned.console import tasks
+from oned.model.calls import wording
+from oned.model.vm_states import State
+
+PHRASES = {
+    "Cannot dispatch VM: ": "",
+    "Cannot reschedule VM: ": "It cannot move: ",
+    "Not enough MEMORY": "Not enough memory",
+    "meet SCHED_REQUIREMENTS": "meet the VM's placement requirements",
+    "meets SCHED_REQUIREMENTS": "meets the VM's placement requirements",
+    "meets SCHED_DS_REQUIREMENTS": "meets the VM's placement requirements",
+    "the VM_MAD with which": "the hypervisor with which",
+    "No other host with VM_MAD ": "No other host with the hypervisor ",
+    " without --live": " with a pause",
+}
+
+_MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
+_PART = r"(?:^|(?<= \| ))"
+"""A VM's ERROR may have several."""
+_DATE = re.compile(rf"{_PART}\w{{3}} (\w{{3}}) ([ \d]\d) (\d\d):(\d\d):(\d\d) (\d{{4}}): ")
+"""As ``failures.dated`` writes it."""
+_ACTION = re.compile(rf"{_PART}([A-Z][A-Z_-]{{3,30}}): ")
+_SCHEDULED = re.compile(r"SCHED_ACTION: scheduled action \d+ \(([a-z-]+)\)")
+_HOST_IDS = re.compile(r" on hosts: \d+(?:,\d+)*(?:,\.\.\.)?(?=;|$)")
+_STATE = re.compile(rf"(?:(?<= state )|(?<= state is ))(?:{'|'.join(State.__members__)})\b")
+
+
+def plain(message: str) -> str:
+    """Return a stored message without its date, and in the console's words."""
+    text = _DATE.sub("", message)
+    text = _SCHEDULED.sub(lambda it: f"The scheduled “{tasks.of_operation(it[1])}”", text)
+    text = _ACTION.sub(lambda it: f"{tasks.of_operation(it[1].lower())}: ", text)
+    text = _STATE.sub(lambda it: f"“{wording.state(it[0])}”", _HOST_IDS.sub("", text))
+    for phrase, replacement in PHRASES.items():
+        text = text.replace(phrase, replacement)
+    return text
+
+
+def time_of(message: str) -> int:
+    """Return the time of a message's newest part; 0 if it has no date."""
+    times = [0]
+    for month, *numbers in _DATE.findall(message):
+        day, hour, minute, second, year = map(int, numbers)
+        with suppress(ValueError):  # A VM's owner can write any ERROR.
+            date = year, _MONTHS.index(month) + 1, day
+            times.append(int(datetime(*date, hour, minute, second, tzinfo=UTC).timestamp()))
+    return max(times)

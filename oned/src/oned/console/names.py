@@ -1,0 +1,57 @@
+"""Looks up the names of objects that a page knows only by ID."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import cache
+from typing import Any
+
+from oned.console.viewer import Viewer
+from oned.model.audit import describing
+from oned.model.calls import access
+from oned.model.pools.objects import MODELS, Kind
+
+NAMESAKES_MAX = 10
+"""Objects of one type that a search for a name finds, the newest first."""
+
+
+@cache
+def kinds() -> dict[str, Kind]:
+    """Return the kinds of objects, by their types in audit records, such as "vnet"."""
+    return {describing.type_of(model.KIND): model.KIND for model in MODELS.values()}
+
+
+class Names:
+    """Has only the names that the user may see. Use it for one read: rights change."""
+
+    def __init__(self, viewer: Viewer) -> None:
+        self._call = viewer.call()
+        self._visible: dict[str, access.Condition] = {}
+
+    def of(self, noun: str, oid: int | None) -> str | None:
+        """Return None if the object is deleted, or not visible."""
+        found = self._select(noun, "name", "oid = ?", oid) if noun in kinds() else ()
+        return str(found[0]) if found else None
+
+    def add(self, rows: Iterable[dict[str, Any]], **nouns: str) -> None:
+        """Give each row ``FIELD_name`` for each of these fields, which have IDs of such objects."""
+        for row in rows:
+            for field, noun in nouns.items():
+                if (oid := row.get(field)) not in {None, ""}:
+                    row[f"{field}_name"] = self.of(noun, oid)
+
+    def find(self, noun: str, name: str) -> list[int]:
+        return self._select(noun, "oid", "name = ?", name)
+
+    def _select(self, noun: str, column: str, condition: str, value: str | int | None) -> list[Any]:
+        call, kind = self._call, kinds()[noun]
+        if not call.has(kind.level):
+            return []
+        if noun not in self._visible:
+            self._visible[noun] = access.visible(call.caller, kind, call.rules, call.reader)
+        visible = self._visible[noun]
+        sql = (
+            f"SELECT {column} FROM {kind.table} WHERE {condition}"  # noqa: S608 (constants)
+            f" AND ({visible.sql or 1}) ORDER BY oid DESC LIMIT {NAMESAKES_MAX}"
+        )
+        return [row[0] for row in call.reader.rows(sql, (value, *visible.parameters))]

@@ -1,0 +1,184 @@
+"""The console's names for API methods, actions and operations."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+_VERBS = {
+    "allocate": "Create",
+    "update": "Edit",
+    "chmod": "Change permissions",
+    "chown": "Change owner",
+    "quota": "Set quota",
+    "backup": "Back up",
+    "schedadd": "Schedule action",
+    "scheddelete": "Delete scheduled action",
+    "schedupdate": "Edit scheduled action",
+    "attachnic": "Attach NIC",
+    "detachnic": "Detach NIC",
+    "snapshotdelete": "Delete snapshot",
+    "snapshotrevert": "Revert to snapshot",
+    "allocatedb": "Create",
+    "updatedb": "Edit",
+    "dropdb": "Delete",
+    "info": "Read",
+    "console": "Open in the console",
+    **{f"add{it}": f"Add {it}" for it in ("cluster", "datastore", "group", "host", "server")},
+    **{f"del{it}": f"Remove {it}" for it in ("cluster", "datastore", "group", "host", "server")},
+    "addvnet": "Add network",
+    "delvnet": "Remove network",
+}
+"""By the last part of a method's name."""
+
+_METHODS = {
+    "acl.addrule": "Add ACL rule",
+    "acl.delrule": "Delete ACL rule",
+    "audit.left_out": "Calls that were too many to record",
+    "backup": "Download a backup of the zone",
+    "backupjob.priority": "Set priority",
+    "cluster.plandelete": "Delete plan",
+    "cluster.planexecute": "Carry out plan",
+    "federation.cleanup": "Clean up after a shared object",
+    "federation.denial": "Block an account in this zone",
+    "federation.dismiss": "Dismiss the federation's report",
+    "federation.expel": "Expel a zone",
+    "federation.invite": "Invite a zone",
+    "federation.join": "Join a federation",
+    "federation.leave": "Leave the federation",
+    "federation.promote": "Make this zone the master",
+    "federation.replacekey": "Replace the federation's key",
+    "federation.resume": "Resume the federation",
+    "group.addadmin": "Add administrator",
+    "group.deladmin": "Remove administrator",
+    "group.vlan": "Set VLAN rules",
+    "groupquota.update": "Set the default quota of groups",
+    "ha.evacuate": "Move off a failed host",
+    "host.fenced": "Confirm fencing",
+    "image.chtype": "Change type",
+    "image.persistent": "Set persistence",
+    "image.snapshotflatten": "Flatten snapshots",
+    "ldap.synchronize": "Update from LDAP",
+    "login": "Log in",
+    "onegate": "Call from a guest",
+    "secgroup.commit": "Apply rules",
+    "system.sql": "Run SQL",
+    "system.sqlquery": "Run SQL",
+    "template.instantiate": "Create",
+    "user.addgroup": "Add to group",
+    "user.chauth": "Change login method",
+    "user.checkcode": "Enter a second factor",
+    "user.chgrp": "Change group",
+    "user.delgroup": "Remove from group",
+    "user.enrollfactor": "Set up a second factor",
+    "user.login": "Change login tokens",
+    "user.logout": "Log out",
+    "user.passwd": "Change password",
+    "user.resetfactor": "Reset second factor",
+    "user.spendcode": "Enter a second factor",
+    "userquota.update": "Set the default quota of users",
+    "vm.attach": "Attach disk",
+    "vm.attachpci": "Attach PCI device",
+    "vm.attachsg": "Add security group",
+    "vm.backupcancel": "Cancel backup",
+    "vm.cancelexec": "Cancel command",
+    "vm.detach": "Detach disk",
+    "vm.detachpci": "Detach PCI device",
+    "vm.detachsg": "Remove security group",
+    "vm.diskresize": "Resize disk",
+    "vm.disksaveas": "Save disk as image",
+    "vm.disksnapshotcreate": "Take disk snapshot",
+    "vm.disksnapshotdelete": "Delete disk snapshot",
+    "vm.disksnapshotrename": "Rename disk snapshot",
+    "vm.disksnapshotrevert": "Revert to disk snapshot",
+    "vm.exec": "Run command",
+    "vm.retryexec": "Run command again",
+    "vm.save": "Save as template",
+    "vm.snapshotcreate": "Take system snapshot",
+    "vm.tunnel": "Connect",
+    "vm.updateconf": "Change settings",
+    "vm.updatenic": "Change NIC",
+    "vm.vmgroupadd": "Add to VM group",
+    "vm.vmgroupdel": "Remove from VM group",
+    "vmgroup.roleadd": "Add role",
+    "vmgroup.roledelete": "Delete role",
+    "vmgroup.roleupdate": "Edit role",
+    "vmpool.calculateshowback": "Calculate cost",
+    "vn.add_ar": "Add address range",
+    "vn.free_ar": "Remove address range",
+    "vn.hold": "Hold address",
+    "vn.release": "Release address",
+    "vn.reserve": "Reserve addresses",
+    "vn.rm_ar": "Remove address range",
+    "vn.update_ar": "Edit address range",
+    "vntemplate.instantiate": "Create",
+    "vrouter.instantiate": "Create VMs",
+    "zone.acceptclock": "Accept the leader's clock",
+    "zone.adoptkey": "Change the zone's key",
+    "zone.bodies": "Read stored objects",
+    "zone.handover": "Hand over to a standby",
+    "zone.holdlevel": "Hold or release the level",
+    "zone.releaseleader": "Release the leader",
+    "zone.resetserver": "Reset server",
+    "zone.restartserver": "Restart server",
+    "zone.setbody": "Edit a stored object",
+    "zone.transferleader": "Transfer leadership",
+}
+
+_OPERATIONS = {
+    "await-upload": "Upload",
+    "backup": "Back up",
+    "backup-discard": "Discard backup",
+    "backup-restore": "Restore backup",
+    "delete-db": "Delete",
+    "deploy-stopped": "Start",
+    "deploy-undeployed": "Start",
+    "disk-attach": "Attach disk",
+    "disk-detach": "Detach disk",
+    "disk-resize": "Resize disk",
+    "disk-saveas": "Save disk as image",
+    "disk-snapshot-create": "Take disk snapshot",
+    "disk-snapshot-delete": "Delete disk snapshot",
+    "disk-snapshot-revert": "Revert to disk snapshot",
+    "exec": "Run command",
+    "exec-cancel": "Cancel command",
+    "live-migrate": "Migrate live",
+    "network-update": "Apply network settings",
+    "nic-attach": "Attach NIC",
+    "nic-detach": "Detach NIC",
+    "nic-update": "Change NIC",
+    "pci-attach": "Attach PCI device",
+    "pci-detach": "Detach PCI device",
+    "poweroff": "Power off",
+    "poweroff-hard": "Force off",
+    "reboot-hard": "Reset",
+    "resched": "Move to another host",
+    "resume": "Start",
+    "snapshot-create": "Take system snapshot",
+    "snapshot-delete": "Delete system snapshot",
+    "snapshot-revert": "Revert to system snapshot",
+    "terminate-hard": "Force terminate",
+    "undeploy-hard": "Force undeploy",
+    "unresched": "Keep on its host",
+    "updateconf": "Change settings",
+}
+
+_HOST_STATUSES = {0: "Enable", 1: "Disable", 2: "Take offline"}
+
+
+def of_operation(name: str) -> str:
+    """Name an action of ``one.vm.action``, a kind of operation, or the action of an order."""
+    return _OPERATIONS.get(name) or name.replace("-", " ").replace("_", " ").capitalize()
+
+
+def of_call(method: str, parameters: Mapping[str, Any]) -> str:
+    """Name the call of an audit record. A tenant's copy may lack parameters."""
+    method = method.removeprefix("one.")
+    verb = method.rpartition(".")[2]
+    if method == "vm.action":
+        return of_operation(str(parameters.get("action") or "act"))
+    if method == "host.status":
+        return _HOST_STATUSES.get(parameters.get("status", -1), "Enable or disable")
+    if verb == "enable":
+        return {True: "Enable", False: "Disable"}.get(parameters.get(verb, ""), "Enable or disable")
+    return _METHODS.get(method) or _VERBS.get(verb) or of_operation(verb)

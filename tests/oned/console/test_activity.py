@@ -1,0 +1,117 @@
+"""The console's history: audit records and failed tasks, as each user may see them."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from oned.console.views import activity
+from oned.model.calls.draft import Draft
+from oned.resources.vms.history import transitions
+from oned.resources.vms.model import Vm
+from oned.resources.zone import audit
+from tests.oned.api.conftest import Client
+from tests.oned.console.browser import submit
+
+DAY = 86400
+
+
+@pytest.fixture(autouse=True)
+def short_steps(monkeypatch):
+    monkeypatch.setattr(audit, "SEARCHED_RECORDS", 3)
+    monkeypatch.setattr("oned.console.ticks.TICK_SECONDS", 0.001)
+
+
+@pytest.fixture
+async def hers(alice):
+    client = Client(int(alice.origin.rpartition(":")[2]), "alice:secret")
+    return await client("vm.allocate", "NAME=shop CPU=1 MEMORY=64", False)
+
+
+@pytest.fixture
+def fail(admin):
+    """Record an error as an operation does."""
+
+    def decision(call, oid, message):
+        with Draft(call) as draft:
+            transitions.explain(draft, draft.edit(Vm, oid), "ERROR", message)
+
+    return lambda *arguments: admin.api.changes.decide(decision, *arguments)
+
+
+def brief(rows):
+    return [
+        (it.get("user"), it.get("task") or it["reason"], it["object"] and it["object"]["name"])
+        for it in rows
+    ]
+
+
+async def listed(browser, **query):
+    return brief((await browser.view(view="activity", **query))["data"]["rows"])
+
+
+async def test_yesterdays_call_is_found_by_vm_name_user_and_day(admin, one, vm, hers, clock):
+    clock["ahead"] = -DAY
+    await one("vm.action", "hold", hers)
+    clock["ahead"] = 0
+    for number in range(10):
+        await one("vm.rename", vm, f"web-{number}")
+    held, created = ("oneadmin", "Hold", "shop"), ("alice", "Create", "shop")
+    assert sorted(await listed(admin, id=hers)) == [created, held]
+    assert sorted(await listed(admin, search="shop")) == [created, held]
+    assert await listed(admin, until=int(time.time()) - DAY // 2) == [held]
+    assert await listed(admin, search="alice") == [created, ("oneadmin", "Create", "alice")]
+    assert await listed(admin, search="nobody") == []
+    assert "no filter" in (await admin.view(view="activity", group="x"))["error"]
+
+
+async def test_pages_follow_each_other_up_to_a_limit(admin, one, monkeypatch):
+    monkeypatch.setattr(activity, "ROWS_MAX", 6)
+    for number in range(8):
+        await one("group.allocate", f"g{number}")
+    pages = [(await admin.view(view="activity", offset=it, limit=4))["data"] for it in (0, 4, 8)]
+    names = [name for page in pages for *_, name in brief(page["rows"])]
+    assert names == ["g7", "g6", "g5", "g4", "g3", "g2"]
+    assert [it["is_last_page"] for it in pages] == [False, True, True]
+
+
+async def test_a_tenant_sees_only_their_own_calls_and_objects(admin, alice, one, hers, fail):
+    vm = await one("vm.allocate", "NAME=secret CPU=1 MEMORY=64", False)
+    await fail(vm, "BOOT: secret")
+    await submit(admin, "vm-hold", hers)
+    shown = await alice.view(view="activity")
+    assert brief(shown["data"]["rows"]) == [
+        ("oneadmin", "Hold", "shop"),
+        ("alice", "Create", "shop"),
+        ("oneadmin", "Create", "alice"),
+    ]
+    assert shown["data"]["rows"][0]["address"] == ""
+    for query in ({"id": vm}, {"search": "secret"}, {"group": "failed"}):
+        assert await listed(alice, **query) == []
+    assert "secret" not in str(await alice.view(view="recent-activity"))
+
+
+async def test_a_failure_follows_its_call_and_is_no_text_of_the_owner(admin, one, vm, hers, fail):
+    await fail(vm, "BOOT: The disk is missing")
+    await fail(vm, "SAVE: No space left")
+    await one("vm.update", hers, f'ERROR="{time.asctime(time.gmtime())}: forged"', 1)
+    failures = [(None, "Save: No space left", "web"), (None, "Boot: The disk is missing", "web")]
+    assert await listed(admin, group="failed") == failures
+    assert await listed(admin, id=vm) == [*failures, ("oneadmin", "Create", "web")]
+    recent = (await admin.view(view="recent-activity"))["data"]
+    assert brief(recent["failures"]) == failures[:1]
+
+
+async def test_an_open_page_gets_new_records_and_a_deleted_object_has_no_name(admin, one):
+    async def rows_once(count):
+        while len(rows := (await socket.receive_json()).get("data", {}).get("rows", ())) < count:
+            pass
+        return brief(rows)
+
+    group = await one("group.allocate", "staff")
+    async with admin.connect() as socket:
+        await socket.send_json({"it": {"view": "activity"}})
+        assert await rows_once(1) == [("oneadmin", "Create", "staff")]
+        await one("group.delete", group)
+        assert await rows_once(2) == [("oneadmin", "Delete", None), ("oneadmin", "Create", None)]
