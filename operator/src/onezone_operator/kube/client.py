@@ -59,6 +59,9 @@ _KEEP_ALIVE = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
 _EVENT_MAX = 4 * 1024 * 1024
 """Largest watch event, in bytes. etcd limits objects to 1.5 MiB."""
 
+READS_MAX = 16
+"""Objects that are read at once. Each read needs a TLS connection, which takes half a megabyte."""
+
 
 class KubeClient:
     """A connection to the API server. Use as an async context manager.
@@ -78,6 +81,7 @@ class KubeClient:
         self._note_call = note_call
         self._timeout = aiohttp.ClientTimeout(total=request_seconds, connect=3.0)
         self._client: ApiClient | None = None
+        self._reads = asyncio.Semaphore(READS_MAX)
 
     async def __aenter__(self) -> Self:
         """Log in: by service account in a pod, else by kubeconfig.
@@ -117,7 +121,18 @@ class KubeClient:
         if not _NAME.fullmatch(name):
             # Users choose this name, and one with /../ would lead to another namespace.
             raise NotFound(f"{name[:253]!a} cannot be the name of a {kind}")
-        return await self._call("GET", KINDS[kind].path(namespace, name))
+        path = KINDS[kind].path(namespace, name)
+        if kind == "Lease":  # The operator stops if its renewal has to wait.
+            return await self._call("GET", path)
+        try:
+            async with asyncio.timeout(self._timeout.total):
+                await self._reads.acquire()
+        except TimeoutError:
+            raise Unavailable(f"GET {path}: earlier reads still wait for an answer") from None
+        try:
+            return await self._call("GET", path)
+        finally:
+            self._reads.release()
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
         answer = await self._call(
