@@ -135,6 +135,16 @@ async def test_explain_plans_fixtures_and_writes_nothing(run, server):
     assert (refused.exit_code, "may not read: Secret" in refused.stderr) == (3, True)
 
 
+async def test_explain_tells_where_the_changes_will_stop(run, server):
+    server.world.set("OneTemplate", "half", attributes={"CPU": 1})
+    await server.world.until_in_sync()
+    text = yaml.safe_dump(manifest("OneTemplate", "half", attributes={"CPU": 2}, owner="nobody"))
+    lines = (await run("explain", "-f", "-", input=text)).stdout.splitlines()
+    assert lines[1] == "  1. Set CPU"
+    assert lines[2].startswith("  2. Stop. ")
+    assert "nobody" in lines[2]
+
+
 async def test_explain_names_the_kinds_that_it_takes(run):
     refused = await run("explain", "-f", "-", input="kind: Pod")
     assert all(kind in refused.output for kind in FIXTURES)

@@ -100,7 +100,9 @@ class Preview:
 
 def build_preview(fixture: AnyFixture, plan: Plan) -> Preview:
     if plan.change is not None:
-        return Preview(fixture.kind, fixture.name, (plan.change.sentence, *plan.later), None, "")
+        stops = [f"Stop. {it.reason}: {it.message}" for it in plan.held]
+        steps = (plan.change.sentence, *plan.later, *stops)
+        return Preview(fixture.kind, fixture.name, steps, None, "")
     reason = next((each.reason for each in plan.status.conditions if each.type == "Ready"), None)
     return Preview(fixture.kind, fixture.name, (), reason, plan.status.message)
 
