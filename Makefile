@@ -53,8 +53,10 @@ lint: deps ## check format, lint, types, import contracts, searches of XML and g
 	$(RUN) tools.lint
 test-system: deps ## test real processes and hosts, the chart and kind; needs root and Go (PARTS=processes)
 	$(RUN) tools.test $(or $(PARTS),system)
-test-all: deps ## run all other tests, in parts of under 30 minutes (PARTS="guests sweep")
-	$(RUN) tools.test $(or $(PARTS),slow)
+test-all: deps ## run all other tests that have not passed on this code, in parts of under 30 minutes (PARTS="guests sweep")
+	$(RUN) tools.test $(or $(PARTS),due)
+test-status: deps ## print the last result of each of those parts
+	@$(RUN) tools.test_status
 prepare: deps # install and build what tests need, to run pytest yourself (PARTS=apiserver)
 	$(RUN) tools.test --prepare $(or $(PARTS),system slow)
 unit: deps # run the tests that only compute

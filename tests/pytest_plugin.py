@@ -111,9 +111,11 @@ def _group(item: pytest.Item) -> str:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """List the files on which a part spent most of its time."""
+    """List the files on which a part spent most of its time, and count for ``tools.test``."""
     if not terminalreporter.config.option.part:
         return
+    counts = {it: len(terminalreporter.stats.get(it, ())) for it in ("passed", "skipped")}
+    terminalreporter.config.cache.set("counts", counts)
     seconds: dict[str, float] = defaultdict(float)
     for reports in terminalreporter.stats.values():
         for report in reports:

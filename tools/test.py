@@ -2,6 +2,9 @@
 
 `make test` tries nothing twice. In the other parts, up to five failed tests are tried once more,
 alone, and those that pass then are listed as flaky: they have a race to fix.
+
+The result of each part of `make test-all` is recorded as soon as it ends (tools/test_status.py).
+"due" names the parts that have not passed on this code, so an interrupted run can be continued.
 """
 
 from __future__ import annotations
@@ -18,14 +21,17 @@ import tempfile
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
+from itertools import groupby
 from pathlib import Path
 from typing import IO
 
-from tests.parts import GROUPS, PARTS, PREPARATIONS, QUICK, Part
+from lab.results import today
+from tests.parts import GROUPS, PARTS, PREPARATIONS, QUICK, SLOW, Part
 from tools import commands, leftovers
 from tools.envs import clusters
+from tools.test_status import FAILED, PASSED, SKIPPED, Record, Result
 
 CACHE = commands.ROOT / ".pytest_cache"
 RETRIES_MAX = 5
@@ -47,6 +53,14 @@ class Outcome:
     failed: list[str] = field(default_factory=list)
     flaky: list[str] = field(default_factory=list)
     output: str = ""
+    retries: int = 0
+    skips: int = 0
+    is_skipped: bool = False
+
+    def recorded(self, commit: str) -> Result:
+        result = FAILED if self.failed else SKIPPED if self.is_skipped else PASSED
+        counts = str(self.retries), str(self.skips), f"{self.seconds / 60:.1f}"
+        return Result(self.name, commit, today(), result, *counts)
 
 
 def python(arguments: Sequence[str], log: IO[str] | None = None) -> int:
@@ -82,9 +96,13 @@ def pytest(part: Part, outcome: Outcome, log: IO[str] | None) -> None:
 
     workers = part.workers_per_cpu * min(len(os.sched_getaffinity(0)), CPUS_MAX)
     first = outcome.failed = failures(f"-n{workers}", *part.paths)
+    with suppress(FileNotFoundError):  # pytest did not get that far
+        counts = json.loads((cache / "v/counts").read_text())
+        outcome.skips = counts["skipped"]
+        outcome.is_skipped = not (counts["passed"] or first)
     if 0 < len(first) <= RETRIES_MAX and first != [part.name] and part not in QUICK:
         print(f"\nonce more, alone: {' '.join(first)}", file=log, flush=True)
-        outcome.failed = failures("-n0", *first)
+        outcome.retries, outcome.failed = len(first), failures("-n0", *first)
         if outcome.failed != [part.name]:
             outcome.flaky = sorted(set(first) - set(outcome.failed))
 
@@ -92,11 +110,14 @@ def pytest(part: Part, outcome: Outcome, log: IO[str] | None) -> None:
 def run(part: Part, log: IO[str] | None = None) -> Outcome:
     print(f"\n== {part.name}", file=log, flush=True)
     outcome, started = Outcome(part.name), time.monotonic()
+    commit = Record().commit() if part in SLOW else ""
     if not part.command:
         pytest(part, outcome, log)
     elif python(part.command.split(), log):
         outcome.failed = [part.name]
     outcome.seconds = time.monotonic() - started
+    if commit:
+        Record().save(outcome.recorded(commit))
     return outcome
 
 
@@ -126,10 +147,10 @@ def run_all(parts: Sequence[Part]) -> list[Outcome]:
     pool = ThreadPoolExecutor(1)
     try:
         pending = [pool.submit(run_in_background, part) for part in background]
-        outcomes = [run(part) for part in foreground if not part.needs_cluster]
-        if on_cluster := [part for part in foreground if part.needs_cluster]:
-            with clusters.deleted_afterwards():
-                outcomes += [run(part) for part in on_cluster]
+        outcomes = []
+        for needs_cluster, group in groupby(foreground, lambda part: part.needs_cluster):
+            with clusters.deleted_afterwards() if needs_cluster else nullcontext():
+                outcomes += [run(part) for part in group]
         return outcomes + [each.result() for each in pending]
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
@@ -149,11 +170,15 @@ def report(outcomes: Sequence[Outcome], seconds: float) -> None:
 
 
 def main() -> None:
-    groups = GROUPS | {name: (part,) for name, part in PARTS.items()}
+    groups = GROUPS | {name: (part,) for name, part in PARTS.items()} | {"due": ()}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("parts", nargs="+", choices=groups, metavar="PART", help=", ".join(groups))
     parser.add_argument("--prepare", action="store_true", help="only install what they need")
     given = parser.parse_args()
+    if "due" in given.parts:
+        groups["due"] = tuple(PARTS[name] for name in Record().due())
+        done = len(SLOW) - len(groups["due"])
+        commands.say(f"{done} of {len(SLOW)} parts have passed on this code: see make test-status")
     parts = list(dict.fromkeys(part for name in given.parts for part in groups[name]))
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     started = time.monotonic()

@@ -33,34 +33,6 @@ jobs:
       - run: make test PYTHON=python${{matrix.python}}
 
   system:
-    name: make lint test-system
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    # These tests need root on Debian 12, and start their own Docker engine and hypervisors.
-    container:
-      image: debian:12
-      options: --privileged --init --cgroupns=host
-      volumes:
-        - /var/lib/docker
-        - /lib/modules:/lib/modules:ro
-    steps:
-      - name: Install Git, make and Python
-        run: |
-          apt-get update
-          apt-get install --yes --no-install-recommends ca-certificates curl git make procps python3 python3-venv
-          git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: stable
-          cache-dependency-path: "**/go.sum"
-      - run: make --jobs=2 --keep-going lint test-system
-      - if: failure()
-        uses: actions/upload-artifact@v4
-        with:
-          name: kubernetes-logs
-          path: tests/e2e/logs
-          if-no-files-found: ignore
+    uses: ./.github/workflows/as-root.yaml
+    with:
+      parts: lint system

@@ -11,6 +11,7 @@ from tools import commands
 from tools.artifacts import chart, checkout, images, oci, packages, plugin, sbom, wheels
 from tools.artifacts.dist import DIST, Release
 from tools.envs import clusters
+from tools.test_status import Record
 
 PROGRAMS = ("git", "tar", "docker", "skopeo", "helm", "dpkg-deb", "apt-get")
 
@@ -65,6 +66,11 @@ def main() -> None:
         commands.say(
             f"note: the images are based on {images.LAB_BASE_IMAGE}, which trusts this machine's "
             "CAs and is meant for tests. Set BASE_IMAGE for a release that others will run."
+        )
+    if unproven := Record().unproven():
+        commands.say(
+            "warning: these parts of `make test-all` have not passed since the product's source "
+            f"last changed: {', '.join(unproven)}"
         )
     commands.say("next: make publish REGISTRY=<host>/<path>")
 
