@@ -10,6 +10,8 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field
+from functools import lru_cache
+from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.models.fixture import has_login
@@ -21,6 +23,8 @@ Place = tuple[str, str | None]
 
 WITH_LOGIN = "*"
 """Stands for the zone of a fixture with a login: a namespace's are all reconciled together."""
+
+_SHARED_LENGTH = 64
 
 
 def version_of(manifest: Manifest) -> int:
@@ -184,7 +188,7 @@ class Store:
         metadata.pop("managedFields", None)
         key = (metadata.get("namespace", ""), metadata["name"])
         self._remove(known, key)
-        known.objects[key] = live
+        known.objects[key] = live = _compacted(live)
         zone = _zone_of(live)
         if zone is not None:
             known.zones.setdefault((key[0], zone), {})[key[1]] = live
@@ -209,6 +213,20 @@ class Store:
         if (zone := zone_of(kind, live)) and not self.is_silent(place):
             wake = self._wake_fixtures if kind in naming.FIXTURE_PLURALS else self._wake
             wake(live["metadata"].get("namespace", ""), zone)
+
+
+def _compacted(value: Any) -> Any:
+    """Copy an object, sharing its keys and short values with others: most have the same ones."""
+    if isinstance(value, dict):
+        return {_compacted(key): _compacted(each) for key, each in value.items()}
+    if isinstance(value, list):
+        return [_compacted(each) for each in value]
+    return _shared(value) if type(value) is str and len(value) <= _SHARED_LENGTH else value
+
+
+@lru_cache(maxsize=4096)  # Unlike sys.intern on Python 3.12, it forgets.
+def _shared(text: str) -> str:
+    return text
 
 
 def zone_of(kind: str, live: Manifest) -> str | None:
