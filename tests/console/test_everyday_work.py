@@ -66,7 +66,7 @@ def test_several_vms_get_a_question_and_a_result_each(demo, visit):
     page.keyboard.press("Escape")
     admin.sees("2 VMs selected")
     expect(page.get_by_label("Select fleet-a")).not_to_be_checked()
-    expect(page.locator("tr", has_text="fleet-a")).to_contain_text("Poweroff")
+    expect(page.locator("tr", has_text="fleet-a")).to_contain_text("Powered off")
     assert ["<LCM_STATE>3<" in demo.call("vm.info", it) for it in (second, untouched)] == [True] * 2
 
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+from typing import TYPE_CHECKING
 
-from playwright.sync_api import Page
+if TYPE_CHECKING:
+    from playwright.sync_api import Page
 
 _ABBREVIATIONS = (
     "CIDR|DHCP|HTTP|HTTPS|ICMP|JSON|LDAP|NUMA|OIDC|QEMU|SCSI|SATA|UEFI|BIOS|VLAN|VXLAN|YAML"

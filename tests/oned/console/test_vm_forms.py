@@ -92,7 +92,7 @@ async def test_the_quota_is_shown_before_the_questions_are_answered(alice, one, 
         it["name"]: (it["holder"], it["used"], it["more"], it["limit"]) for it in shown["quotas"]
     }
     assert quotas["memory"] == ("the group's", 1024, 2048, 4096)
-    assert quotas["addresses in network 0"] == ("your", 1, 1, 2)
+    assert quotas["addresses in network lan"] == ("your", 1, 1, 2)
     assert "refusal" not in shown
     assert (await submit(alice, "vm-create", oid))["field"] == "input SITE"
 

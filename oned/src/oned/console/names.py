@@ -10,9 +10,11 @@ from oned.console.viewer import Viewer
 from oned.model.audit import describing
 from oned.model.calls import access
 from oned.model.pools.objects import MODELS, Kind
+from oned.transactions.fair_scheduling import pause
 
 NAMESAKES_MAX = 10
 """Objects of one type that a search for a name finds, the newest first."""
+_STEP = 2000
 
 
 @cache
@@ -40,8 +42,19 @@ class Names:
                 if (oid := row.get(field)) not in {None, ""}:
                     row[f"{field}_name"] = self.of(noun, oid)
 
-    def find(self, noun: str, name: str) -> list[int]:
-        return self._select(noun, "oid", "name = ?", name)
+    async def find(self, noun: str, name: str) -> list[int]:
+        """Only unique names have an index. Other tables are read in steps."""
+        kind = kinds()[noun]
+        if kind.taken_by or not self._call.has(kind.level):
+            return self._select(noun, "oid", "name = ?", name)
+        ((last,),) = self._call.reader.rows(f"SELECT MAX(oid) FROM {kind.table}")  # noqa: S608
+        found: list[int] = []
+        for end in range(int(last or 0), -1, -_STEP):
+            step = f"oid <= {end} AND oid > {end - _STEP} AND name = ?"
+            if len(found := found + self._select(noun, "oid", step, name)) >= NAMESAKES_MAX:
+                break
+            await pause()
+        return found[:NAMESAKES_MAX]
 
     def _select(self, noun: str, column: str, condition: str, value: str | int | None) -> list[Any]:
         call, kind = self._call, kinds()[noun]

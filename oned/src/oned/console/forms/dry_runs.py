@@ -18,6 +18,7 @@ from oned.model.calls import subjects, wording
 from oned.model.calls.call import Call, Charge
 from oned.model.calls.failures import Failure, from_template
 from oned.model.common import usage_rows
+from oned.model.common.usage import quota_name
 from oned.model.tables.orders import Target
 from oned.transactions import slicing, templates
 from oned.transactions.changes import check_orders, check_zone
@@ -103,7 +104,7 @@ def _rows(
         limit = Decimal(need.limit)
         if limit >= 0 or (not need.key and need.metric in _ALWAYS_SHOWN):
             yield {
-                "name": wording.quota_name(need.item, need.key, need.metric),
+                "name": quota_name(viewer.call(), need),
                 "holder": whose,
                 "is_size": wording.is_size(need.metric),
                 "used": float(need.used),

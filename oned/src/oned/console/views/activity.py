@@ -43,6 +43,7 @@ _GROUPS = {
 }
 """The condition of each filter on records."""
 _CREATED = {"one.template.instantiate": "vm", "one.vntemplate.instantiate": "vnet"}
+_NEW_VM = ("one.vm.allocate", "one.template.instantiate")
 _REFUSALS = {
     "AUTHORIZATION": "The user lacks the right, or a quota is used up.",
     "LOCKED": "The object is locked.",
@@ -82,10 +83,10 @@ class ActivityView(View):
         query, viewer, names = self.query, self.viewer, Names(self.viewer)
         if query.group not in _GROUPS:
             raise wrong_parameter(f'This list has no filter "{query.group[:40]}"')
-        subjects = self._subjects(names)
-        if (basis := (viewer.rights(), subjects)) != self._basis:
+        if (basis := viewer.rights()) != self._basis:
+            self._sought = await self._subjects(names)
             self._basis, self._seen, self._records, self._errors = basis, 0, [], {}
-        end = min(query.offset + query.limit, ROWS_MAX)
+        subjects, end = self._sought, min(query.offset + query.limit, ROWS_MAX)
         await self._read_records(subjects, end + 1)
         self._failures = await self._read_failures(names, subjects, end + 1)
         # A failure follows the call that it belongs to, also within the same second.
@@ -102,12 +103,13 @@ class ActivityView(View):
             "is_recorded": viewer.services.audit.is_enabled and viewer.call().has(RECORDS.level),
         }
 
-    def _subjects(self, names: Names) -> list[tuple[str, int]] | None:
+    async def _subjects(self, names: Names) -> list[tuple[str, int]] | None:
         """Return the objects that the query names; None for all."""
         if self.query.id >= 0:
             return [("vm", self.query.id)]
         if name := self.query.search.strip():
-            return [(noun, oid) for noun in kinds() for oid in names.find(noun, name)][:SOUGHT_MAX]
+            found = [(noun, oid) for noun in kinds() for oid in await names.find(noun, name)]
+            return found[:SOUGHT_MAX]
         return None
 
     async def _read_records(self, subjects: list[tuple[str, int]] | None, most: int) -> None:
@@ -126,7 +128,8 @@ class ActivityView(View):
             wanted = audit.Search(conditions, subjects, uid, most - len(found))
             step, before = audit.newest(self.viewer.call(), wanted, self._seen, before)
             found += step
-            if not before or len(found) >= most:
+            has_beginning = query.id >= 0 and any(it["call"] in _NEW_VM for _, it in step)
+            if not before or len(found) >= most or has_beginning:
                 break
             await pause()
         self._records, self._seen = (found + self._records)[:most], last

@@ -72,8 +72,31 @@ class OverviewView(Paced):
         return *(it.stamp() for it in self._lists.values()), self.viewer.every(LOAD_SECONDS)
 
     async def read(self) -> Json:
+        tables = self.viewer.versions(Host.KIND.table, Datastore.KIND.table)
+        self._basis = tables, self.viewer.every(LOAD_SECONDS)
         for each in self._lists.values():
             await each.refresh()
+        counts = {name: it.counts() for name, it in self._lists.items()}
+        shown = await self._shared_hardware()
+        troubles = [*shown["attention"], *await self._troubles_of_lists(counts)]
+        has_datastore = shown.pop("has_datastore")
+        return shown | {
+            "vms": counts["vms"],
+            "hosts": counts["hosts"],
+            "attention": troubles,
+            "has": not any(counts["vms"].values()) and self._basics(counts, has_datastore),
+        }
+
+    async def _shared_hardware(self) -> Json:
+        """All administrators see the same. With 1,250 hosts, it is most of a read's cost."""
+        viewer, cache = self.viewer, self.shared.cache
+        if not viewer.caller.is_admin:
+            return await self._hardware()
+        if (found := cache.result("hardware")) is None or found[0] != self._basis:
+            cache.remember("hardware", found := (self._basis, await self._hardware()))
+        return dict(found[1])
+
+    async def _hardware(self) -> Json:
         hosts: dict[int, _Host] = await self._lists["hosts"].values(_host)
         found = await self._lists["datastores"].values(_datastore)
         stores: list[Datastore] = [store for store, _ in found.values()]
@@ -83,20 +106,16 @@ class OverviewView(Paced):
         disks = {oid: it for oid, it in serving.items() if it.cluster in local}
         spaces = [space for _, space in found.values() if space]
         storage = capacity.total([*spaces, *(it.space for it in disks.values())])
-        counts, sums = {name: it.counts() for name, it in self._lists.items()}, self._sums(serving)
-        return {
-            "vms": counts["vms"],
-            "hosts": counts["hosts"],
-            **sums,
+        sums = self._sums(serving)
+        return sums | {
             "storage_mb": {"total": storage.total_mb, "used": storage.total_mb - storage.free_mb},
             "attention": [
                 *_limited("hosts?group=error", "hosts are out of service", _host_errors(hosts)),
                 *_limited("datastores", "datastores need attention", _store_troubles(stores)),
-                *await self._troubles_of_lists(counts),
                 *_limited("hosts", "hosts are short of disk space", _full_disks(disks)),
                 *_bookings(sums),
             ],
-            "has": not any(counts["vms"].values()) and self._basics(counts, stores),
+            "has_datastore": any(it.type == Type.IMAGE_DS and it.total_mb for it in stores),
         }
 
     def _sums(self, hosts: dict[int, _Host]) -> Json:
@@ -132,11 +151,11 @@ class OverviewView(Paced):
             found += named + (_rest(tone, path, several, count - len(rows)) if named else [])
         return found
 
-    def _basics(self, counts: Json, stores: list[Datastore]) -> Json:
+    def _basics(self, counts: Json, has_datastore: bool) -> Json:
         """Tell which of the things that a first VM needs are there."""
         return {
             "hosts": any(counts["hosts"].values()),
-            "datastores": any(it.type == Type.IMAGE_DS and it.total_mb for it in stores),
+            "datastores": has_datastore,
             "images": any(counts["images"].values()),
             **{pool: self._has_any(pool) for pool in ("networks", "templates")},
         }

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from oned.model.access.acl import IN_CLUSTERS, ObjectType
 from oned.model.access.callers import Caller
@@ -107,6 +108,10 @@ def _reason(caller: Caller, check: AccessCheck, rules: Rules) -> str:
     """Say in everyday words why a check fails; empty if its ``refusal`` does so already."""
     noun = wording.noun(_word(check))
     what = f"{noun} {check.oid}" if check.oid >= 0 else f"{noun}s"
+    # Without the right to use an object, the caller may not know its name.
+    use = replace(check, right=Right.USE, blocked=False, read_only="")
+    if isinstance(check.target, PoolObject) and not refusal(caller, use, rules):
+        what = f"the {noun} “{check.target.name}”"
     forbidden = f"You may not {_VERBS[check.right]} {what}"
     if not (caller.is_admin or _permitted(caller, check, rules)):
         return forbidden

@@ -62,7 +62,7 @@ def is_size(metric: str) -> bool:
 
 
 def quota_name(item: str, key: str, metric: str) -> str:
-    """Name a quota, such as "memory of running VMs" or "addresses in network 3"."""
+    """Name a quota, such as "memory of running VMs". ``key`` names the network or other place."""
     base = metric.removeprefix("RUNNING_")
     name = METRICS.get(base, base.lower())
     if base != metric:

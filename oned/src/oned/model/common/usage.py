@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.groups import Group
 from oned.model.accounts.quotas import GROUPS, USERS, Holder, Need, Quotas, Usage
@@ -14,10 +15,16 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, unauthorized
 from oned.model.common import usage_rows
 from oned.model.pools import objects
-from oned.model.pools.objects import NO_OID
+from oned.model.pools.objects import MODELS, NO_OID
 
 __all__ = ["Usage", "charge", "move", "refund", "wait_for_quotas"]
 
+_PLACES = {
+    "VM": ObjectType.CLUSTER,
+    "DATASTORE": ObjectType.DATASTORE,
+    "NETWORK": ObjectType.NET,
+    "IMAGE": ObjectType.IMAGE,
+}
 _COUNTED = {
     "CPU": "CPU",
     "RUNNING_CPU": "CPU",
@@ -56,10 +63,17 @@ def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True
         quotas.add(usage)
 
 
+def quota_name(call: Call, need: Need) -> str:
+    """Name a quota that a call is charged to, with the name of its network or other place."""
+    model = MODELS[_PLACES[need.item]]
+    place = model.load(call.reader, int(need.key)) if need.key.isdecimal() else None
+    return wording.quota_name(need.item, place.name if place else need.key, need.metric)
+
+
 def _over_quota(call: Call, word: str, oid: int, need: Need) -> Failure:
     uid, limit = call.caller.uid, float(need.limit)
     whose = "your" if (word, oid) == (User.KIND.word, uid) else f"the {word}'s"
-    name = wording.quota_name(need.item, need.key, need.metric)
+    name = quota_name(call, need)
     amount = wording.size(limit) if wording.is_size(need.metric) else f"{limit:.10g}"
     is_of_vms = need.item == "VM"
     return unauthorized(
