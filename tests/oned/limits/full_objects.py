@@ -212,6 +212,8 @@ def virtual_machines(zone):
         ("cancelexec",),
         ("backup", vault, False),
         ("save", "saved"),
+        ("savetemplate", "whole"),
+        ("clone", "clone", True),
         *[(it,) for it in ("firewall", "log", "monitoring", "operations", "orders")],
     ):
         zone.admin(f"vm.{method}", vm, *arguments)

@@ -38,6 +38,9 @@ VERBS = {
             int(vm.xml.findtext(_OF_DISK, -1)),
         ),
     ),
+    "save-template": Verb(
+        method="one.vm.savetemplate", arguments=lambda tables, _vm: (f"t{max(tables.images)}",)
+    ),
     "disk-snapshot-create": Verb(
         _PLACED,
         method="one.vm.disksnapshotcreate",
@@ -94,6 +97,7 @@ CASES = {
     "disk-resize-undeployed": _local("create undeploy-hard", "disk-resize"),
     "disk-resize-interrupted": _local("create", "disk-resize @grow 0.1s recover-failure @settle"),
     "disk-saveas": Case("create", "disk-saveas", _GUEST),
+    "save-template": Case("create disk-attach", "save-template", _GUEST),
     "disk-saveas-snapshot": Case(f"{_TAKEN} stop", "disk-saveas"),
     "disk-saveas-interrupted": _local("create", "disk-saveas @export 0.5s recover-failure @settle"),
     "disk-snapshot-create": Case("create", "disk-snapshot-create", _GUEST),

@@ -179,7 +179,15 @@ def clone(
     return image
 
 
-def reserve_for_disk(draft: Draft, oid: int, name: str, type_name: str, size_mb: int) -> Image:
+def reserve_for_disk(
+    draft: Draft,
+    oid: int,
+    name: str,
+    type_name: str,
+    size_mb: int,
+    *,
+    persistent: bool | None = None,
+) -> Image:
     """Create a locked image beside image ``oid``, for a VM to save that image's disk to."""
     call, original = draft.call, draft.call.load(Image, oid)
     datastore = draft.edit(Datastore, original.datastore_id)
@@ -196,7 +204,7 @@ def reserve_for_disk(draft: Draft, oid: int, name: str, type_name: str, size_mb:
     image = Image(
         name=name,
         type=kind,
-        persistent=_is_copy_persistent(call, original),
+        persistent=_is_copy_persistent(call, original) if persistent is None else persistent,
         format=original.format,
         fs=SAVE_AS,
         size=size_mb,
@@ -230,6 +238,8 @@ def _check_quotas(call: Call, datastore: Datastore, size_mb: int) -> None:
     """Refuse a caller who is over quota before any host is asked. Nothing is charged."""
     wanted = Image(name="", datastore_id=datastore.oid, size=size_mb).usage()
     usage.charge(Draft(call), call.caller.uid, call.caller.gid, wanted)
+    if call.charges:  # A dry run would show the image twice.
+        call.charges.pop()
 
 
 def _without_effect(image: Image, given: Template, datastore: Datastore) -> Iterator[str]:

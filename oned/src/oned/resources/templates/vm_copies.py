@@ -1,7 +1,8 @@
-"""Creates the template of a VM's copy: ``one.vm.save``, and the same for a backup's restore."""
+"""Copies a VM to a template or to another VM. A backup's restore gets its template here too."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 
@@ -11,16 +12,20 @@ from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
-from oned.model.calls.registry import Registry, integer, string
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import authorship, checks, sealing, verbs
+from oned.model.pools.objects import Kind
 from oned.model.tables.levels import Level
 from oned.resources.templates import vm_templates
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms import lifecycle
 from oned.resources.vms.backups import blueprint
 from oned.resources.vms.contextualization.variables import Variables
+from oned.resources.vms.definition import allocation
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.operations import disk_saveas
+from oned.resources.vms.origin import Origin
 from oned.template import Template, Vector
 from oned.template.types import Integer
 from oned.template.user_inputs import UserInput
@@ -38,6 +43,22 @@ def register(registry: Registry) -> None:
             rights=(*verbs.needed(Right.MANAGE, Vm.KIND), "CREATE TEMPLATE"),
             summary="Create a template of a VM as it is now, with its images (not in OpenNebula)",
         )
+    copying = (*verbs.needed(Right.MANAGE, Vm.KIND), "CREATE IMAGE", "USE DATASTORE")
+    with registry.since(Level.FITNESS):
+        registry.write(
+            "one.vm.savetemplate",
+            _save_with_disks,
+            *(integer("id"), string("name")),
+            rights=(*copying, "CREATE TEMPLATE"),
+            summary="Create a template of a VM, with copies of its disks (not in OpenNebula)",
+        )
+        registry.write(
+            "one.vm.clone",
+            _clone,
+            *(integer("id"), string("name"), Parameter("hold", Type.BOOLEAN, default=False)),
+            rights=(*copying, "CREATE VM"),
+            summary="Copy a VM, with its disks as persistent images (not in OpenNebula)",
+        )
 
 
 def insert(draft: Draft, vm: Vm, name: str, template: Template) -> int:
@@ -45,31 +66,71 @@ def insert(draft: Draft, vm: Vm, name: str, template: Template) -> int:
 
     Restricted attributes stay: only an administrator can have given them to the VM.
     """
-    call = draft.call
-    if not call.caller.is_admin and call.caller.uid != vm.uid:
-        public = sealing.redacted(call, Vm.KIND, template)
-        if public != template:
-            checks.warn(public, "The encrypted attributes of another user's VM are left out.")
-        template = public
-    # OpenNebula lets any user name a kernel on the host.
+    template = _for_caller(draft.call, vm, template)
+    return vm_templates.insert(draft, name, template, is_trusted=_is_trusted(vm, template)).oid
+
+
+def _for_caller(call: Call, vm: Vm, template: Template) -> Template:
+    if call.caller.is_admin or call.caller.uid == vm.uid:
+        return template
+    public = sealing.redacted(call, Vm.KIND, template)
+    if public != template:
+        checks.warn(public, "The encrypted attributes of another user's VM are left out.")
+    return public
+
+
+def _is_trusted(vm: Vm, template: Template) -> bool:
+    """OpenNebula lets any user name a kernel on the host."""
     is_checked = vm.uid == ONEADMIN or not (hardware.is_legacy(vm) or hardware.is_imported(vm))
-    is_trusted = is_checked or not authorship.host_paths(template)
-    return vm_templates.insert(draft, name, template, is_trusted=is_trusted).oid
+    return is_checked or not authorship.host_paths(template)
+
+
+def _load(call: Call, oid: int, created: Kind) -> Vm:
+    vm = call.load(Vm, oid)
+    call.authorize(needs(lifecycle.right(call, "disk-saveas"), vm, Vm.KIND), create(created))
+    return vm
 
 
 def _save(call: Call, oid: int, name: str) -> int:
-    vm = call.load(Vm, oid)
-    call.authorize(
-        needs(lifecycle.right(call, "disk-saveas"), vm, Vm.KIND), create(vm_templates.KIND)
-    )
+    vm = _load(call, oid, vm_templates.KIND)
     with Draft(call) as draft:
-        template = blueprint.build(draft, vm, {}, has_nics=True, has_ips=False)
+        return _to_template(draft, vm, name, {})
+
+
+def _save_with_disks(call: Call, oid: int, name: str) -> int:
+    vm = _load(call, oid, vm_templates.KIND)
+    with Draft(call) as draft:
+        copies = disk_saveas.save_all(draft, draft.update(vm), name, persistent=False)
+        return _to_template(draft, vm, name, copies)
+
+
+def _to_template(draft: Draft, vm: Vm, name: str, copies: Mapping[int, int]) -> int:
+    template = blueprint.build(draft, vm, copies, has_nics=True, has_ips=False)
+    if (number := Integer().read(vm.spec.get("TEMPLATE_ID"), None)) is not None:
+        template.set("SAVED_TEMPLATE_ID", str(number))
+        with suppress(Failure):  # It may be gone, or out of the caller's reach.
+            original = draft.call.load_authorized(VmTemplate, number, Right.USE, lock=False)
+            _generalize(draft, vm, template, original)
+    return insert(draft, vm, name, template)
+
+
+def _clone(call: Call, oid: int, name: str, hold: bool) -> int:
+    """The new VM waits in CLONING until the disks are copied."""
+    vm = _load(call, oid, Vm.KIND)
+    name = name or f"{vm.name[:100]}-copy"
+    with Draft(call) as draft:
+        copies = disk_saveas.save_all(draft, draft.update(vm), name, persistent=True)
+        template = blueprint.build(draft, vm, copies, has_nics=True, has_ips=False)
         if (number := Integer().read(vm.spec.get("TEMPLATE_ID"), None)) is not None:
-            template.set("SAVED_TEMPLATE_ID", str(number))
-            with suppress(Failure):  # It may be gone, or out of the caller's reach.
+            template.set("TEMPLATE_ID", str(number))
+            with suppress(Failure):  # as above
                 original = call.load_authorized(VmTemplate, number, Right.USE, lock=False)
-                _generalize(draft, vm, template, original)
-        return insert(draft, vm, name, template)
+                _restore_variables(draft, vm, template, original.template)
+        template = _for_caller(call, vm, template)
+        call.warn_of(template)
+        template.set("NAME", name)
+        origin = Origin(Template.stored(template), is_trusted=_is_trusted(vm, template))
+        return allocation.allocate(draft, template, hold=hold, origin=origin).oid
 
 
 def _generalize(draft: Draft, vm: Vm, template: Template, original: VmTemplate) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from lxml.etree import _Element as Node
 
@@ -51,17 +51,22 @@ def build(domain: Domain) -> None:
 
 
 def boot_disks(vm: Vm, drives: list[Drive]) -> list[str]:
-    """The IDs of the drives to boot from without OS/BOOT: one disk, then one CD.
+    return default_boot(vm, [(it.disk, it.is_system) for it in drives])
 
+
+def default_boot(vm: Vm, drives: Sequence[tuple[Mapping[str, str], bool]]) -> list[str]:
+    """The IDs to boot from without OS/BOOT: one disk, then one CD.
+
+    ``drives`` has each DISK, and whether its image has an operating system.
     Those from before the last attach are preferred, then those with an operating system.
     """
     former = section(vm, "OS").get(hardware.BOOT_DISKS, "").split()
     ranked = sorted(
         drives,
-        key=lambda it: (it.disk["DISK_ID"] not in former, not it.is_system, it.disk["TARGET"][2:]),
+        key=lambda it: (it[0]["DISK_ID"] not in former, not it[1], it[0]["TARGET"][2:]),
     )
-    fixed = [drive.disk["DISK_ID"] for drive in ranked if not disks.is_cdrom(drive.disk)]
-    cdroms = [drive.disk["DISK_ID"] for drive in ranked if disks.is_cdrom(drive.disk)]
+    fixed = [disk["DISK_ID"] for disk, _ in ranked if not disks.is_cdrom(disk)]
+    cdroms = [disk["DISK_ID"] for disk, _ in ranked if disks.is_cdrom(disk)]
     return fixed[:1] + cdroms[:1]
 
 

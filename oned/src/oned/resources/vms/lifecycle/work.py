@@ -124,6 +124,9 @@ def save(call: Call, vm: Vm) -> Save | None:
 
 
 def drive(call: Call, disk: Mapping[str, str]) -> Drive:
+    return Drive(disk, volumes.reference(call, disk), is_system(call, disk))
+
+
+def is_system(call: Call, disk: Mapping[str, str]) -> bool:
     image = volumes.image_of(call, disk)
-    is_system = image is not None and image.type == images.Type.OS
-    return Drive(disk, volumes.reference(call, disk), is_system)
+    return image is not None and image.type == images.Type.OS

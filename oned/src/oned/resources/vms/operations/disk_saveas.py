@@ -1,6 +1,8 @@
-"""``one.vm.disksaveas``."""
+"""``one.vm.disksaveas``, which also copies the disks of a VM that is cloned or saved."""
 
 from __future__ import annotations
+
+from collections.abc import Mapping
 
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.disks import ChangeDisk, Verb
@@ -17,6 +19,8 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.hotplug import devices
 from oned.resources.vms.steps.snapshots import methods
 from oned.resources.vms.steps.snapshots.change import DiskChange
+from oned.resources.vms.storage import disks, new_images
+from oned.template import Vector
 
 _STATE = {
     State.RUNNING: State.HOTPLUG_SAVEAS,
@@ -28,7 +32,11 @@ _STATE = {
 
 
 class SaveDiskAs(DiskChange):
-    """Copy a disk or one of its snapshots to a new image, which is LOCKED meanwhile."""
+    """Copy a disk or one of its snapshots to a new image, which is LOCKED meanwhile.
+
+    Attributes:
+        queued: further disks to copy afterwards, each with the ID of its reserved image.
+    """
 
     KIND = Kind("disk-saveas", begins_in=tuple(_STATE))
 
@@ -37,8 +45,11 @@ class SaveDiskAs(DiskChange):
     snapshot_id: int
     image_id: int = -1
     error: str = "The operation was interrupted"
+    queued: tuple[tuple[int, int], ...] = ()
 
     def begin(self, run: Run) -> Next:
+        if self.image_id >= 0:
+            return self.export
         disk, tree = devices.find(run.vm, "DISK", self.disk_id), self.tree(run)
         if disk is None:
             raise internal_error("Cannot use DISK. DISK does not exist.")
@@ -50,11 +61,7 @@ class SaveDiskAs(DiskChange):
         image = creation.reserve_for_disk(
             run.draft, int(disk["IMAGE_ID"]), self.name, self.image_type, size_mb
         )
-        if not image.backend.only_format:
-            image.format = disk.get("FORMAT") or image.format  # An imported disk may have its own.
-        image.template.set("SAVED_VM_ID", str(run.vm.oid))
-        image.template.set("SAVED_DISK_ID", str(self.disk_id))
-        self.image_id = image.oid
+        self.image_id = _described(image, run.vm, disk).oid
         return self.export
 
     def order(self, run: Run, action: Verb, snapshot: int = -1) -> ChangeDisk:
@@ -67,22 +74,59 @@ class SaveDiskAs(DiskChange):
         return self.order(run, "export-disk", self.snapshot_id)
 
     @export.result
-    def exported(self, _run: Run, result: Result) -> Next:
+    def exported(self, run: Run, result: Result) -> Next:
+        if result["outcome"] == "done" and self.queued:
+            self._make_ready(run)
+            (self.disk_id, self.image_id), self.queued = self.queued[0], self.queued[1:]
+            return self.export
         self.error = result["message"]
         return self.after(result)
 
     def commit(self, run: Run) -> State:
+        self._make_ready(run)
+        return run.began_in
+
+    def _make_ready(self, run: Run) -> None:
         image = run.draft.edit(Image, self.image_id)
         image.fs, image.modtime = "", run.call.now
         image.make_ready()
-        return run.began_in
 
     def abort(self, run: Run) -> State:
-        image = run.draft.edit(Image, self.image_id)
-        image.fs = image.format = ""
         problem = f"Error saving disk {self.disk_id} of VM {run.vm.oid}: {self.error}"
-        image.fail(problem, run.call.now)
+        for oid in (self.image_id, *(oid for _, oid in self.queued)):
+            image = run.draft.edit(Image, oid)
+            image.fs = image.format = ""
+            image.fail(problem, run.call.now)
         return run.began_in
+
+
+def _described(image: Image, vm: Vm, disk: Mapping[str, str]) -> Image:
+    if not image.backend.only_format:
+        image.format = disk.get("FORMAT") or image.format  # An imported disk may have its own.
+    image.template.set("SAVED_VM_ID", str(vm.oid))
+    image.template.set("SAVED_DISK_ID", disk["DISK_ID"])
+    return image
+
+
+def copied_disks(vm: Vm) -> list[Vector]:
+    """The disks whose data a copy of the VM gets. It shares CD-ROMs; volatile disks are empty."""
+    return [it for it in vm.spec.vectors("DISK") if "IMAGE_ID" in it and not disks.is_cdrom(it)]
+
+
+def save_all(draft: Draft, vm: Vm, name: str, *, persistent: bool) -> dict[int, int]:
+    """Begin to copy a VM's disks to new images of the caller, and return their IDs by DISK_ID."""
+    copies = {}
+    for disk in copied_disks(vm):
+        number, original, size_mb = (int(disk[it]) for it in ("DISK_ID", "IMAGE_ID", "SIZE"))
+        called = new_images.free_name(draft.call, name, disk["DISK_ID"])
+        image = creation.reserve_for_disk(
+            draft, original, called, "", size_mb, persistent=persistent
+        )
+        copies[number] = _described(image, vm, disk).oid
+    if copies:
+        (disk_id, image_id), *queued = copies.items()
+        lifecycle.start(draft, vm, SaveDiskAs(disk_id, "", "", -1, image_id, queued=tuple(queued)))
+    return copies
 
 
 def register(registry: Registry) -> None:

@@ -13,10 +13,11 @@ from oned.resources.datastores import backends
 from oned.resources.images import Image
 from oned.resources.images.attributes import OF_DISKS, stays_writable
 from oned.resources.vms import attributes
+from oned.resources.vms.attributes.storage import NEW_IMAGE_DS
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
-from oned.resources.vms.storage import forgotten_guests
+from oned.resources.vms.storage import forgotten_guests, new_images
 from oned.template import Template
 from oned.template.schema import nth
 from oned.template.types import bare
@@ -67,6 +68,11 @@ def resolve_another(
     present = [dict(disk) for disk in with_context(vm)]
     number = max((int(disk["DISK_ID"]) for disk in present), default=-1) + 1
     given = checks.given(attributes.items("DISK", written), without=DERIVED)
+    if NEW_IMAGE_DS in given:
+        raise internal_error(
+            f"{NEW_IMAGE_DS} is only for a new VM. Run oneimage create, and attach that image",
+            attribute=NEW_IMAGE_DS,
+        )
     disk = _disk(draft, vm, number, given, origin)
     if "CLONING" in disk:
         raise internal_error(
@@ -161,6 +167,8 @@ def _disk(
     draft: Draft, vm: Vm, number: int, disk: dict[str, str], origin: Origin
 ) -> dict[str, str]:
     disk["DISK_ID"] = str(number)
+    if NEW_IMAGE_DS in disk:
+        disk = new_images.create_empty(draft, vm, disk)
     if has_image(disk):
         disk = images.acquire(draft, vm, disk)
         forgotten_guests.check(draft, int(disk["IMAGE_ID"]))
