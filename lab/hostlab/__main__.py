@@ -77,6 +77,7 @@ def _prepare(verb: str, debian: tuple[int, ...]) -> None:
         case "prepare":
             packages.install()
             guests.build()
+            guests.build(guests.INSTALLER_SOURCE)
             for release in debian:
                 hosts.build(release)
         case "prepare-debian":

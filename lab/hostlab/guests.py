@@ -21,6 +21,7 @@ from lab.processes import wait_until
 SOURCE = Path(__file__).resolve().parent / "guest"
 DEBIAN_SOURCE = SOURCE.with_name("debian")
 UEFI_SOURCE = SOURCE.with_name("uefi")
+INSTALLER_SOURCE = SOURCE.with_name("installer")
 CACHE = goprograms.CACHE.parent / "hostlab"
 LINUX_MEMORY_MB = 128
 TINY_MEMORY_MB = 16
@@ -38,6 +39,11 @@ def linux() -> Path:
 def tiny() -> Path:
     """A raw image of 1 MiB that counts its boots and obeys the power button."""
     return _built("tiny.raw")
+
+
+def installer() -> Path:
+    """An ISO that turns the screen blue, waits for a key, and writes the tiny guest to the disk."""
+    return _built("installer.iso", INSTALLER_SOURCE)
 
 
 def debian() -> Path:

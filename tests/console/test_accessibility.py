@@ -67,7 +67,12 @@ def check(user, name):
 def test_every_page_of_an_administrator(demo, visit, objects):
     admin = visit(demo.url, demo.session)
     states = (f"images/{objects['backup']}", f"vms/new?template={objects['templates']}")
-    for path in (*paths(admin, objects), *states, "runbook?name=OneZoneQuorumLost"):
+    for path in (
+        *paths(admin, objects),
+        *states,
+        "vms/new?iso=any",
+        "runbook?name=OneZoneQuorumLost",
+    ):
         open_page(admin, path)
         expect(admin.page.locator("h1")).not_to_have_text(["Not available"])
         check(admin, path.replace("/", "-").replace("?", "-"))

@@ -63,10 +63,10 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
     shown: Json = {"title": form.TITLE, "fields": [], "warning": "", "notes": [], "quotas": []}
     try:
         await form.load()
-        fields = [
+        shown["fields"] = [
             it.describe() | {"is_stored": it.name in form.stored} for it in form.asked.values()
         ]
-        shown |= {"fields": fields, "warning": form.warning()}
+        shown["warning"] = form.warning()
         shown["notes"] = form.notes()
         call = form.call()
         verdict = await dry_runs.decide(viewer, call) if form.REHEARSES else dry_runs.Verdict()

@@ -212,6 +212,7 @@ def _supplier(attribute: str, fields: Collection[Field], own_vector: str) -> str
         return ""
     vector, _, item = attribute.rpartition("/")
     found = [it for it in fields if {attribute, vector, EVERYTHING} & set(it.supplies)]
+    found.sort(key=lambda it: attribute not in it.supplies)
     if vector.partition("[")[0] in {"", own_vector}:
         found += [it for it in fields if it.name == item.upper()]
     return found[0].name if found else ""

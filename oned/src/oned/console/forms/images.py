@@ -1,4 +1,4 @@
-"""New images from a file or a URL, changes to an image, and new templates from backups."""
+"""New images (empty, or from a file or a URL), changes to one, and templates from backups."""
 
 from __future__ import annotations
 
@@ -91,13 +91,32 @@ class Download(_NewImage):
         yield Field("SHA256", "SHA-256 checksum", _SHA256, hint="Optional.")
 
 
+class Empty(_NewImage):
+    NAME, TITLE = "image-create", "Add empty image"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field()
+        yield Field("SIZE", "Size", attributes.SIZE, "10240", is_required=True)
+        kinds = [it for it in _TYPES if it.value in {"OS", "DATABLOCK"}]
+        yield Field("TYPE", "Type", default="DATABLOCK", is_required=True, options=kinds)
+        yield datastore_field(self.viewer)
+        yield Field("FORMAT", "Format", attributes.FORMAT, "qcow2", is_required=True)
+        systems = [Option(it, it) for it in attributes.FILE_SYSTEM.neutral]
+        yield Field("FS", "File system", attributes.FILE_SYSTEM, options=systems)
+        yield _persistence("YES")
+
+
+def _persistence(default: str) -> Field:
+    hint = "One VM at a time may use it, and what that VM writes stays in the image."
+    return Field("PERSISTENT", "Persistent", types.BOOLEAN, default, hint)
+
+
 class Persistence(Form):
     NAME, TITLE = "image-persistent", "Set persistence"
 
     def fields(self) -> Iterator[Field]:
         is_on = self.viewer.document("one.image.info", self.id).findtext("PERSISTENT") == "1"
-        hint = "One VM at a time may use it, and what that VM writes stays in the image."
-        yield Field("PERSISTENT", "Persistent", types.BOOLEAN, types.BOOLEAN.format(is_on), hint)
+        yield _persistence(types.BOOLEAN.format(is_on))
 
     def call(self) -> ApiCall:
         return ApiCall("one.image.persistent", self.id, self.flag("PERSISTENT"))

@@ -17,6 +17,11 @@ from oned.template import Template, Vector, types
 
 _REPLACE = 0
 _ASKED = ("RULE_TYPE", "PROTOCOL", "RANGE", "ICMP_TYPE", "ICMPV6_TYPE", "NETWORK_ID")
+_OPEN_PORTS = [
+    Option("", "Nothing yet", "add rules afterwards"),
+    Option("22", "SSH in, everything out"),
+    Option("22,80,443", "SSH, HTTP and HTTPS in, everything out"),
+]
 
 
 class _Addresses(types.Type[dict[str, str]]):
@@ -45,9 +50,14 @@ class NewGroup(Form):
     def fields(self) -> Iterator[Field]:
         yield name_field()
         yield Field("DESCRIPTION", "Description")
+        yield Field("PORTS", "Allow", options=_OPEN_PORTS, supplies=("RULE[0]/RANGE",))
 
     def call(self) -> ApiCall:
-        return ApiCall("one.secgroup.allocate", self.template("NAME", "DESCRIPTION").to_text())
+        group = self.template("NAME", "DESCRIPTION")
+        if ports := self.values["PORTS"]:
+            group.add("RULE", Vector({"RULE_TYPE": "INBOUND", "PROTOCOL": "TCP", "RANGE": ports}))
+            group.add("RULE", Vector({"RULE_TYPE": "OUTBOUND", "PROTOCOL": "ALL"}))
+        return ApiCall("one.secgroup.allocate", group.to_text())
 
 
 class _OfRule(Form):

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import EVERYTHING, Field, options_of
+from oned.console.forms.vm_new import SCREEN, TABLET
 from oned.console.views.objects import template_of
 from oned.resources.images import Type
 from oned.resources.vms.attributes import SINGLES
@@ -42,7 +43,8 @@ class NewTemplate(Form):
             if self.values[item]:
                 template.add(name, Vector({item: str(self.number(item))}))
         if self.flag("GRAPHICS"):
-            template.add("GRAPHICS", Vector({"TYPE": "VNC"}))
+            template.add("GRAPHICS", SCREEN)
+            template.add("INPUT", TABLET)
         template.add("CONTEXT", _CONTEXT)
         return ApiCall("one.template.allocate", template.to_text())
 

@@ -103,6 +103,14 @@ def image_options(viewer: Viewer, *wanted: images.Type) -> list[Option]:
     )
 
 
+def iso_field(viewer: Viewer, supplies: tuple[str, ...] = ()) -> Field:
+    options = image_options(viewer, images.Type.CDROM)
+    hint = "" if options else "Upload one on the Images page."
+    return Field(
+        "IMAGE_ID", "ISO image", hint=hint, is_required=True, options=options, supplies=supplies
+    )
+
+
 def backup_datastore(viewer: Viewer, default: str = "") -> Field:
     code = str(datastores.Type.BACKUP_DS.value)
     options = options_of(

@@ -10,7 +10,7 @@ from functools import cached_property
 from lxml import etree
 
 from oned.console import ssh_keys
-from oned.console.forms import vm_inputs
+from oned.console.forms import vm_inputs, vm_new
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, declared
 from oned.console.forms.vm_base import (
@@ -34,7 +34,7 @@ from oned.template.user_inputs import UserInput
 
 _KEY = "SSH_PUBLIC_KEY"
 _OWNERS_KEY = f"$USER[{_KEY}]"
-_NONE, _UNCHANGED = "none", "template"
+_NONE, _UNCHANGED = vm_new.NO_NETWORK.value, "template"
 _DISK_SIZE = declared(attributes.DISK, "SIZE")
 _OF_FORMER_NETWORK = (
     *("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME", "NETWORK_MODE", "AR_ID"),
@@ -67,6 +67,10 @@ class CreateVm(Form):
     def _own_key(self) -> str:
         return self.viewer.call().load(User, self.viewer.uid).template.get(_KEY)
 
+    @property
+    def _graphics(self) -> Vector:
+        return self.source.template.vector("GRAPHICS") or Vector()
+
     def _devices(self, name: str) -> list[Vector]:
         """Empty vectors, which marketplace templates have, are no devices."""
         return [it for it in self.source.template.vectors(name) if attributes.items(name, it)]
@@ -76,6 +80,7 @@ class CreateVm(Form):
         yield from self._size_fields()
         yield from self._disk_fields()
         yield from self._network_fields()
+        yield vm_new.group_field(self.viewer, "As in the template and the network")
         if _KEY not in self._questions:
             hint = "One in each line. The guest needs cloud-init or one-context to accept them."
             if not self._own_key:
@@ -88,6 +93,9 @@ class CreateVm(Form):
             if name not in SIZES:
                 default = question.default or (self._own_key if name == _KEY else "")
                 yield vm_inputs.field(name, question._replace(default=default), "Template", most)
+        if not self._graphics.get("TYPE"):
+            default = types.BOOLEAN.format(self._has_only_isos)
+            yield Field("SCREEN", "Give it a screen", types.BOOLEAN, default, section="Start")
         yield Field("HOLD", "Hold it: do not start it yet", types.BOOLEAN, "NO", section="Start")
 
     def _size_fields(self) -> Iterator[Field]:
@@ -100,19 +108,30 @@ class CreateVm(Form):
             question = self._questions.get(name)
             yield vm_inputs.limited(field, question) if question else field
 
+    def _extended(self, name: str, vectors: list[Vector]) -> list[Vector]:
+        """Add the details of their images or networks."""
+        shown = Template()
+        for each in vectors[: attributes.DISKS_MAX]:
+            shown.add(name, each)
+        template_details.extend(self.viewer.call(), shown, self.source.uid)
+        return shown.vectors(name)
+
+    @cached_property
+    def _has_only_isos(self) -> bool:
+        given = self._extended("DISK", self._devices("DISK"))
+        return bool(given) and all(map(disks.is_cdrom, given))
+
     def _disk_fields(self) -> Iterator[Field]:
         given = self._devices("DISK")
+        if self._has_only_isos:
+            yield from vm_new.disk_fields(self.viewer, f"DISK[{len(given)}]", is_required=False)
         if not given:
             options = image_options(self.viewer, images.Type.OS)
             yield Field(
                 "IMAGE_ID", "Image", options=options, supplies=("DISK/IMAGE_ID",), section="Disk"
             )
             given = self._chosen_disk(self.typed.get("IMAGE_ID", ""))
-        shown = Template()
-        for disk in given[: attributes.DISKS_MAX]:
-            shown.add("DISK", disk)
-        template_details.extend(self.viewer.call(), shown, self.source.uid)
-        for number, disk in enumerate(shown.vectors("DISK")):
+        for number, disk in enumerate(self._extended("DISK", given)):
             if disk.get("PERSISTENT") != "YES" and not disks.is_cdrom(disk):
                 yield Field(
                     f"DISK{number}",
@@ -135,7 +154,7 @@ class CreateVm(Form):
             if own := _network_of(nic):
                 options.insert(0, Option(_UNCHANGED, "As in the template", own))
             if len(nics) <= 1:  # Without one of several, the boot order could mean another.
-                options.append(Option(_NONE, "No network"))
+                options.append(vm_new.NO_NETWORK)
                 default = _NONE if not nics and "PCI" in self.source.template else ""
             yield Field(
                 f"NIC{number}",
@@ -146,6 +165,9 @@ class CreateVm(Form):
                 supplies=(f"NIC[{number}]" if len(nics) > 1 else "NIC",),
                 section="Network",
             )
+
+    def warning(self) -> str:
+        return vm_new.unfiltered(self, self._extended("NIC", list(self._nics())))
 
     def notes(self) -> list[str]:
         if self.typed.get("NIC0", self.asked["NIC0"].preset) != _NONE:
@@ -171,7 +193,9 @@ class CreateVm(Form):
                 vm_inputs.check_unprivileged(self.viewer, self._document, name)
                 extra.add(name, question.encode(answer))
         self._replace(extra, "DISK", list(self._disks()))
-        self._replace(extra, "NIC", list(self._nics()))
+        self._replace(extra, "NIC", [vm_new.with_group(self, it) for it in self._nics()])
+        if self.flag("SCREEN"):
+            extra.add("GRAPHICS", Vector({**self._graphics, **vm_new.SCREEN}))
         self._add_context(extra)
         name, hold = self.values["NAME"], self.flag("HOLD")
         return ApiCall("one.template.instantiate", self.id, name, hold, extra.to_text())
@@ -189,6 +213,8 @@ class CreateVm(Form):
             size = self.values.get(name := f"DISK{number}")
             is_changed = size and size != self.asked[name].default
             yield Vector({**disk, "SIZE": str(size)}) if is_changed else disk
+        if self.values.get("NEW_DISK"):
+            yield vm_new.new_disk(self)
 
     def _nics(self) -> Iterator[Vector]:
         for number, nic in enumerate(self._devices("NIC") or [Vector()]):

@@ -12,12 +12,14 @@ from oned.console.forms.vm_base import (
     as_vector,
     disk_name,
     image_options,
+    iso_field,
     network_options,
     size_field,
 )
 from oned.console.views.vm_parts import security_groups
 from oned.model.calls import wording
 from oned.model.calls.failures import action_error
+from oned.model.vm_states import State
 from oned.resources import images
 from oned.resources.networks import filtering
 from oned.resources.vms import attributes
@@ -72,7 +74,7 @@ class AttachDisk(VmForm):
         note = "The disk is volatile: it is deleted with the VM, and has no disk snapshots."
         if not self.vm.backups.has_volatile:
             note += " Backups leave it out unless you change their settings."
-        return [note]
+        return [note, "For a lasting disk, add an empty image on the Images page, and attach it."]
 
     def call(self) -> ApiCall:
         content = {"TYPE": "fs"} if self._is_new else {"IMAGE_ID": str(self.number("IMAGE_ID"))}
@@ -82,13 +84,16 @@ class AttachDisk(VmForm):
 
 class AttachIso(VmForm):
     NAME, TITLE = "vm-iso-attach", "Attach ISO"
+    EDITS = False
     VECTOR = "DISK"
 
     def fields(self) -> Iterator[Field]:
-        options = image_options(self.viewer, images.Type.CDROM)
-        hint = "" if options else "Upload one as a CD-ROM on the Images page."
-        yield Field("IMAGE_ID", "ISO image", hint=hint, is_required=True, options=options)
-        yield _bus("", Option("sd", "SCSI"))
+        yield iso_field(self.viewer)
+        is_running = self.vm.lifecycle_state is State.RUNNING  # IDE cannot be plugged in then.
+        yield _bus("sd" if is_running else "", Option("sd", "SCSI"))
+
+    def notes(self) -> list[str]:
+        return ["To boot from it, set the boot order afterwards."]
 
     def call(self) -> ApiCall:
         disk = self.given("IMAGE_ID", "DEV_PREFIX")
@@ -120,6 +125,18 @@ class DetachDisk(VmForm):
         return f"This deletes {disk_name(disk)} with its data and snapshots, for good."
 
     def call(self) -> ApiCall:
+        return ApiCall("one.vm.detach", self.id, self.item)
+
+
+class EjectIso(VmForm):
+    NAME, TITLE = "vm-iso-eject", "Eject"
+
+    def warning(self) -> str:
+        return f"The guest loses {disk_name(self.device('DISK'))} with its drive. The image stays."
+
+    def call(self) -> ApiCall:
+        if not disks.is_cdrom(disk := self.device("DISK")):  # Another disk may have the ID by now.
+            raise action_error(f"{disk_name(disk)} is not an ISO")
         return ApiCall("one.vm.detach", self.id, self.item)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.vm_base import VmForm
 from oned.resources.vms.methods import actions
 
 _RETRY = 2
@@ -31,8 +32,13 @@ _TEXTS = {
 }
 
 
-class _Action(Form):
+class _Action(VmForm):
     ACTION: ClassVar[str]
+
+    def notes(self) -> list[str]:
+        disks = self.vm.spec.vectors("DISK") if self.ACTION.startswith("terminate") else ()
+        kept = ", ".join(it["IMAGE"] for it in disks if it.get("PERSISTENT") == "YES")
+        return [f"Persistent disks stay on the Images page: {kept}."] if kept else []
 
     def call(self) -> ApiCall:
         return ApiCall("one.vm.action", self.ACTION, self.id)

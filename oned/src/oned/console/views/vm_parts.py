@@ -21,12 +21,16 @@ from oned.resources.networks import filtering
 from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vms.backups import settings
 from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.domain import buses
+from oned.resources.vms.lifecycle import work
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.resources.vms.storage.disks import is_cdrom, is_read_only
 from oned.template import types
 from oned.transactions.fair_scheduling import pause
 
+_IP_SETTINGS = ("MASK", "GATEWAY", "DNS")
 _SHOWN_OF_ACTIONS = ("id", "action", "args", "time", "period", "days", "end_type", "end_value")
 
 
@@ -42,6 +46,43 @@ def disks(vm: Vm) -> Iterator[Json]:
             "is_persistent": disk.get("PERSISTENT") == "YES",
             "is_swap": disk.get("TYPE", "").lower() == "swap",
         }
+
+
+def boot_devices(vm: Vm) -> dict[str, str]:
+    """Label what a VM can boot from, by the names in OS/BOOT."""
+    found = {
+        f"disk{it['DISK_ID']}": f"{it.get('IMAGE') or 'Volatile disk'} ({it['TARGET']})"
+        for it in vm.spec.vectors("DISK")
+    }
+    for nic in vm.spec.vectors("NIC"):
+        found[f"nic{nic['NIC_ID']}"] = f"Network {nic.get('NETWORK', '')} ({nic.get('NAME', '')})"
+    return found
+
+
+def boot_order(viewer: Viewer, vm: Vm) -> list[str]:
+    """The devices that the next start tries, also if OS/BOOT names none."""
+    ordered = sorted(
+        (int(it["ORDER"]), f"{kind.lower()}{it[f'{kind}_ID']}")
+        for kind in ("DISK", "NIC")
+        for it in vm.spec.vectors(kind)
+        if "ORDER" in it
+    )
+    if ordered:
+        return [name for _, name in ordered]
+    call = viewer.call()
+    drives = [(it, work.is_system(call, it)) for it in vm.spec.vectors("DISK")]
+    return [f"disk{it}" for it in buses.default_boot(vm, drives)]
+
+
+def guest_settings(vm: Vm) -> list[Json]:
+    """What to type into an installer for each NIC: networks have no DHCP server."""
+    context = hardware.section(vm, "CONTEXT")
+    return [
+        {key.lower(): context.get(f"ETH{nic['NIC_ID']}_{key}", "") for key in _IP_SETTINGS}
+        | {"ip": nic["IP"]}
+        for nic in vm.spec.vectors("NIC")
+        if "IP" in nic
+    ]
 
 
 def security_groups(viewer: Viewer, nic: Mapping[str, str]) -> list[Json]:

@@ -79,12 +79,17 @@ class VmView(_OfVm):
         shown, call = viewer.vm(oid), viewer.call()
         vm, log = call.load(Vm, oid), viewer.document("one.vm.log", oid)
         own = {name: f"USER_TEMPLATE/{name.upper()}" for name in ("description", "labels")}
+        bootable = vm_parts.boot_devices(vm)
         return summaries.vm_row(shown) | {
             **texts(shown, group_name="GNAME", lock="LOCK/LOCKED", **own),
             **texts(shown, warnings=f"USER_TEMPLATE/{warnings.ATTRIBUTE}"),
             **texts(shown, context="TEMPLATE/CONTEXT/TARGET"),
             "actions": sorted(_offered(call, vm)),
             "vcpus": hardware.vcpus(vm),
+            "boot_order": [bootable[it] for it in vm_parts.boot_order(viewer, vm)],
+            "firmware": "BIOS" if hardware.firmware(vm) == "BIOS" else "UEFI",
+            "screen": hardware.section(vm, "GRAPHICS").get("TYPE", "").upper(),
+            "guest_settings": vm_parts.guest_settings(vm),
             "disks": list(vm_parts.disks(vm)),
             "nics": list(vm_parts.nics(shown)),
             "pci": list(vm_parts.pci_devices(shown)),

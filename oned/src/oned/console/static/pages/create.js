@@ -1,30 +1,63 @@
-// Creates a virtual machine from a template.
+// Creates a virtual machine from a template, or installs one from an ISO.
 
 import { h } from "../dom.js";
 import { capacity } from "../format.js";
-import { pageForm } from "../forms.js";
-import { card, empty, heading, link, listQuery, named, pager, searchBox } from "../widgets.js";
+import { openForm, pageForm } from "../forms.js";
+import { uploadImage } from "../uploads.js";
+import { card, heading, link, listQuery, named, pager, searchBox } from "../widgets.js";
 
-const chosenId = ({ params }) => (/^\d{1,9}$/.test(params.template) ? Number(params.template) : null);
+const idIn = (text) => (/^\d{1,9}$/.test(text) ? Number(text) : null);
+
+/** The form's answer "a new group" opens the dialog for one, and is then replaced by that group. */
+async function addGroup({ target: select }) {
+  if (select.name !== "SECURITY_GROUP" || select.value !== "new") return;
+  const answer = await openForm({ form: "secgroup-create", values: { NAME: "ssh-only", PORTS: "22" } });
+  if (!answer?.ok) return;
+  select.append(h("option", { value: answer.id, "data-key": answer.id }));
+  select.value = answer.id;
+  select.dispatchEvent(new Event("input", { bubbles: true }));
+}
+
+function settings(page, target, tab = "") {
+  const done = ({ id }) => page.path === location.hash.slice(2).split("?")[0] && (location.hash = `#/vms/${id}${tab}`);
+  return card("Settings", h("div", { onchange: addGroup }, pageForm(page, target, { done })));
+}
+
+function fromIso(page) {
+  const values = idIn(page.params.iso) === null ? {} : { IMAGE_ID: page.params.iso };
+  return [
+    card("ISO",
+      h("p", "The VM gets an empty disk, boots the ISO, and opens at its screen. Once a system is on the disk, it boots that instead."),
+      page.account.may_create.includes("images") && h("div", h("button", { onclick: uploadImage }, "Upload an ISO"))),
+    settings(page, { form: "vm-install", values }, "/screen"),
+  ];
+}
+
+function fromTemplate(page, main) {
+  const chosen = idIn(page.params.template);
+  page.has.searched ||= Boolean(page.params.search);
+  if (!main.total && !page.has.searched && chosen === null) {
+    return card("No templates yet", h("p", "Take an app from the ", link("apps", "marketplace"), ", ", link("vms/new?iso=any", "install from an ISO"), ", or ", link("templates", "create a template"), "."));
+  }
+  if (main.total === 1 && chosen === null) setTimeout(() => page.set({ template: String(main.rows[0].id) }));
+  const option = (it) =>
+    h("button.option", { "data-key": it.id, "aria-pressed": String(it.id === chosen), onclick: () => page.set({ template: String(it.id) }) },
+      named(it.name, [capacity(it), it.description].filter(Boolean).join(" · ")));
+  const options = main.rows.length ? h("div.options", main.rows.map(option)) : h("p.muted", "Nothing matches.");
+  return [
+    card("Template", searchBox(page, "Search templates"), options, pager(page, main.total)),
+    chosen === null ? card("Settings", h("p.muted", "Choose a template first.")) : settings(page, { form: "vm-create", id: chosen }),
+  ];
+}
 
 export const create = {
   views: (page) => ({ main: { ...listQuery("templates", page), group: "machines" } }),
 
-  render(page, { main }) {
-    const title = heading("Create a VM", { parent: ["vms", "Virtual machines"] });
-    if (!main) return title;
-    page.has.searched ||= Boolean(page.params.search);
-    if (!main.total && !page.has.searched && chosenId(page) === null) {
-      const advice = h("p", "Take an app from the ", link("apps", "marketplace"), ", or ", link("templates", "create a template"), ".");
-      return [title, h("div.card", empty("images", "No templates yet", advice))];
-    }
-    if (main.total === 1 && chosenId(page) === null) setTimeout(() => page.set({ template: String(main.rows[0].id) }));
-    const option = (it) =>
-      h("button.option", { "data-key": it.id, "aria-pressed": String(it.id === chosenId(page)), onclick: () => page.set({ template: String(it.id) }) },
-        named(it.name, [capacity(it), it.description].filter(Boolean).join(" · ")));
-    const options = main.rows.length ? h("div.options", main.rows.map(option)) : h("p.muted", "Nothing matches.");
-    const done = ({ id }) => page.path === location.hash.slice(2).split("?")[0] && (location.hash = `#/vms/${id}`);
-    const settings = chosenId(page) === null ? h("p.muted", "Choose a template first.") : pageForm(page, { form: "vm-create", id: chosenId(page) }, { done });
-    return [title, h("div.creation", card("Template", searchBox(page, "Search templates"), options, pager(page, main.total)), card("Settings", settings))];
-  },
+  render: (page, { main }) => [
+    heading("Create a VM", { parent: ["vms", "Virtual machines"] }),
+    h("nav.tabs", { "aria-label": "Source" },
+      h("a", { href: "#/vms/new", "aria-current": !page.params.iso && "page" }, "From a template"),
+      h("a", { href: "#/vms/new?iso=any", "aria-current": Boolean(page.params.iso) && "page" }, "Install from an ISO")),
+    main && h("div.creation", page.params.iso ? fromIso(page) : fromTemplate(page, main)),
+  ],
 };

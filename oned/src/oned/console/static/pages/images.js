@@ -31,7 +31,7 @@ export const backupColumns = (page) => ({
 export const images = listPage("images", {
   title: "Images",
   columns: imageColumns,
-  buttons: () => [addButton("Download from a URL", "image-download", "images", ""), h("button.primary", { onclick: uploadImage }, "Upload image")],
+  buttons: () => [addButton("Add empty image", "image-create", "images", ""), addButton("Download from a URL", "image-download", "images", ""), h("button.primary", { onclick: uploadImage }, "Upload image")],
   advice: ["Upload a disk or an ISO, or take one from the ", link("apps", "marketplace"), "."],
 });
 
@@ -53,6 +53,7 @@ export const image = {
     const buttons = isBackup
       ? [restore("Restore as template"), main.may_manage && deleteButton("image", main, section)]
       : main.may_manage && [["OS", "DATABLOCK"].includes(main.type) && button("Set persistence", "image-persistent"), ownerButtons("image", main, section)];
+    const install = main.type === "CDROM" && ["ready", "used"].includes(main.group) && h("a.button.primary", { href: `#/vms/new?iso=${main.id}` }, "Install a VM");
     const when = { Taken: by("time", (it) => moment(it.time)), Size: sizeColumn };
     const snapshots = { Name: by("name", (it) => it.name || `Snapshot ${it.id}`), ...when };
     const chain = {
@@ -61,7 +62,7 @@ export const image = {
     };
     const others = !isBackup && vms ? main.vms - vms.total : 0;
     return [
-      heading(main.name, { parent: [section, words(section)], beside: state(main), detail: main.description }, buttons),
+      heading(main.name, { parent: [section, words(section)], beside: state(main), detail: main.description }, install, buttons),
       trouble("bad", "This image cannot be used", main.group === "error" && (main.error || "It has failed.")),
       trouble("warn", "Warning", main.warning),
       main.awaits_upload && main.may_manage && !isUploading(main.id) &&

@@ -6,6 +6,7 @@ import { formButton } from "../forms.js";
 import { graphs, period } from "../graphs.js";
 import { menu } from "../menu.js";
 import { badge, callout, facts, heading, link, mono, muted, state } from "../widgets.js";
+import { go } from "./common.js";
 import { progress } from "./operations.js";
 import { hostOf } from "./vms.js";
 
@@ -21,6 +22,12 @@ export const actionLabel = (action) => ({ ...MAIN_ACTIONS, ...RISKY_ACTIONS, ...
 /** A button for one of the forms of a VM, or of its `item`. The form says why it cannot work, if so. */
 export const vmButton = (vm, label, form, { item, values, subject = vm.name, ...options } = {}) =>
   vm.state !== "DONE" && formButton(label, { form: `vm-${form}`, id: vm.id, item, values }, { subject, ...options });
+
+/** A server of an older release does not say. */
+export const lacksScreen = (vm) => (vm.screen ?? "VNC") !== "VNC";
+
+/** What to do after a form that has created an object. */
+export const opens = (path) => ({ id }) => go(`${path}/${id}`);
 
 /** A card with buttons beside its title. */
 export const panel = (title, buttons, ...content) =>
@@ -38,10 +45,11 @@ export function vmHeading(page, vm, open) {
     const path = `vms/${vm.id}${name}`;
     return h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label, number > 0 && [" ", h("span.count", count(number))]);
   };
+  const copies = [vmButton(vm, "Clone", "clone", { done: opens("vms") }), vmButton(vm, "Save as template", "save", { done: opens("templates") })];
   const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description", "describe"), !vm.lock && vmButton(vm, "Lock", "lock")];
   return [
     heading(vm.name, { parent: ["vms", "Virtual machines"], beside: state(vm) },
-      buttons(MAIN_ACTIONS), menu("More", edits, buttons(MORE_ACTIONS), buttons(RISKY_ACTIONS, "risky"))),
+      buttons(MAIN_ACTIONS), menu("More", copies, edits, buttons(MORE_ACTIONS), buttons(RISKY_ACTIONS, "risky"))),
     h("nav.tabs", { "aria-label": "This VM" },
       tab("", "Overview"), tab("/hardware", "Hardware"), tab("/snapshots", "Snapshots", vm.snapshots.length), tab("/backups", "Backups", vm.backups),
       tab("/schedule", "Schedule", vm.schedule.filter((it) => it.is_pending).length), tab("/activity", "Activity"), tab("/screen", "Screen")),
@@ -63,6 +71,7 @@ export const vm = {
     return [
       vmHeading(page, main, open),
       main.state === "PENDING" && callout("warn", "Why it is pending", h("p.text", main.reason || "The scheduler has not placed it yet."), placement && reasons(placement)),
+      main.state === "CLONING" && callout("info", "It waits for its disks", h("p", "They are being created or copied. ", link("operations", "Operations"), " shows the progress.")),
       main.is_leaving && callout("warn", "It waits for another host", h("p.text", main.reason || "The scheduler will move it.")),
       main.warnings && callout("warn", "Parts of its template do not apply", h("p.text", main.warnings)),
       nextAction(main),

@@ -1,9 +1,9 @@
-// A VM's size, disks, NICs and PCI devices.
+// A VM's size, disks, NICs, boot order, screen and PCI devices.
 
 import { h } from "../dom.js";
 import { MB, bytes, plural, words } from "../format.js";
 import { by, card, facts, link, mono, muted, named, wholeTable } from "../widgets.js";
-import { panel, vmButton, vmHeading, vmViews } from "./vm.js";
+import { lacksScreen, opens, panel, vmButton, vmHeading, vmViews } from "./vm.js";
 
 const small = { style: "small" };
 
@@ -16,6 +16,8 @@ export const vmHardware = {
     panel("Disks", [vmButton(main, "Attach disk", "disk-attach", small), vmButton(main, "Attach ISO", "iso-attach", small)], disks(page, main),
       main.context && h("p.muted", "The CD-ROM ", mono(main.context), " gives the guest its network settings and keys.")),
     panel("Network", vmButton(main, "Attach NIC", "nic-attach", small), nics(page, main, firewall ?? {})),
+    panel("Boot and screen", [vmButton(main, "Set boot order", "boot-order", small), lacksScreen(main) && vmButton(main, "Add screen", "screen", small)],
+      facts({ "Boot order": main.boot_order?.map((name, index) => h("div", `${index + 1}. ${name}`)), Firmware: main.firmware, Screen: main.screen === "" ? "None" : main.screen })),
     main.pci.length > 0 && card("PCI devices", wholeTable(page, "pci", {
       Device: by("vendor", (it) => [it.vendor, it.device, it.kind].filter(Boolean).join(" · ") || "Any"), "On the host": by("address", (it) => mono(it.address)),
     }, main.pci)),
@@ -23,8 +25,8 @@ export const vmHardware = {
 };
 
 /** Returns a function that makes the buttons of one row. */
-const rowButtons = (vm, item, name) => (label, form, style = "small") =>
-  vmButton(vm, label, form, { item, style, subject: `${name} of ${vm.name}`, label: `${label} ${name}` });
+const rowButtons = (vm, item, name) => (label, form, style = "small", done = undefined) =>
+  vmButton(vm, label, form, { item, style, done, subject: `${name} of ${vm.name}`, label: `${label} ${name}` });
 
 function disks(page, vm) {
   const kind = (it) => (it.is_cdrom ? "ISO" : it.is_persistent ? "Persistent" : it.image ? "Copy" : it.is_swap ? "Swap" : "Volatile");
@@ -34,7 +36,11 @@ function disks(page, vm) {
     Kind: (it) => [kind(it), it.format && !it.is_cdrom && muted(` · ${it.format}`), it.is_read_only && !it.is_cdrom && muted(" · read-only")],
     Size: by("size_mb", (it) => bytes(it.size_mb * MB)),
     Actions: (it, button = rowButtons(vm, it.id, it.target)) =>
-      h("div.buttons", !it.is_read_only && button("Resize", "disk-resize"), button("Detach", "disk-detach", "small.risky")),
+      h("div.buttons", it.is_cdrom ? button("Eject", "iso-eject") : [
+        !it.is_read_only && button("Resize", "disk-resize"),
+        it.image && button("Save as image", "disk-save", "small", opens("images")),
+        button("Detach", "disk-detach", "small.risky"),
+      ]),
   };
   return vm.disks.length ? wholeTable(page, "disks", columns, vm.disks) : h("p.muted", "No disks.");
 }

@@ -28,7 +28,7 @@ export const vms = {
       search: "Search name, ID, address, owner or host",
       columns: vmColumns(page),
       selection: main && selectionOf(page, main.rows),
-      nothing: empty("vms", "No virtual machines yet", h("p", "Create the first one from a template."), createButton()),
+      nothing: empty("vms", "No virtual machines yet", h("p", "Create the first one from a template or an ISO."), createButton()),
     }),
   ],
 };

@@ -1,0 +1,75 @@
+"""Copies a VM to another VM or a template, or one of its disks to an image."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.console.forms.base import ApiCall
+from oned.console.forms.common import name_field
+from oned.console.forms.fields import Field
+from oned.console.forms.vm_base import VmForm, disk_name
+from oned.model.vm_states import State
+from oned.resources.vms.machine import firmware
+from oned.resources.vms.storage import disks
+from oned.template import types
+
+_CURRENT_DATA = -1
+
+
+class _Copy(VmForm):
+    EDITS = False
+
+    def notes(self) -> list[str]:
+        if self.vm.lifecycle_state not in {State.RUNNING, State.SUSPENDED, State.STOPPED}:
+            return []
+        return ["The guest has not shut down, so the copy may be as after a power failure."]
+
+
+class _CopyOfVm(_Copy):
+    def notes(self) -> list[str]:
+        notes = super().notes()
+        for disk in self.vm.spec.vectors("DISK"):
+            if disks.is_cdrom(disk):
+                notes.append(f"The copy also has the ISO {disk['IMAGE']}, unless you eject it.")
+            elif "IMAGE_ID" not in disk and disk["TYPE"].lower() != "swap":
+                notes.append(f"The disk {disk_name(disk)} is empty in the copy.")
+        if firmware.state_files(self.vm):
+            notes.append("UEFI variables and the TPM are not copied.")
+        return notes
+
+
+class Clone(_CopyOfVm):
+    NAME, TITLE = "vm-clone", "Clone"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field(f"{self.vm.name}-copy")
+        hint = "It gets new addresses. One that was set inside the guest stays, and would collide."
+        yield Field("HOLD", "Hold it: do not start it yet", types.BOOLEAN, "NO", hint)
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.clone", self.id, self.values["NAME"], self.flag("HOLD"))
+
+
+class SaveAsTemplate(_CopyOfVm):
+    NAME, TITLE = "vm-save", "Save as template"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field(self.vm.name)
+
+    def notes(self) -> list[str]:
+        note = "The VM stays. Every user of the template gets what is on its disks, also secrets."
+        return [note, *super().notes()]
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.vm.savetemplate", self.id, self.values["NAME"])
+
+
+class SaveDisk(_Copy):
+    NAME, TITLE = "vm-disk-save", "Save as image"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field(f"{self.vm.name}-{self.device('DISK')['TARGET']}")
+
+    def call(self) -> ApiCall:
+        name = self.values["NAME"]
+        return ApiCall("one.vm.disksaveas", self.id, self.item, name, "", _CURRENT_DATA)

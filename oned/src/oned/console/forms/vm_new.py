@@ -1,0 +1,90 @@
+"""What the forms for a new VM share: an empty disk, and the security group of its NICs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
+
+from oned.console.forms.base import Form
+from oned.console.forms.fields import Field, Option, Refused, declared, options_of
+from oned.console.forms.images import datastore_field
+from oned.console.viewer import Viewer
+from oned.model.access.permissions import Right
+from oned.resources.networks import filtering, links
+from oned.resources.networks.model import Network
+from oned.resources.vms import attributes
+from oned.resources.vms.attributes.security import INHERITED, NONE
+from oned.resources.vms.attributes.storage import NEW_IMAGE_DS
+from oned.template import Vector
+
+NO_NETWORK = Option("none", "No network")
+SCREEN = Vector({"TYPE": "VNC"})
+TABLET = Vector({"TYPE": "tablet", "BUS": "usb"})
+"""Without it, the guest's pointer drifts away from the browser's."""
+
+_DISK_MB = "20480"
+_GROUP, _NEW_GROUP = "SECURITY_GROUP", "new"
+"""The page opens the form for a new group when that is chosen."""
+
+
+def disk_fields(viewer: Viewer, vector: str, *, is_required: bool) -> Iterator[Field]:
+    """Ask for an empty disk, which will be this ``vector``, such as ``DISK[1]``."""
+    hint = "It becomes a persistent image, which stays when the VM is terminated."
+    yield Field(
+        "NEW_DISK",
+        "Disk size" if is_required else "New disk",
+        declared(attributes.DISK, "SIZE"),
+        _DISK_MB if is_required else "",
+        hint if is_required else f"To install onto. {hint} Leave it empty to go without.",
+        is_required=is_required,
+        supplies=(f"{vector}/SIZE",),
+        section="Disk",
+    )
+    supplies = f"{vector}/{NEW_IMAGE_DS}", f"{vector}/DATASTORE_ID"
+    store = datastore_field(viewer)
+    yield replace(store, is_required=is_required, supplies=supplies, section="Disk")
+
+
+def new_disk(form: Form) -> Vector:
+    if not form.values["DATASTORE_ID"]:
+        raise Refused("DATASTORE_ID", "Choose a datastore for the new disk")
+    return Vector({NEW_IMAGE_DS: str(form.number("DATASTORE_ID")), "SIZE": form.values["NEW_DISK"]})
+
+
+def group_field(viewer: Viewer, usual: str) -> Field:
+    """``usual`` labels the answer that leaves the groups as they would be."""
+    options = options_of(viewer, "one.secgrouppool.info", is_stored=True)
+    options[:0] = Option("", usual), Option(_NEW_GROUP, "A new group, such as SSH only…")
+    return Field(
+        _GROUP,
+        "Security group",
+        hint="With a group chosen here, only what it allows passes, from the first boot on.",
+        options=options,
+        supplies=tuple(
+            f"{nic}/{item}"
+            for nic in ("NIC", *(f"NIC[{it}]" for it in range(attributes.NICS_MAX)))
+            for item in (filtering.GROUPS, INHERITED)
+        ),
+        section="Network",
+    )
+
+
+def with_group(form: Form, nic: Mapping[str, str]) -> Vector:
+    """Give a NIC the chosen group instead of its own and its network's."""
+    if form.values[_GROUP] == _NEW_GROUP:
+        raise Refused(_GROUP, "Add the new group first, or choose another")
+    if not form.values[_GROUP]:
+        return Vector(nic)
+    return Vector({**nic, filtering.GROUPS: str(form.number(_GROUP)), INHERITED: NONE})
+
+
+def unfiltered(form: Form, nics: Iterable[Mapping[str, str]]) -> str:
+    """Warn if the chosen group may not apply to one of these NICs, which name networks by ID."""
+    for nic in nics if form.values[_GROUP] else ():
+        if not nic.get("NETWORK_ID", "").isdecimal():
+            return "The group has no effect if the VM gets a network that does not filter traffic."
+        oid, call = int(nic["NETWORK_ID"]), form.viewer.call()
+        network = call.load_authorized(Network, oid, Right.USE, lock=False)
+        if not filtering.is_filtered(links.of(network, -1)):
+            return f"The network {network.name} ignores security groups, so the VM will be open."
+    return ""
