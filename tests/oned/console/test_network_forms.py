@@ -63,13 +63,14 @@ async def test_a_gateway_within_the_range_gets_a_note(admin):
     assert note.startswith("The gateway 192.0.2.1 is among these addresses.")
 
 
-async def test_an_edit_is_checked_against_the_ranges(admin):
+async def test_an_edit_is_checked_against_the_ranges(admin, one):
     await submit(admin, "vn-create", **LAN, IP="192.0.2.0/24", GATEWAY="192.0.2.1")
     for name, value in (("NETWORK_MASK", "/25"), ("GATEWAY", "198.51.100.1")):
         assert (await describe(admin, "vn-edit", 0, **{name: value}))["refusal"]["field"] == name
         assert (await submit(admin, "vn-edit", 0, **{name: value}))["field"] == name
     assert "is among" in (await describe(admin, "vn-edit", 0, GATEWAY="192.0.2.9"))["notes"][0]
     assert "error" not in await submit(admin, "vn-edit", 0, NETWORK_MASK="/16", GATEWAY="192.0.9.1")
+    assert (await one("vn.info", 0)).TEMPLATE["NETWORK_ADDRESS"] == "192.0.0.0"
 
 
 async def test_a_range_in_another_subnet_has_its_own_settings(admin, one):

@@ -27,7 +27,7 @@ from oned.template import Template, Vector, types
 
 _APPEND = 1
 _GROUPS = "SECURITY_GROUPS"
-_MASK = "NETWORK_MASK"
+_ADDRESS, _MASK = "NETWORK_ADDRESS", "NETWORK_MASK"
 _OF_GUESTS = {_MASK: "Network mask", "GATEWAY": "Gateway", "GATEWAY6": "IPv6 gateway"}
 _START, _COUNT = subnets.Start(), types.Integer(1)
 _DNS = Field("DNS", "DNS servers", declared(NETWORK, "DNS"))
@@ -145,8 +145,8 @@ class _WithRange(Form):
         found = {self._gateway_name: self.values["GATEWAY"]}
         if self._span and (subnet := self._span.subnet) and not self._is_ip6:
             found |= {_MASK: str(subnet.netmask)}
-            if self._has_prefix or self.inherited("NETWORK_ADDRESS"):
-                found |= {"NETWORK_ADDRESS": str(subnet.network_address)}
+            if self._has_prefix or self.inherited(_ADDRESS):
+                found |= {_ADDRESS: str(subnet.network_address)}
         return {name: it for name, it in found.items() if it and it != self.inherited(name)}
 
 
@@ -271,6 +271,9 @@ class EditNetwork(Form):
         changed = Template()
         for name in self.changed:
             changed.set(name, self.values[name])
+        if _MASK in self.changed and self.network.template.get(_ADDRESS):
+            for subnet in [it.subnet for it in self._spans(_MASK) if it.subnet][:1]:
+                changed.set(_ADDRESS, str(subnet.network_address))
         return ApiCall("one.vn.update", self.id, changed.to_text(), _APPEND)
 
 
