@@ -27,7 +27,7 @@ help:
 # Trying it
 run: ## start a simulated cloud of three servers in ./zone; needs no root
 	@$(PYTHON) -m tools.envs.deps --runtime $(RECREATE)
-	@$(BIN)/oned demo --dir zone
+	@$(BIN)/oned demo --dir zone --examples
 stop: ## stop the servers of `make run`, and keep their data
 	@$(BIN)/oned zone down --dir zone
 up: deps ## start a zone of three servers on kind, or on the cluster of KUBECONFIG

@@ -34,9 +34,9 @@ class Demo:
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
-    def start(self) -> None:
+    def start(self, *options: str) -> None:
         """Start the servers that are down. The console's address is the one that it prints."""
-        printed = self.python("-m", "oned", "demo", "--dir", str(self.directory))
+        printed = self.python("-m", "oned", "demo", "--dir", str(self.directory), *options)
         (self.url,) = re.findall(r"http://127\.0\.0\.1:\d+/console/", printed)
         self.zone = LocalZone(self.directory)
         self.zone.load()

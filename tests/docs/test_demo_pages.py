@@ -50,7 +50,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[str], 
         return done.stdout
 
     try:
-        (export,) = re.findall(r"export ONE_XMLRPC=.*", run("oned demo"))
+        (export,) = re.findall(r"export ONE_XMLRPC=.*", run("oned demo --examples"))
         yield lambda script: run(f"{export}{REPEAT}{script}")
     finally:
         run("oned zone down --dir zone")

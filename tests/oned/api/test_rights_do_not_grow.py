@@ -43,6 +43,7 @@ The keeper manages all users and groups, and may join group b: that is what it w
 # What a call of a user, a group or the rules may be given. A parameter that is not here has to be
 # added: the test then covers the method that takes it.
 DOMAIN = {
+    **dict.fromkeys(("is_complete", "in_parts"), (True,)),
     "id": (*range(11), 100, 101, -1),
     "user_id": tuple(range(11)),
     "group_id": (0, 1, 100, 101),

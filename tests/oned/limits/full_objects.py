@@ -438,6 +438,8 @@ def accounts_and_rights(zone):
         ("group.addadmin", groups[0], user),
         ("group.deladmin", groups[0], user),
         ("user.chgrp", user, groups[1]),
+        ("user.handover", TENANT_ID, user, groups[1], False),
+        ("user.move", user, groups[2], TENANT_ID),
         ("user.chauth", user, "core", "secret"),
         ("user.enable", user, True),
         ("user.delgroup", user, groups[-1]),
@@ -500,6 +502,8 @@ def many_members(zone):
         zone.admin(f"{noun}.rename", oid, "renamed")
     zone.admin("cluster.update", cluster, "VMS_THREAD=2", 1)
     zone.admin("cluster.addhost", cluster, 0)
+    zone.view("user", id=TENANT_ID)
+    zone.admin("user.handover", TENANT_ID, 0, 0, True)
 
 
 NOT_RUN = {

@@ -71,6 +71,8 @@ _METHODS = {
     "user.chgrp": "Change group",
     "user.delgroup": "Remove from group",
     "user.enrollfactor": "Set up a second factor",
+    "user.handover": "Hand over",
+    "user.move": "Change group",
     "user.login": "Change login tokens",
     "user.logout": "Log out",
     "user.passwd": "Change password",

@@ -104,6 +104,8 @@ CHANGES = [
     (f"{_TEAM}; user.addgroup 2 100", "user.info 2", "count(GROUPS/ID)", "2"),
     (f"{_TEAM}; user.addgroup 2 100; user.delgroup 2 100", "group.info 100", "USERS/ID", ""),
     (f"{_TEAM}; user.chgrp 2 100", "user.info 2", "GNAME", "team"),
+    (f"{_TEAM}; user.move 2 100 -1", "user.info 2", "GNAME", "team"),
+    ("vm.chown 1 2 1; user.handover 2 0 0", "vm.info 1", "UNAME", "oneadmin"),
     ("user.chauth 2 public secret", "user.info 2", "AUTH_DRIVER", "public"),
     ("user.enable 2 no", "user.info 2", "ENABLED", "0"),
     ("user.login alice '' 60 1", "user.info 2", "LOGIN_TOKEN/EXPIRATION_TIME", "1700000060"),

@@ -17,6 +17,10 @@ NAME = "demo"
 """The name of the datastore, network, image, template and cluster."""
 HOSTS = tuple(f"sim-{number}" for number in range(3))
 VMS = tuple(f"{NAME}-vm-{number}" for number in range(3))
+BACKUPS, PUBLIC, PRIVATE = (f"{NAME}-{word}" for word in ("backups", "public", "dev"))
+"""A datastore and two networks of ``local_examples``."""
+SCREEN = "GRAPHICS = [TYPE = VNC]"
+SIMULATED_ONLY = f'SCHED_REQUIREMENTS = "HYPERVISOR = \\"{DUMMY}\\""'
 
 _DATASTORE = f"DS_MAD = {DUMMY}\nTM_MAD = {DUMMY}"
 _NETWORK = f"""
@@ -33,49 +37,61 @@ _TEMPLATE = f"""
     DISK = [IMAGE = {NAME}, IMAGE_UNAME = oneadmin]
     NIC = [NETWORK = {NAME}, NETWORK_UNAME = oneadmin]
     CONTEXT = [NETWORK = YES, SET_HOSTNAME = "$NAME"]
-    SCHED_REQUIREMENTS = "HYPERVISOR = \\"{DUMMY}\\""
+    {SIMULATED_ONLY}
 """
 
 _DEFAULT_CLUSTER = 0
 _SYSTEM_DATASTORE = 0
 _IMAGE_LOCKED = "4"
 _EVERYTHING = (-2, -1, -1)
-_POOL_FILTERS = {"cluster": (), "datastore": (), "host": (), "vm": (*_EVERYTHING, -1)}
+_POOL_FILTERS: dict[str, tuple[int, ...]] = {
+    **dict.fromkeys(("cluster", "datastore", "host", "user", "group"), ()),
+    "vm": (*_EVERYTHING, -1),
+}
 _STARTING = (State.PENDING, State.CLONING, State.PROLOG, State.BOOT)
 
 
 @dataclass(frozen=True)
 class DemoCloud:
-    """Acts as oneadmin. A ``kind`` is the middle of a method's name: ``vm``, ``image``, ``vn``."""
+    """Acts as oneadmin. A ``kind`` is the middle of a method's name: ``vm``, ``image``, ``vn``.
+
+    Attributes:
+        more: further attributes of the template.
+    """
 
     client: Client
+    more: str = ""
 
     def advance(self) -> str | None:
         """Create what can be created now. Returns what is still awaited, or None when done."""
         for name in HOSTS:
-            if self._find("host", name) is None:
+            if self.find("host", name) is None:
                 self.client.call("one.host.allocate", name, DUMMY, DUMMY, _DEFAULT_CLUSTER)
-        self._ensure("vn", _NETWORK, _DEFAULT_CLUSTER)
-        datastore = self._ensure("datastore", _DATASTORE, _DEFAULT_CLUSTER)
-        has_real_hosts = any(host.findtext("VM_MAD") != DUMMY for host in self._pool("host"))
-        if has_real_hosts or self._find("cluster") is not None:
-            self.isolate()
+        self.ensure("vn", _NETWORK, _DEFAULT_CLUSTER)
+        datastore = self.ensure("datastore", _DATASTORE, _DEFAULT_CLUSTER)
+        self.separate()
         if datastore.findtext("TOTAL_MB") == "0":
             return f"datastore {NAME} is not monitored"
-        if self._ensure("image", _IMAGE, _id(datastore)).findtext("STATE") == _IMAGE_LOCKED:
+        if self.ensure("image", _IMAGE, id_of(datastore)).findtext("STATE") == _IMAGE_LOCKED:
             return f"image {NAME} is locked"
-        template = self._ensure("template", _TEMPLATE)
+        template = self.ensure("template", _TEMPLATE + self.more)
         for name in VMS:
-            if self._find("vm", name) is None:
-                self.client.call("one.template.instantiate", _id(template), name)
+            if self.find("vm", name) is None:
+                self.client.call("one.template.instantiate", id_of(template), name)
         for vm in self._pool("vm"):
-            if vm.findtext("NAME") in VMS and _state(vm) in _STARTING:
-                return f"VM {_id(vm)} is {_state(vm).name}; see: onevm show {_id(vm)}"
+            if vm.findtext("NAME") in VMS and state_of(vm) in _STARTING:
+                return f"VM {id_of(vm)} is {state_of(vm).name}; see: onevm show {id_of(vm)}"
         return None
 
     def count_running_vms(self) -> int:
         """The number of running VMs in the zone."""
-        return sum(_state(vm) is State.RUNNING for vm in self._pool("vm"))
+        return sum(state_of(vm) is State.RUNNING for vm in self._pool("vm"))
+
+    def separate(self) -> None:
+        """``isolate`` the demo if the zone has real hosts, or has had some."""
+        has_real_hosts = any(host.findtext("VM_MAD") != DUMMY for host in self._pool("host"))
+        if has_real_hosts or self.find("cluster") is not None:
+            self.isolate()
 
     def isolate(self) -> None:
         """Move the demo, if the zone has it, from the default cluster to a cluster of its own.
@@ -85,44 +101,46 @@ class DemoCloud:
         """
         members = [
             (member, found)
-            for member, kind, driver, names in (
-                ("host", "host", "VM_MAD", HOSTS),
-                ("datastore", "datastore", "DS_MAD", (NAME,)),
-                ("vnet", "vn", "VN_MAD", (NAME,)),
+            for member, kind, sign, start, names in (
+                ("host", "host", "VM_MAD", DUMMY, HOSTS),
+                ("datastore", "datastore", "DS_MAD", DUMMY, (NAME, BACKUPS)),
+                ("vnet", "vn", "BRIDGE", NAME, (NAME, PUBLIC, PRIVATE)),
             )
             for found in self._pool(kind)
             if found.findtext("NAME") in names
-            and found.findtext(driver) == DUMMY
+            and found.findtext(sign, "").startswith(start)
             and found.xpath(f"(CLUSTER_ID | CLUSTERS/ID) = {_DEFAULT_CLUSTER}")
         ]
         if not members:
             return
-        call, existing = self.client.call, self._find("cluster")
-        cluster = call("one.cluster.allocate", NAME) if existing is None else _id(existing)
+        call, existing = self.client.call, self.find("cluster")
+        cluster = call("one.cluster.allocate", NAME) if existing is None else id_of(existing)
         call("one.cluster.adddatastore", cluster, _SYSTEM_DATASTORE)
         for member, found in members:
-            call(f"one.cluster.add{member}", cluster, _id(found))
+            call(f"one.cluster.add{member}", cluster, id_of(found))
             if member != "host":  # A host has one cluster, so adding it has moved it.
-                call(f"one.cluster.del{member}", _DEFAULT_CLUSTER, _id(found))
+                call(f"one.cluster.del{member}", _DEFAULT_CLUSTER, id_of(found))
 
     def _pool(self, kind: str) -> list[etree._Element]:
         filters = _POOL_FILTERS.get(kind, _EVERYTHING)
         return list(etree.fromstring(self.client.call(f"one.{kind}pool.info", *filters)))
 
-    def _find(self, kind: str, name: str = NAME) -> etree._Element | None:
+    def find(self, kind: str, name: str = NAME) -> etree._Element | None:
         named = (found for found in self._pool(kind) if found.findtext("NAME") == name)
-        return min(named, key=_id, default=None)
+        return min(named, key=id_of, default=None)
 
-    def _ensure(self, kind: str, template: str, *parameters: int) -> etree._Element:
-        if (found := self._find(kind)) is not None:
+    def ensure(
+        self, kind: str, template: str, *parameters: int, name: str = NAME
+    ) -> etree._Element:
+        if (found := self.find(kind, name)) is not None:
             return found
-        oid = self.client.call(f"one.{kind}.allocate", f"NAME = {NAME}\n{template}", *parameters)
+        oid = self.client.call(f"one.{kind}.allocate", f"NAME = {name}\n{template}", *parameters)
         return etree.fromstring(self.client.call(f"one.{kind}.info", oid))
 
 
-def _id(element: etree._Element) -> int:
+def id_of(element: etree._Element) -> int:
     return int(element.findtext("ID", ""))
 
 
-def _state(vm: etree._Element) -> State:
+def state_of(vm: etree._Element) -> State:
     return State((int(vm.findtext("STATE", "")), int(vm.findtext("LCM_STATE", ""))))

@@ -14,14 +14,19 @@ from urllib.parse import urljoin
 from oned.cli.client import Client, ClientError
 from oned.cli.server import local_commands
 from oned.cli.server.local_cloud import HOSTS, NAME, DemoCloud
+from oned.cli.server.local_examples import USERS, DemoExamples
 from oned.cli.server.local_zone import POLL_SECONDS, WAIT_SECONDS, ZONE_ID, LocalZone, zone_id
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.resource import CommandError
 
+_HAS_EXAMPLES = "has-examples"
 
-def run(directory: Path, zones: int = 1) -> None:
+
+def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
     """Start the servers that are down, and create what is missing of the cloud and its zones.
+
+    The ``examples`` are added once, so that a later run does not undo what a user has tried.
 
     Raises:
         OnedError: a server or a VM did not start.
@@ -29,7 +34,11 @@ def run(directory: Path, zones: int = 1) -> None:
     with local_commands.opened(directory) as zone:
         count = _start(zone)
         echo("Setting up simulated hosts, a network, an image, a template and VMs")
-        running = _populate(zone)
+        mark = zone.directory / _HAS_EXAMPLES
+        is_due = examples and not mark.exists()
+        running = _populate(zone, DemoExamples if is_due else DemoCloud)
+        if is_due:
+            mark.touch()
         wanted = {directory / f"zone-{number}" for number in range(2, zones + 1)}
         slaves = sorted({*wanted, *local_commands.further_zones(directory)})
         for each in slaves:
@@ -76,12 +85,12 @@ def _leader(zone: LocalZone) -> Client:
     return zone.client(zone.servers[zone.wait_for_leader()[0]].endpoint)
 
 
-def _populate(zone: LocalZone) -> int:
+def _populate(zone: LocalZone, kind: type[DemoCloud] = DemoCloud) -> int:
     """Complete the cloud, also across a failover. Returns the number of running VMs."""
     deadline = time.monotonic() + WAIT_SECONDS
     while True:
         leader, status = zone.wait_for_leader()
-        cloud = DemoCloud(zone.client(zone.servers[leader].endpoint))
+        cloud = kind(zone.client(zone.servers[leader].endpoint))
         try:
             if (awaited := cloud.advance()) is None:
                 return cloud.count_running_vms()
@@ -109,6 +118,8 @@ def _next_steps(zone: LocalZone, slaves: Sequence[Path] = ()) -> list[tuple[str,
     where = "" if has_make else ", from a checkout of OneZone"
     console = urljoin(zone.servers[leader].shared_endpoint, "/console/")
     password = f"cut -d: -f2- {shlex.quote(str(zone.auth_file))}"
+    has_users = (zone.directory / _HAS_EXAMPLES).exists()
+    users = f" (or {', '.join(USERS)})" if has_users else ""
     across_zones = [
         (
             "See the federation, create a user through a slave, and find it in the master",
@@ -119,7 +130,7 @@ def _next_steps(zone: LocalZone, slaves: Sequence[Path] = ()) -> list[tuple[str,
         for slave in slaves[:1]
     ]
     return [
-        (f"Open {console} and log in as oneadmin, with this password", password),
+        (f"Open {console} and log in as oneadmin{users}, with this password", password),
         ("Connect this shell", local_commands.export_line(zone)),
         (
             "List the VMs, and start another",

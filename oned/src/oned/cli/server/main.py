@@ -377,7 +377,12 @@ def rotate_authority(ca_directory: Path) -> None:
     show_default=True,
     help="Federate this many zones; the others are in zone-2, zone-3 … of the directory",
 )
-def demo(directory: Path, zones: int) -> None:
+@click.option(
+    "--examples",
+    is_flag=True,
+    help="Also add groups, users, ISOs, networks and a backup datastore, to try the console",
+)
+def demo(directory: Path, zones: int, *, examples: bool) -> None:
     """Start a cloud on this machine: three servers, simulated hosts and running VMs.
 
     It needs no root, and listens on free loopback ports. Run it again to restart stopped servers;
@@ -385,7 +390,7 @@ def demo(directory: Path, zones: int) -> None:
     """
     from oned.cli.server import local_demo  # noqa: PLC0415
 
-    local_demo.run(directory, zones)
+    local_demo.run(directory, zones, examples=examples)
 
 
 @oned.group("zone")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from dataclasses import replace
-from typing import ClassVar
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar
 
 from oned.api.logins.authenticator import TooManyGuesses
 from oned.console import ssh_keys
@@ -13,14 +13,16 @@ from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of
 from oned.console.viewer import catch_up
-from oned.constants import GROUP_CREATES, GROUP_VIEWS
-from oned.model.access import acl
+from oned.console.views.account import belongings, counted
+from oned.constants import GROUP_VIEWS
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
-from oned.model.accounts import quotas
-from oned.model.accounts.users import CORE_DRIVER
+from oned.model.accounts import quotas, services
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import CORE_DRIVER, User
 from oned.model.calls import wording
-from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.failures import action_error
+from oned.resources.accounts.groups import creation_rule
 from oned.resources.usage.accounting import showback
 from oned.template import Template, Vector, types
 
@@ -28,6 +30,7 @@ _APPEND = 1
 _KEY = "SSH_PUBLIC_KEY"
 _MANAGED, _BACKUPS = "VM_MANAGE_OPERATIONS", ("backup", "restore")
 _MONTHS_OFFERED = 24
+_UNLIMITED = "unlimited"
 _BASIC = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
 
 
@@ -99,7 +102,7 @@ class NewUser(_WithPassword):
         yield from self.password_fields("Password")
         caller, groups = self.viewer.caller, options_of(self.viewer, "one.grouppool.info")
         default = str(USERS_GROUP if caller.is_admin else caller.gid)
-        hint = "The members of oneadmin may do everything."
+        hint = "The members of oneadmin may do everything." if caller.is_admin else ""
         yield Field(
             "GROUP",
             "Group",
@@ -127,6 +130,23 @@ class DisableUser(EnableUser):
     WARNING = "The user is logged out, and can no longer log in. Their VMs keep running."
 
 
+class DeleteUser(Form):
+    NAME, TITLE = "user-delete", "Delete"
+
+    async def load(self) -> None:
+        user = self.viewer.call().load_authorized(User, self.id, Right.ADMIN)
+        if user.name == services.NAME:
+            raise action_error(f"Sunstone and OneFlow log in as {user.name}, so keep this user")
+        self._objects = await belongings(self.viewer, self.id)
+
+    def warning(self) -> str:
+        left = f" They own {counted(self._objects)}, which stay. Hand them over first."
+        return "This deletes the user for good." + left * bool(self._objects)
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.user.delete", self.id)
+
+
 class NewGroup(Form):
     NAME, TITLE = "group-create", "Add group"
 
@@ -134,20 +154,45 @@ class NewGroup(Form):
         yield name_field()
 
     def call(self) -> ApiCall:
-        return ApiCall("one.group.allocate", self.values["NAME"])
+        return ApiCall("one.group.allocate", self.values["NAME"], True)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Give the members the rights that ``onegroup create`` gives them."""
-        kinds = sum(acl.ObjectType[name] for name in GROUP_CREATES.split("+"))
-        rule = (acl.GROUP | answer, acl.ALL | kinds, Right.CREATE, acl.ALL)
-        try:
-            await send(ApiCall("one.acl.addrule", *[f"{int(number):x}" for number in rule]))
-        except Failure:  # An earlier attempt may have added it.
-            await catch_up(self.viewer.api)
-            if not self.viewer.call().rules.equal_to(acl.Rule(*rule)):
-                raise
+        """Complete the group if a leader or master of an earlier release has made it."""
+        await catch_up(self.viewer.api)
+        call, rule = self.viewer.call(), creation_rule(answer)
+        if (group := call.peek(Group, answer)) and group.template.count():
+            return []
+        if not call.rules.equal_to(rule):
+            numbers = rule.user, rule.resource, rule.rights, rule.zone
+            await send(ApiCall("one.acl.addrule", *[f"{int(it):x}" for it in numbers]))
         await send(ApiCall("one.group.update", answer, GROUP_VIEWS, _APPEND))
         return []
+
+
+class _OfMember(Form):
+    """``id`` is the group, and ``item`` the user."""
+
+    METHOD: ClassVar[str]
+
+    def call(self) -> ApiCall:
+        return ApiCall(self.METHOD, self.id, self.item)
+
+
+class Appoint(_OfMember):
+    NAME, TITLE, METHOD = "group-appoint", "Make administrator", "one.group.addadmin"
+    WARNING = "They can then add, change and delete the group's users, and manage their objects."
+
+
+class Dismiss(_OfMember):
+    NAME, TITLE, METHOD = "group-dismiss", "Make ordinary member", "one.group.deladmin"
+
+
+class RemoveMember(_OfMember):
+    NAME, TITLE = "group-remove-member", "Remove from group"
+    WARNING = "They lose what is shared with this group, and stay in their others."
+
+    def call(self) -> ApiCall:
+        return ApiCall("one.user.delgroup", self.item, self.id)
 
 
 class BackupRights(Form):
@@ -171,6 +216,21 @@ class BackupRights(Form):
         return ApiCall("one.group.update", self.id, template.to_text(), _APPEND)
 
 
+@dataclass(frozen=True)
+class _Limit(types.Type[str]):
+    """A limit of the API, with a word instead of its number for no limit."""
+
+    amount: types.Type[Any]
+    example: str
+
+    def parse(self, text: str) -> str:
+        if text.lower() == _UNLIMITED:
+            return quotas.UNLIMITED
+        if (limit := self.amount.read(text, None)) is None:
+            raise types.BadValue(f"{self.example}, or “{_UNLIMITED}”")
+        return self.amount.format(limit)
+
+
 class _Quota(Form):
     """The API replaces an item as a whole, so the form has all its limits."""
 
@@ -192,11 +252,12 @@ class _Quota(Form):
         for name in sorted(section.limits, key=lambda it: (*_BASIC, it).index(it)):
             limit = "" if now is None else now.findtext(name, "")
             label = wording.quota_name(section.item, "", name)
+            amount = section.limits[name]
             yield Field(
                 name,
                 label[0].upper() + label[1:],
-                section.limits[name],
-                default="" if limit == quotas.USE_DEFAULT else limit,
+                _Limit(amount, amount.meaning),
+                default={quotas.USE_DEFAULT: "", quotas.UNLIMITED: _UNLIMITED}.get(limit, limit),
                 hint="In MB, or such as 8G" if wording.is_size(name) else "",
                 section="" if self.POOL or name in _BASIC else "More limits",
             )
@@ -208,7 +269,7 @@ class _Quota(Form):
         return ApiCall(f"one.{self.NOUN}.quota", self.id, template.to_text())
 
     def notes(self) -> list[str]:
-        return [f"An empty field takes the zone's default, and {quotas.UNLIMITED} means no limit."]
+        return [f"An empty field takes the zone's default. For no limit, type “{_UNLIMITED}”."]
 
 
 _POOLS = {"VM": "", "DATASTORE": "one.datastorepool.info", "NETWORK": "one.vnpool.info"}

@@ -49,7 +49,7 @@ _DELETING = {
     "vn": "This deletes the network for good.",
     "secgroup": "This deletes the security group and its rules for good.",
     "host": "This removes the host from the zone. The machine itself is not changed.",
-    "user": "This deletes the user for good. Their VMs and images stay.",
+    "datastore": "This removes the datastore from the zone. Its storage is not changed.",
     "group": "This deletes the group for good.",
 }
 

@@ -11,11 +11,10 @@ from typing import Any
 from lxml import etree
 
 from oned.console.forms import subnets
-from oned.console.forms.base import ApiCall, Form, Send
+from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, declared, options_of
 from oned.console.forms.hosts import cluster_field
-from oned.console.forms.sharing import chmod
 from oned.console.forms.subnets import Address, Span, subnet_of
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
@@ -181,13 +180,8 @@ class NewNetwork(_WithRange):
             if name in self.asked and not self.values[name]:
                 template.set(f"AUTOMATIC_{name}", "YES")
         template.add("AR", Vector(self.range()))
-        return ApiCall("one.vn.allocate", template.to_text(), self.number("CLUSTER"))
-
-    async def follow_up(self, answer: int, send: Send) -> list[str]:
-        if (gid := self.number("GROUP")) >= 0:
-            await send(ApiCall("one.vn.chown", answer, -1, gid))
-            await send(chmod(Network, answer, group=True))
-        return []
+        cluster, gid = self.number("CLUSTER"), self.number("GROUP")
+        return ApiCall("one.vn.allocate", template.to_text(), cluster, gid)
 
 
 def _group_field(viewer: Viewer) -> Field:
@@ -195,7 +189,7 @@ def _group_field(viewer: Viewer) -> Field:
     options = type(groups)(Option(it.value, f"Only the group {it.label}") for it in groups)
     options.insert(0, Option("", "The groups whose VDC includes it"))
     hint = "By default, the VDC of every group includes all networks."
-    return Field("GROUP", "Who may use it", hint=hint, options=options)
+    return Field("GROUP", "Who may use it", hint=hint, options=options, supplies=("group_id",))
 
 
 class EditNetwork(Form):

@@ -121,6 +121,7 @@ def backup_datastore(viewer: Viewer, default: str = "") -> Field:
     return Field(
         "DATASTORE_ID",
         "Backup datastore",
+        hint="" if options else "An administrator can add one on the Datastores page.",
         default=default,
         is_required=True,
         options=options,

@@ -2,38 +2,62 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress
 
 from lxml import etree
 
 from oned import __version__
 from oned.console import ssh_keys
+from oned.console.names import Names
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
-from oned.console.views.base import Json, View, number, numbers
+from oned.console.views.base import Json, View, number
 from oned.console.views.objects import ObjectView
 from oned.console.views.pools import POOLS, QUOTA_TABLES
 from oned.model.access.permissions import Right
-from oned.model.accounts import quotas, second_factors
+from oned.model.accounts import quotas, second_factors, services
 from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
-from oned.model.calls import access
+from oned.model.calls import access, wording
+from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.common.lists import Chosen
+from oned.model.common.resource import SYSTEM_IDS
+from oned.resources import handover
 from oned.transactions.fair_scheduling import pause
+from oned.transactions.slicing import finish
 
 KEYS_SHOWN = 100
 
 _SELF = -1
 _ALWAYS_SHOWN = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
+_OWNED_TABLES = tuple(it.kind.table for it in handover.RESOURCES)
+_PLACES = {"VM": "cluster", "DATASTORE": "datastore", "NETWORK": "vnet", "IMAGE": "image"}
 
 
 def may_see_zone(viewer: Viewer) -> bool:
     with suppress(Failure):
         return bool(viewer.read("one.zone.raftstatus"))
     return False
+
+
+async def belongings(viewer: Viewer, uid: int) -> list[handover.Owned]:
+    """List what a user owns in this zone. Check first that the viewer may manage that user."""
+    return await finish(handover.owned(viewer.call(), uid))
+
+
+def counted(objects: Iterable[handover.Owned]) -> str:
+    """Sum up objects, as in "2 VMs and 1 image"."""
+    counts = Counter(wording.noun(it.resource.kind.word) for it in objects)
+    *first, last = [f"{n} {noun}{'s' * (n > 1)}" for noun, n in counts.items()] or ["nothing"]
+    return f"{', '.join(first)} and {last}" if first else last
+
+
+def _may(call: Call, check: access.AccessCheck) -> bool:
+    return not access.refusal(call.caller, check, call.rules)
 
 
 class AccountView(View):
@@ -53,12 +77,11 @@ class AccountView(View):
             "version": __version__,
             "sees_zone": may_see_zone(viewer),
             "sees_hosts": self._sees("hosts", 1),
-            "sees_users": self._sees("users", 2),
+            "sees_users": self._sees("users", 2) or _may(call, access.create(User.KIND)),
+            "has_other_groups": len(caller.groups) > 1,
             "is_admin": caller.is_admin,
             "may_create": [
-                name
-                for name, pool in POOLS.items()
-                if not access.refusal(caller, access.create(pool.kind), call.rules)
+                name for name, pool in POOLS.items() if _may(call, access.create(pool.kind))
             ],
         }
 
@@ -87,7 +110,7 @@ class QuotasView(View):
 
     def _holder(self, method: str, oid: int) -> Json:
         found = self.viewer.document(method, oid)
-        rows = list(_quota_rows(found))
+        rows = list(_quota_rows(Names(self.viewer), found))
         return {"kind": str(found.tag).lower(), "name": found.findtext("NAME"), "rows": rows}
 
 
@@ -97,7 +120,8 @@ class UserView(ObjectView):
     KIND, RIGHT = User.KIND, Right.ADMIN
 
     def stamp(self) -> Hashable:
-        return self.viewer.versions(*LOGIN_TABLES, *QUOTA_TABLES)
+        owned = _OWNED_TABLES if self.query.id != _SELF else ()
+        return self.viewer.versions(*LOGIN_TABLES, *QUOTA_TABLES, *owned)
 
     async def details(self) -> Json:
         user = self.viewer.document("one.user.info", self.query.id)
@@ -110,17 +134,28 @@ class UserView(ObjectView):
             "is_required": second_factors.is_required(call.reader, stored),
             "recovery_codes": len(stored.factor.recovery) if stored.factor.secret else None,
         }
-        return (
-            summaries.user_row(user)
-            | numbers(user, gid="GID")
-            | {
-                "other_groups": len(user.findall("GROUPS/ID")) - 1,
-                "keys": [key._asdict() for key in keys],
-                "second_factor": factor,
-                "more_keys": len(lines) - len(keys),
-                "quotas": list(_quota_rows(user)),
-            }
-        )
+        return summaries.user_row(user) | {
+            "other_groups": len(user.findall("GROUPS/ID")) - 1,
+            "keys": [key._asdict() for key in keys],
+            "second_factor": factor,
+            "more_keys": len(lines) - len(keys),
+            "quotas": list(_quota_rows(Names(self.viewer), user)),
+            "is_service": stored.name == services.NAME,
+            "owns": await self._owns(call, stored),
+        }
+
+    async def _owns(self, call: Call, user: User) -> list[Json] | None:
+        """Sum up the user's objects in each group."""
+        if self.query.id == _SELF or not _may(call, access.needs(Right.MANAGE, user, User.KIND)):
+            return None
+        by_group = defaultdict(list)
+        for each in await belongings(self.viewer, user.oid):
+            by_group[each.gid].append(each)
+        names = Names(self.viewer)
+        return [
+            {"gid": gid, "name": names.of("group", gid), "objects": counted(by_group[gid])}
+            for gid in sorted(by_group)
+        ]
 
 
 class GroupView(ObjectView):
@@ -128,14 +163,18 @@ class GroupView(ObjectView):
 
     async def details(self) -> Json:
         group = self.viewer.document("one.group.info", self.query.id)
-        template = self.viewer.call().load(Group, int(group.findtext("ID", ""))).template
+        call = self.viewer.call()
+        stored = call.load(Group, int(group.findtext("ID", "")))
         return summaries.group_row(group) | {
-            "quotas": list(_quota_rows(group)),
-            "requires_factor": second_factors.is_required_by(template),
+            "quotas": list(_quota_rows(Names(self.viewer), group)),
+            "requires_factor": second_factors.is_required_by(stored.template),
+            "admins": sorted(stored.admins),
+            "is_system": stored.oid < SYSTEM_IDS,
+            "may_add": _may(call, access.needs(Right.MANAGE, stored, Group.KIND)),
         }
 
 
-def _quota_rows(holder: etree._Element) -> Iterator[Json]:
+def _quota_rows(names: Names, holder: etree._Element) -> Iterator[Json]:
     for section in quotas.SECTIONS:
         path = f"{section.element}/{section.item}"
         own, defaults = (
@@ -148,8 +187,9 @@ def _quota_rows(holder: etree._Element) -> Iterator[Json]:
                 is_basic = section.item == "VM" and not key and metric in _ALWAYS_SHOWN
                 if limit is not None or is_basic:
                     used = own[key].findtext(f"{metric}_USED") if key in own else ""
+                    place = names.of(_PLACES[section.item], int(key)) if key.isdecimal() else None
                     row = {"item": section.item, "key": key, "metric": metric, "limit": limit}
-                    yield row | {"used": number(used) or 0}
+                    yield row | {"used": number(used) or 0, "place": place}
 
 
 def _limit(metric: str, *items: etree._Element | None) -> float | None:

@@ -33,6 +33,7 @@ class Query(Struct, frozen=True, forbid_unknown_fields=True):
     host: Id = -1
     datastore: Id = -1
     image: Id = -1
+    gid: Id = -1
     offset: _Count = 0
     limit: Annotated[int, Meta(ge=0, le=100)] = 50
     seconds: _Count = 3600

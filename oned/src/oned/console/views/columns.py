@@ -20,6 +20,7 @@ _SEARCHED = BodyPath(None, f"**/{_NAMES}|HOSTNAME|LABELS|MAC|{_ADDRESSES}")
 _OWN_NAMES = BodyPath(None, _NAMES)
 _STATE = BodyFields(Vm.KIND, "STATE", "LCM_STATE")
 _IMAGE_IDS = BodyPath(Vm.KIND, "TEMPLATE/DISK/IMAGE_ID")
+_GID, _GROUPS = BodyPath(None, "GID"), BodyPath(None, "GROUPS/ID")
 _STATES = {it.value: it for it in State}
 
 
@@ -83,6 +84,11 @@ def vm_host(vm: str) -> str | float:
 
 def vm_images(vm: str) -> tuple[int, ...]:
     return tuple(int(oid) for oid in _IMAGE_IDS.texts(vm) if oid.isdecimal())
+
+
+def group_ids(body: str) -> tuple[int, ...]:
+    """An object's group, or all groups of a user."""
+    return tuple(int(it) for it in (_GID.text(body), *_GROUPS.texts(body)) if it.isdecimal())
 
 
 def vm_address(vm: str) -> bytes:

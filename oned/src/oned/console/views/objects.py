@@ -94,7 +94,9 @@ class DatastoreView(ObjectView):
 
     async def details(self) -> Json:
         store = self.viewer.document("one.datastore.info", self.query.id)
-        return summaries.datastore_row(store) | sharing(store) | texts(store, backend="DS_MAD")
+        where = texts(store, path="BASE_PATH", bridge="TEMPLATE/BRIDGE_LIST")
+        where |= texts(store, server="TEMPLATE/RESTIC_SFTP_SERVER | TEMPLATE/RSYNC_HOST")
+        return summaries.datastore_row(store) | sharing(store) | where
 
 
 class AppView(ObjectView):

@@ -184,6 +184,8 @@ class ListView(View):
             yield _DATASTORE_ID, lambda _oid, datastore: datastore == query.datastore
         if query.image >= 0:
             yield columns.vm_images, lambda _oid, used: query.image in used
+        if query.gid >= 0:
+            yield columns.group_ids, lambda _oid, gids: query.gid in gids
         if words := query.search.lower().split():
             yield POOLS[query.view].text, _having(words)
 

@@ -104,6 +104,11 @@ def host_row(host: etree._Element) -> Json:
     )
 
 
+_LACKS_STORAGE = etree.XPath(
+    "DS_MAD = 'fs' and (TM_MAD = 'local' or TM_MAD = 'ssh') and not(string(TEMPLATE/BRIDGE_LIST))"
+)
+
+
 def datastore_row(store: etree._Element) -> Json:
     state = "disabled" if store.findtext("STATE") == str(datastores.DISABLED) else "ready"
     return (
@@ -113,6 +118,8 @@ def datastore_row(store: etree._Element) -> Json:
         | {
             "group": DATASTORE_GROUPS.get(int(store.findtext("TYPE", "")), "image"),
             "images": len(store.findall("IMAGES/ID")),
+            "backend": store.findtext("DS_MAD"),
+            "lacks_storage": bool(_LACKS_STORAGE(store)),
             "state": "error" if store.findtext("TEMPLATE/ERROR") else state,
         }
     )
@@ -220,7 +227,7 @@ def _usage(holder: etree._Element) -> Json:
 def user_row(user: etree._Element) -> Json:
     group = "enabled" if user.findtext("ENABLED") == "1" else "disabled"
     named = texts(user, group_name="GNAME", driver="AUTH_DRIVER")
-    return identity(user) | named | _usage(user) | {"group": group}
+    return identity(user) | named | numbers(user, gid="GID") | _usage(user) | {"group": group}
 
 
 def group_row(group: etree._Element) -> Json:

@@ -178,6 +178,8 @@ class Quotas:
                 beyond ``ITEMS_MAX``.
         """
         warnings, before = list(_TEMPLATE.warnings(template)), self._items()
+        if not any(template.vectors(section.item) for section in SECTIONS):
+            warnings.append("No quota was changed: the text has none, such as VM = [ VMS = 5 ].")
         for section in SECTIONS:
             for key, named in self._read(section, template, warnings).items():
                 has_default = not default and not (section.key == _CLUSTERS and key)

@@ -52,6 +52,7 @@ def _decide(call: Call, work: _Work) -> bool:
         key = ("change", attempt, call.caller, levels.of(call.reader))
         done, read, error = call.sliced(key, partial(_attempt, work, call.reader.last_id))
         if read.is_current(call.reader):
+            call.charges = done.charges
             if error:
                 raise error
             call.ids |= done.ids

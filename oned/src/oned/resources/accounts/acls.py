@@ -33,8 +33,8 @@ FIRST_RULES = (
 )
 """A new zone's rules: users may create objects, and everybody sees zones and marketplaces."""
 
-_MANAGE = AccessCheck(Right.MANAGE, ObjectType.ACL)
-_NEEDED = (str(_MANAGE),)
+MANAGE = AccessCheck(Right.MANAGE, ObjectType.ACL)
+_NEEDED = (str(MANAGE),)
 
 
 def add_missing(draft: Draft, wanted: Iterable[Rule]) -> None:
@@ -81,7 +81,7 @@ def register(registry: Registry) -> None:
 
 
 def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> int:
-    call.authorize(_MANAGE)
+    call.authorize(MANAGE)
     numbers = {}
     for name, text in (("user", user), ("resource", resource), ("rights", rights), ("zone", zone)):
         if name == "zone" and not text:
@@ -105,7 +105,7 @@ def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> i
 
 
 def _delete_rule(call: Call, oid: int) -> int:
-    call.authorize(_MANAGE)
+    call.authorize(MANAGE)
     rule = call.rules.numbered(oid)
     if rule is None:
         raise internal_error(f"Rule {oid} does not exist")
@@ -115,7 +115,7 @@ def _delete_rule(call: Call, oid: int) -> int:
 
 
 def _info(call: Call) -> str:
-    call.authorize(_MANAGE)
+    call.authorize(MANAGE)
     return call.sliced("rules", _render)
 
 

@@ -6,7 +6,9 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from oned.constants import GROUP_CREATES, GROUP_VIEWS
 from oned.errors import TemplateError
+from oned.model.access import acl
 from oned.model.access.permissions import Right
 from oned.model.accounts import preferences, vlans
 from oned.model.accounts import quotas as quota_state
@@ -15,13 +17,14 @@ from oned.model.calls.access import create
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
-from oned.model.calls.registry import Registry, integer, string, template
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, system_stays
-from oned.resources.accounts import second_factors
+from oned.resources.accounts import acls, second_factors
 from oned.resources.accounts.vdcs import grants
+from oned.template import Template
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,10 +75,11 @@ def register(registry: Registry) -> None:
     registry.write(
         "one.group.allocate",
         _allocate,
-        string("name"),
+        *(string("name"), Parameter("is_complete", Type.BOOLEAN, default=False)),
         at_master=True,
         rights=verbs.needed(Right.CREATE, Group.KIND),
-        summary="Create a group",
+        summary="Create a group; is_complete, which OpenNebula lacks, adds the rights and views"
+        " that onegroup create gives its members",
     )
     verbs.register(registry, RESOURCE)
     quotas.register(registry, RESOURCE, quota_state.GROUPS)
@@ -89,14 +93,23 @@ def register(registry: Registry) -> None:
         )
 
 
-def _allocate(call: Call, name: str) -> int:
-    call.authorize(create(Group.KIND))
+def _allocate(call: Call, name: str, is_complete: bool = False) -> int:
+    call.authorize(create(Group.KIND), *[acls.MANAGE] * is_complete)
     verbs.check_free_name(call, RESOURCE, name, also_forbidden=" ")
     with Draft(call) as draft:
         group = draft.insert(Group(name=name, gname=name))
         group.gid = group.oid
         grants.welcome(draft, group.oid)
+        if is_complete:
+            group.template = Template.parse(GROUP_VIEWS)
+            acls.add_missing(draft, [creation_rule(group.oid)])
     return group.oid
+
+
+def creation_rule(gid: int) -> acl.Rule:
+    """Return the rule that lets a new group's members create VMs and what belongs to them."""
+    kinds = sum(acl.ObjectType[name] for name in GROUP_CREATES.split("+"))
+    return acl.Rule(acl.GROUP | gid, acl.ALL | kinds, Right.CREATE, acl.ALL)
 
 
 def _set_vlans(call: Call, oid: int, given: TemplateArgument) -> int:

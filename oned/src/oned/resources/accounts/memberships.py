@@ -48,6 +48,14 @@ def check_room(call: Call, group: Group) -> None:
 
 
 def _chgrp(call: Call, oid: int, gid: int) -> int:
+    with Draft(call) as draft:
+        change_primary(draft, oid, gid)
+    return oid
+
+
+def change_primary(draft: Draft, oid: int, gid: int) -> None:
+    """Make a group a user's primary one, if the caller may."""
+    call = draft.call
     if gid < 0:
         raise wrong_parameter("Wrong group ID", attribute="GROUP_ID")
     user = call.load(User, oid)
@@ -63,16 +71,14 @@ def _chgrp(call: Call, oid: int, gid: int) -> int:
     right = Right.USE if gid in user.groups else Right.MANAGE
     call.authorize(needs(Right.MANAGE, user, User.KIND), needs(right, group, Group.KIND))
     if user.gid == gid:
-        return oid
+        return
     if gid not in user.groups:
         check_room(call, group)
     old_gid, user.gid, user.gname = user.gid, gid, group.name
-    with Draft(call) as draft:
-        draft.update(group).users.add(oid)
-        # A user keeps the old group only if the new one was a secondary one already.
-        if draft.update(user).add_group(gid):
-            _leave(draft, user, old_gid)
-    return oid
+    draft.update(group).users.add(oid)
+    # A user keeps the old group only if the new one was a secondary one already.
+    if draft.update(user).add_group(gid):
+        _leave(draft, user, old_gid)
 
 
 def _leave(draft: Draft, user: User, gid: int) -> None:

@@ -56,7 +56,7 @@ _ADDRESSES = {
     "rsync": ("RSYNC_USER", "RSYNC_HOST"),
 }
 _REQUIRED = {"restic": ("RESTIC_PASSWORD", "RESTIC_SFTP_SERVER"), "rsync": _ADDRESSES["rsync"]}
-_PLACES: dict[str, types.Type[Any]] = {
+PLACES: dict[str, types.Type[Any]] = {
     **{user: _USER for user, _ in _ADDRESSES.values()},
     **{host: _Host() for _, host in _ADDRESSES.values()},
     **{f"{driver.upper()}_TMP_DIR": _DIRECTORY for driver in _ADDRESSES},
@@ -65,7 +65,7 @@ _PLACES: dict[str, types.Type[Any]] = {
 _THROTTLES = ("NICE", "IONICE", "MAX_RIOPS", "MAX_WIOPS", "CPU_QUOTA", "MAXPROC", "SPARSIFY")
 _SCHEMA = Schema(
     {
-        **_PLACES,
+        **PLACES,
         **{name: kind for name, (kind, _) in _RESTIC_OPTIONS.items()},
         **dict.fromkeys(("RESTIC_PASSWORD", *buckets.KEYS), types.Text(1024)),
         "TOTAL_MB": buckets.TOTAL_MB,
@@ -76,7 +76,7 @@ _SCHEMA = Schema(
             for name in _THROTTLES
         },
     },
-    guarded=(*_PLACES, "RESTIC_BWLIMIT"),
+    guarded=(*PLACES, "RESTIC_BWLIMIT"),
 )
 
 
@@ -93,7 +93,7 @@ def check(datastore: Datastore) -> None:
 
 def places(datastore: Datastore) -> dict[str, str]:
     """Return the settings that direct hosts to a machine or a directory."""
-    return checks.given({name: datastore.template.get(name) for name in _PLACES})
+    return checks.given({name: datastore.template.get(name) for name in PLACES})
 
 
 def address(datastore: Datastore) -> tuple[str, str]:

@@ -69,12 +69,15 @@ def required_target(call: Call, datastore: Datastore) -> Target:
             f"No host in the clusters of datastore {datastore.oid} is MONITORED. See"
             f' "onehost list", or name a host that reaches its storage: {update}',
             attribute="DATASTORE_ID",
+            reason=f"No host that reaches the datastore {datastore.name} is on",
         )
     raise action_error(
         f"Datastore {datastore.oid} has no storage host, and front-ends keep no images. Name one"
         f' with "{update}". Or set TM_MAD=shared if every host mounts {datastore.base_path}, or'
         " DS_MAD=dummy for a trial with dummy hosts",
         attribute="DATASTORE_ID",
+        reason=f"The datastore {datastore.name} has no storage yet. An administrator can set it"
+        " on the datastore's page",
     )
 
 

@@ -6,7 +6,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 
-from oned.model.access.permissions import Right
+from oned.model.access.permissions import KEEP, Right
+from oned.model.accounts.groups import Group
 from oned.model.calls.call import Call
 from oned.model.calls.draft import UPDATED, Draft
 from oned.model.calls.failures import internal_error
@@ -31,6 +32,8 @@ from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
 from oned.resources.networks.model import CLOSED, RESERVATIONS, Network
 from oned.template import Template
 from oned.template.schema import nth
+
+_GROUP_USES = (KEEP, KEEP, KEEP, 1, KEEP, KEEP, KEEP, KEEP, KEEP)
 
 
 def _complete(call: Call, network: Network, new: Template) -> None:
@@ -98,8 +101,10 @@ def register(registry: Registry) -> None:
         "one.vn.allocate",
         _allocate,
         *(template("template", secret=True), Parameter("cluster_id", Type.INT, default=-1)),
+        Parameter("group_id", Type.INT, default=-1),
         rights=verbs.needed(Right.CREATE, Network.KIND),
-        summary="Create a virtual network with its address ranges",
+        summary="Create a virtual network with its address ranges; group_id, which OpenNebula"
+        " lacks, gives it to a group whose members may use it",
     )
     registry.write(
         "one.vn.recover",
@@ -122,7 +127,7 @@ def register(registry: Registry) -> None:
     addresses.register(registry)
 
 
-def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
+def _allocate(call: Call, given: TemplateArgument, cluster_id: int, gid: int = -1) -> int:
     new = given.accept()
     cluster_id = clusters.authorize_creation(call, Network.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, new)
@@ -130,6 +135,10 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
         raise internal_error("No NAME in template for Virtual Network.", attribute="NAME")
     with Draft(call) as draft:
         network = draft.insert(call.own(Network(name=name, template=new)))
+        if gid >= 0:
+            group = call.load_authorized(Group, gid, Right.USE)
+            network.gid, network.gname = gid, group.name
+            network.permissions = network.permissions.changed(_GROUP_USES)
         set_up(draft, network, [cluster_id])
     return network.oid
 

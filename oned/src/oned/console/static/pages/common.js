@@ -1,5 +1,6 @@
 // What the pages of most kinds of objects have in common.
 
+import { live } from "../connection.js";
 import { h } from "../dom.js";
 import { duration } from "../format.js";
 import { formButton } from "../forms.js";
@@ -31,8 +32,14 @@ export const deleteButton = (noun, it, parent) =>
 /** Makes the buttons for the forms of one object. */
 export const buttonFor = (it) => (label, form, { item, answerMs, ...options } = {}) => formButton(label, { form, id: it.id, item, answerMs }, { subject: it.name, ...options });
 
+/** Only for users who know another user or group to give an object to. */
+export function changeOwnerButton(noun, it) {
+  const { sees_users, has_other_groups } = live.answers.account.data;
+  return (sees_users || has_other_groups) && buttonFor(it)("Change owner", `${noun}-owner`);
+}
+
 export const ownerButtons = (noun, it, parent) =>
-  [buttonFor(it)("Rename", `${noun}-rename`), buttonFor(it)("Share", `${noun}-share`), deleteButton(noun, it, parent)];
+  [buttonFor(it)("Rename", `${noun}-rename`), buttonFor(it)("Share", `${noun}-share`), changeOwnerButton(noun, it), deleteButton(noun, it, parent)];
 
 export const ownerFacts = (it) => ({
   ID: it.id, Owner: it.owner, Group: it.group_name,

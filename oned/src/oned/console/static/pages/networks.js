@@ -7,20 +7,24 @@ import { by, card, facts, heading, listCard, meter, mono, muted, paging, referen
 import { addButton, buttonFor, factsCard, listPage, nameColumn, ownerButtons, ownerColumn, ownerFacts } from "./common.js";
 
 const RANGE_TYPES = { ETHER: "MAC only", IP4: "IPv4", IP6: "IPv6", IP6_STATIC: "IPv6, static", IP4_6: "IPv4 and IPv6", IP4_6_STATIC: "IPv4 and static IPv6" };
+const DRIVERS = { fw: "Filtered bridge", bridge: "Bridge", "802.1Q": "VLAN", vxlan: "VXLAN", ovswitch: "Open vSwitch", ovswitch_vxlan: "Open vSwitch with VXLAN", dummy: "Set up by hand" };
+const driverOf = (it) => DRIVERS[it.driver] ?? it.driver;
 const leases = by("used", (it) => meter(it.used, it.size, `${count(it.used)} of ${count(it.size)} leased`));
 const all = (addresses, instead) => (addresses?.length ? addresses : [instead]).map((it) => it && h("div.mono.text", it));
 const first = by("first", (it) => all(it.addresses, it.first));
 
+export const networkColumns = () => ({
+  Name: nameColumn("networks"),
+  Owner: ownerColumn,
+  "First address": first,
+  Driver: by("driver", (it) => [driverOf(it), it.vlan && muted(` · ID ${it.vlan}`)]),
+  Bridge: by("bridge", (it) => it.bridge && mono(it.bridge)),
+  Leases: leases,
+});
+
 export const networks = listPage("networks", {
   title: "Networks",
-  columns: () => ({
-    Name: nameColumn("networks"),
-    Owner: ownerColumn,
-    "First address": first,
-    Driver: by("driver", (it) => [it.driver, it.vlan && muted(` · VLAN ${it.vlan}`)]),
-    Bridge: by("bridge", (it) => it.bridge && mono(it.bridge)),
-    Leases: leases,
-  }),
+  columns: networkColumns,
   buttons: () => addButton("Add network", "vn-create", "networks"),
   advice: "Add a network, which gives VMs their addresses.",
 });
@@ -47,7 +51,7 @@ export const network = {
     return [
       heading(main.name, { parent: ["networks", "Networks"] }, main.may_manage && [button("Edit", "vn-edit"), button("Hold address", "vn-hold"), ownerButtons("vn", main, "networks")]),
       factsCard(facts({
-        ...ownerFacts(main), Driver: main.driver, Bridge: main.bridge, VLAN: main.vlan, Mask: main.mask, Gateway: main.gateway, "IPv6 gateway": main.gateway6, DNS: main.dns,
+        ...ownerFacts(main), Driver: driverOf(main), Bridge: main.bridge, VLAN: main.vlan, Mask: main.mask, Gateway: main.gateway, "IPv6 gateway": main.gateway6, DNS: main.dns,
         "Security groups": groups.length > 0 && (main.is_filtered ? groups : "Not enforced on this network"),
       })),
       card("Address ranges",

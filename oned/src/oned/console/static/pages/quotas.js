@@ -10,10 +10,10 @@ const METRICS = {
 };
 const PLACES = { VM: "in cluster", DATASTORE: "in datastore", NETWORK: "in network", IMAGE: "using image" };
 
-function quota({ item, key, metric, used, limit }) {
+function quota({ item, key, place, metric, used, limit }) {
   const amount = (number) => (/MEMORY|SIZE/.test(metric) ? bytes(number * MB) : count(number));
   const base = metric.replace("RUNNING_", "");
-  const name = [METRICS[base] ?? base, base !== metric && "(running)", key && `${PLACES[item]} ${key}`].filter(Boolean).join(" ");
+  const name = [METRICS[base] ?? base, base !== metric && "(running)", key && `${PLACES[item]} ${place || `#${key}`}`].filter(Boolean).join(" ");
   const bound = limit === null ? h("small", "no limit") : meter(used, limit, `of ${amount(limit)}`);
   return h("div.tile", muted(name), h("b", amount(used)), bound);
 }

@@ -2,9 +2,11 @@
 
 import { h } from "../dom.js";
 import { MB, bytes, count, plural } from "../format.js";
-import { by, card, facts, heading, link, mono, muted, state, wholeTable } from "../widgets.js";
+import { formButton } from "../forms.js";
+import { PAGE_ROWS, badge, by, callout, card, facts, heading, link, mono, muted, pager, paging, serverOrder, state, table, wholeTable } from "../widgets.js";
 import { addButton, buttonFor, deleteButton, factsCard, listPage, nameColumn } from "./common.js";
 import { factorCard, tokensCard } from "./credentials.js";
+import { networkColumns } from "./networks.js";
 import { quotaTiles } from "./quotas.js";
 
 const ONEADMIN = 0;
@@ -49,6 +51,13 @@ const userFacts = (page, it) => factsCard(facts({
   "Logs in with": it.driver === "core" ? "A password" : mono(it.driver),
 }));
 
+function ownsCard(it) {
+  const columns = { Group: ({ gid, name }) => (name ? link(`groups/${gid}`, name) : muted("Another group")), Objects: (row) => row.objects };
+  return card("Owns",
+    it.owns.length > 0 && it.id !== ONEADMIN && buttonFor(it)("Hand over", "user-hand-over", { style: "small.corner" }),
+    it.owns.length ? table(columns, it.owns, (row) => row.gid) : h("p.muted", "Nothing in this zone."));
+}
+
 export const account = {
   views: () => ({ main: { view: "user" } }),
 
@@ -67,10 +76,14 @@ export const user = {
   render(page, { main }) {
     if (!main) return null;
     const button = buttonFor(main);
+    const isFixed = main.id === ONEADMIN || main.is_service;
     const ending = [main.group === "enabled" ? button("Disable", "user-disable") : button("Enable", "user-enable"), deleteButton("user", main, "users")];
     return [
-      heading(main.name, { parent: ["users", "Users"], beside: state(main) }, main.may_manage && [button("Change password", "user-password"), main.id !== ONEADMIN && ending]),
+      heading(main.name, { parent: ["users", "Users"], beside: state(main) },
+        main.may_manage && [!main.is_service && button("Change password", "user-password"), !isFixed && [button("Change group", "user-move"), ending]]),
+      main.is_service && callout("info", "This is a service account", h("p", "Sunstone and OneFlow log in with it to act for other users.")),
       userFacts(page, main),
+      main.owns && ownsCard(main),
       quotasCard("user", main),
       factorCard(main, false),
       keysCard(page, main, main.may_manage),
@@ -78,12 +91,47 @@ export const user = {
   },
 };
 
-export const group = {
-  views: ({ id }) => ({ main: { view: "group", id } }),
+/** A button that creates something for a group, and stays on the group's page. */
+const addTo = (it, label, form) => formButton(label, { form, values: { GROUP: it.id } }, { style: "small.corner" });
 
-  render: (page, { main }) => main && [
-    heading(main.name, { parent: ["groups", "Groups"] }, main.may_manage && [buttonFor(main)("Set login rule", "group-factor"), buttonFor(main)("Set backup rights", "group-backups"), deleteButton("group", main, "groups")]),
+function membersCard(page, it, members) {
+  const isAdmin = (member) => it.admins.includes(member.id);
+  const button = (member, label, form) => buttonFor(it)(label, form, { item: member.id, subject: member.name, style: "small", label: `${label}: ${member.name}` });
+  const actions = (member) => h("div.buttons",
+    it.id !== ONEADMIN && (isAdmin(member) ? button(member, "Make ordinary member", "group-dismiss") : button(member, "Make administrator", "group-appoint")),
+    member.gid !== it.id && button(member, "Remove from group", "group-remove-member"));
+  const columns = {
+    Name: nameColumn("users"),
+    State: by("group", state),
+    Role: (member) => [isAdmin(member) ? badge("info", "Administrator") : "Member", member.gid !== it.id && muted(` · mainly in ${member.group_name}`)],
+    ...usage,
+    ...(it.may_manage && { Actions: actions }),
+  };
+  return card("Members",
+    it.may_add && page.account.may_create.includes("users") && addTo(it, "Add user", "user-create"),
+    members.total > 0 && table(columns, members.rows, undefined, serverOrder(page)),
+    pager(page, members.total),
+    it.users > members.total ? h("p.muted", `It has ${plural(it.users - members.total, "member")} that you may not see.`) : !it.users && h("p.muted", "None yet."));
+}
+
+const networksCard = (page, it, { rows, total }) => card("Networks",
+  page.account.may_create.includes("networks") && addTo(it, "Add private network", "vn-create"),
+  total ? table(networkColumns(), rows) : h("p.muted", "None of its own. Its members use those that are shared with them."),
+  total > PAGE_ROWS && h("p.muted", `It has ${count(total - PAGE_ROWS)} more.`));
+
+export const group = {
+  views: (page) => ({
+    main: { view: "group", id: page.id },
+    members: { view: "users", gid: page.id, ...paging(page) },
+    networks: { view: "networks", gid: page.id },
+  }),
+
+  render: (page, { main, members, networks }) => main && [
+    heading(main.name, { parent: ["groups", "Groups"] },
+      main.may_manage && [buttonFor(main)("Set login rule", "group-factor"), buttonFor(main)("Set backup rights", "group-backups"), !main.is_system && deleteButton("group", main, "groups")]),
     factsCard(facts({ ID: main.id, Members: plural(main.users, "user"), "Second factor": main.requires_factor ? "Required" : "Optional" })),
+    members && membersCard(page, main, members),
     quotasCard("group", main),
+    networks && main.id !== ONEADMIN && networksCard(page, main, networks),
   ],
 };

@@ -6,7 +6,7 @@ import { formButton } from "../forms.js";
 import { graphs, period } from "../graphs.js";
 import { menu } from "../menu.js";
 import { badge, callout, facts, heading, link, mono, muted, state } from "../widgets.js";
-import { go } from "./common.js";
+import { changeOwnerButton, go } from "./common.js";
 import { progress } from "./operations.js";
 import { hostOf } from "./vms.js";
 
@@ -46,7 +46,7 @@ export function vmHeading(page, vm, open) {
     return h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label, number > 0 && [" ", h("span.count", count(number))]);
   };
   const copies = [vmButton(vm, "Clone", "clone", { done: opens("vms") }), vmButton(vm, "Save as template", "save", { done: opens("templates") })];
-  const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description", "describe"), !vm.lock && vmButton(vm, "Lock", "lock")];
+  const edits = [vmButton(vm, "Rename", "rename"), vmButton(vm, "Edit description", "describe"), vm.state !== "DONE" && changeOwnerButton("vm", vm), !vm.lock && vmButton(vm, "Lock", "lock")];
   return [
     heading(vm.name, { parent: ["vms", "Virtual machines"], beside: state(vm) },
       buttons(MAIN_ACTIONS), menu("More", copies, edits, buttons(MORE_ACTIONS), buttons(RISKY_ACTIONS, "risky"))),

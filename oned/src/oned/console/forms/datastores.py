@@ -1,0 +1,212 @@
+"""Adding a datastore, and saying where one keeps its content."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.common import name_field
+from oned.console.forms.fields import Field, Option, Refused
+from oned.console.forms.hosts import cluster_field
+from oned.model.access.permissions import Right
+from oned.model.tables.orders import DUMMY
+from oned.resources.datastores import attributes, buckets, repositories
+from oned.resources.datastores.model import Datastore, Type
+from oned.template import Template, types
+
+_APPEND = 1
+_SYNONYMS = {"ssh": "local", "qcow2": "shared"}
+_PURPOSES = {
+    Type.IMAGE_DS: "Images and ISOs",
+    Type.SYSTEM_DS: "Disks of running VMs",
+    Type.BACKUP_DS: "Backups",
+    Type.FILE_DS: "Kernels and context files",
+}
+
+
+@dataclass(frozen=True)
+class _Storage:
+    """A place for a datastore's content: the attributes that select it, and its own fields."""
+
+    label: str
+    drivers: Mapping[str, str]
+    fields: Sequence[Field] = ()
+    note: str = ""
+
+    def without_images(self) -> _Storage:
+        return replace(self, drivers={"TM_MAD": self.drivers["TM_MAD"]})
+
+
+def _secret(name: str, label: str, hint: str = "") -> Field:
+    return Field(name, label, hint=hint, is_required=True, control="password")
+
+
+def _server(host: str, user: str) -> tuple[Field, Field]:
+    hint = "The zone and all hosts must be able to log in there by SSH."
+    return (
+        Field(host, "Backup server", repositories.PLACES[host], hint=hint, is_required=True),
+        Field(user, "User", repositories.PLACES[user], repositories.LOGIN, is_required=True),
+    )
+
+
+_STORAGE_HOST = Field(
+    "BRIDGE_LIST",
+    "Storage host",
+    attributes.STORAGE_HOSTS,
+    hint="One of the hosts, or a machine at which the zone and all hosts can log in by SSH.",
+    is_required=True,
+)
+_PASSWORD = _secret(
+    "RESTIC_PASSWORD", "Encryption password", "Keep a copy: nobody can read the backups without it."
+)
+_OF_FILES = {
+    "host": _Storage("A storage host", {"DS_MAD": "fs", "TM_MAD": "local"}, [_STORAGE_HOST]),
+    "shared": _Storage(
+        "A shared mount, such as NFS",
+        {"DS_MAD": "fs", "TM_MAD": "shared"},
+        note="Mount it on every host, at the path that the datastore's page shows.",
+    ),
+}
+_OF_VOLUMES = {
+    "ceph": _Storage(
+        "Ceph",
+        {"DS_MAD": "ceph", "TM_MAD": "ceph"},
+        [
+            Field("POOL_NAME", "Pool", default="one", is_required=True),
+            Field("CEPH_HOST", "Monitors", hint="Empty: those in ceph.conf."),
+            Field("CEPH_USER", "Ceph user", hint="Hosts need its keyring."),
+        ],
+    ),
+    "lvm": _Storage(
+        "LVM on a SAN",
+        {"DS_MAD": "lvm", "TM_MAD": "lvm"},
+        note="An image datastore needs the volume group vg-one-ID, with its own ID.",
+    ),
+}
+_SIMULATED = _Storage(
+    "Simulated", {"DS_MAD": DUMMY, "TM_MAD": DUMMY}, note="It keeps no data, and is for trials."
+)
+_STORAGES: dict[Type, dict[str, _Storage]] = {
+    Type.IMAGE_DS: {**_OF_FILES, **_OF_VOLUMES, DUMMY: _SIMULATED},
+    Type.FILE_DS: {**_OF_FILES, DUMMY: _SIMULATED},
+    Type.SYSTEM_DS: {
+        "local": _Storage("Each host's own disk", {"TM_MAD": "local"}),
+        "shared": _OF_FILES["shared"].without_images(),
+        **{name: it.without_images() for name, it in _OF_VOLUMES.items()},
+    },
+    Type.BACKUP_DS: {
+        "restic": _Storage(
+            "A backup server, with restic",
+            {"DS_MAD": "restic", "RESTIC_BACKEND": "SFTP"},
+            [*_server("RESTIC_SFTP_SERVER", "RESTIC_SFTP_USER"), _PASSWORD],
+        ),
+        "s3": _Storage(
+            "An S3 bucket, with restic",
+            {"DS_MAD": "restic", "RESTIC_BACKEND": "S3"},
+            [
+                *(
+                    Field(name, label, buckets.PLACES[name], hint=hint, is_required=not hint)
+                    for name, label, hint in (
+                        ("RESTIC_S3_BUCKET", "Bucket", ""),
+                        ("RESTIC_S3_ENDPOINT", "Endpoint", "Empty: Amazon."),
+                        ("RESTIC_S3_REGION", "Region", "Empty: us-east-1."),
+                    )
+                ),
+                *map(_secret, buckets.KEYS, ("Access key ID", "Secret access key")),
+                _PASSWORD,
+            ],
+        ),
+        "rsync": _Storage(
+            "A backup server, with rsync", {"DS_MAD": "rsync"}, _server("RSYNC_HOST", "RSYNC_USER")
+        ),
+        DUMMY: replace(_SIMULATED, drivers={"DS_MAD": DUMMY}),
+    },
+}
+
+
+class _WithStorage(Form):
+    storage: _Storage
+
+    def storage_field(self, kind: Type, default: str = "") -> Field:
+        """Also sets ``storage``. The field is named after the type, whose options it has."""
+        storages = _STORAGES[kind]
+        options = [Option(name, it.label) for name, it in storages.items()]
+        words = types.Choice(*storages)
+        field = Field(kind.name, "Storage", words, default, is_required=True, options=options)
+        self.storage = storages[field.read(self.typed.get(field.name, "")) or field.preset]
+        return replace(field, supplies=("DS_MAD", "TM_MAD"))
+
+    def with_drivers(self, template: Template) -> Template:
+        for name, value in self.storage.drivers.items():
+            template.set(name, value)
+        return template
+
+    def notes(self) -> list[str]:
+        return [self.storage.note] if self.storage.note else []
+
+
+class NewDatastore(_WithStorage):
+    NAME, TITLE = "datastore-create", "Add datastore"
+
+    def fields(self) -> Iterator[Field]:
+        yield name_field()
+        options = [Option(kind.name, label) for kind, label in _PURPOSES.items()]
+        words = types.Choice(*Type.__members__)
+        purpose = Field("TYPE", "Content", words, is_required=True, options=options)
+        yield purpose
+        kind = Type[purpose.read(self.typed.get("TYPE", "")) or purpose.preset]
+        yield self.storage_field(kind)
+        yield from self.storage.fields
+        yield cluster_field(self)
+
+    def call(self) -> ApiCall:
+        template = self.template("NAME", "TYPE", *[it.name for it in self.storage.fields])
+        text = self.with_drivers(template).to_text()
+        return ApiCall("one.datastore.allocate", text, self.number("CLUSTER"))
+
+
+class SetStorage(_WithStorage):
+    """It asks for secrets only with another storage: a new password would not open old backups."""
+
+    NAME, TITLE = "datastore-storage", "Set storage"
+
+    @cached_property
+    def _found(self) -> Datastore:
+        return self.viewer.call().load_authorized(Datastore, self.id, Right.MANAGE)
+
+    @cached_property
+    def _present(self) -> str:
+        found = self._found
+        drivers = {
+            "DS_MAD": found.ds_mad,
+            "TM_MAD": _SYNONYMS.get(found.tm_mad, found.tm_mad),
+            "RESTIC_BACKEND": "S3" if buckets.is_s3(found) else "SFTP",
+        }
+        storages = _STORAGES[Type(found.type)].items()
+        return next((name for name, it in storages if it.drivers.items() <= drivers.items()), "")
+
+    @property
+    def _is_replaced(self) -> bool:
+        return self.storage is not _STORAGES[Type(self._found.type)][self._present]
+
+    def fields(self) -> Iterator[Field]:
+        found = self._found
+        if not self._present:
+            raise Refused("", "Its drivers can be changed only with onedatastore update")
+        yield self.storage_field(Type(found.type), self._present)
+        for field in self.storage.fields:
+            if field.control != "password":
+                default = found.template.get(field.name) or field.default
+                yield replace(field, default=default, is_proposal=self._is_replaced)
+            elif self._is_replaced:
+                yield field
+
+    def call(self) -> ApiCall:
+        changed = Template()
+        for name in self.asked if self._is_replaced else self.changed:
+            if name not in Type.__members__:
+                changed.set(name, self.values[name])
+        text = (self.with_drivers(changed) if self._is_replaced else changed).to_text()
+        return ApiCall("one.datastore.update", self.id, text, _APPEND)

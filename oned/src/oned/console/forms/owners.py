@@ -1,0 +1,227 @@
+"""Moving a user to another group, and giving objects to another owner. Each is a single call."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import cached_property
+from typing import Any, ClassVar
+
+from lxml import etree
+
+from oned.console.forms.base import ApiCall, Form
+from oned.console.forms.fields import Field, Option, options_of
+from oned.console.views.account import belongings, counted
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Right
+from oned.model.accounts import services
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.failures import Failure, action_error
+from oned.model.common.resource import Resource
+from oned.model.pools.objects import NO_OID, PoolObject
+from oned.resources import handover
+
+_AS_IT_IS = "same"
+_ALONG, _STAY, _COLLEAGUE = "along", "stay", "colleague"
+_SHARING = "The new group can use what was shared with the former one."
+_KEPT = {
+    "vm": "Its images and backups keep their owner, and it stays in its networks.",
+    "template": "Its images and networks keep their owner.",
+}
+
+
+def _users(form: Form, keep: Callable[[etree._Element], object] = lambda _it: True) -> list[Option]:
+    return options_of(
+        form.viewer,
+        "one.userpool.info",
+        keep=lambda it: it.findtext("NAME") != services.NAME and keep(it),
+        detail=lambda it: it.findtext("GNAME", ""),
+        is_stored=True,
+    )
+
+
+def _groups(form: Form) -> list[Option]:
+    return options_of(form.viewer, "one.grouppool.info", is_stored=True)
+
+
+def _with(options: list[Option], oid: int, name: str) -> list[Option]:
+    """Offer the present value, although it is deleted or hidden from the user."""
+    if all(it.value != str(oid) for it in options):
+        options.insert(0, Option(str(oid), name))
+    return options
+
+
+class _NewOwner(Form):
+    """The group stays if the new owner is in it. Otherwise it becomes theirs."""
+
+    def owner_fields(self, uid: int, name: str, gids: Collection[int], now: str) -> Iterator[Field]:
+        users = _with(_users(self), uid, name)
+        owner = Field("OWNER", "Owner", default=str(uid), is_required=True, options=users)
+        yield replace(owner, supplies=("user_id",))
+        default, groups = _AS_IT_IS, _groups(self)
+        with suppress(Failure, ValueError):
+            chosen = int(owner.read(self.typed.get("OWNER", owner.preset)))
+            heir = self.viewer.call().load_authorized(User, chosen, Right.USE)
+            if not heir.groups >= set(gids) and any(it.value == str(heir.gid) for it in groups):
+                default = str(heir.gid)
+        groups.insert(0, Option(_AS_IT_IS, now, "unchanged"))
+        yield Field(
+            "GROUP",
+            "Group",
+            default=default,
+            hint="Quotas of both the owner and the group apply.",
+            is_required=True,
+            options=groups,
+            supplies=("group_id",),
+            is_proposal=True,
+        )
+
+    def heir(self, uid: int) -> tuple[int, int]:
+        """Return the new user and group, as ``chown`` takes them."""
+        gid = NO_OID if self.values["GROUP"] == _AS_IT_IS else self.number("GROUP")
+        return NO_OID if self.number("OWNER") == uid else self.number("OWNER"), gid
+
+
+class _ChangeOwner(_NewOwner):
+    RESOURCE: ClassVar[Resource[Any]]
+    TITLE = "Change owner"
+
+    @cached_property
+    def _found(self) -> PoolObject:
+        call = self.viewer.call()
+        found: PoolObject = call.load_authorized(
+            self.RESOURCE.model, self.id, Right.MANAGE, lock=False
+        )
+        return found
+
+    def fields(self) -> Iterator[Field]:
+        found = self._found
+        return self.owner_fields(found.uid, found.uname, [found.gid], found.gname)
+
+    def call(self) -> ApiCall:
+        return ApiCall(f"one.{self.RESOURCE.noun}.chown", self.id, *self.heir(self._found.uid))
+
+    def notes(self) -> list[str]:
+        uid, gid = self.heir(self._found.uid)
+        is_shared = gid not in (NO_OID, self._found.gid) and self._found.permissions.group(
+            Right.USE
+        )
+        notes = [_KEPT.get(self.RESOURCE.noun)] if uid != NO_OID else []
+        notes += ["It is shared with its group, so the new group can use it."] * is_shared
+        return list(filter(None, notes))
+
+
+for _resource in handover.RESOURCES:
+    if (_noun := _resource.noun) in ("vm", "image", "template", "vn", "secgroup"):
+        type("ChangeOwner", (_ChangeOwner,), {"NAME": f"{_noun}-owner", "RESOURCE": _resource})
+
+
+class _OfUser(Form):
+    user: User
+    objects: Sequence[handover.Owned]
+
+    async def load(self) -> None:
+        self.user = self.viewer.call().load_authorized(User, self.id, Right.MANAGE)
+        self.objects = await belongings(self.viewer, self.id)
+
+    def other_zones(self) -> list[str]:
+        is_federated = self.viewer.services.membership.epoch is not None
+        return ["What they own in other zones stays as it is. Hand it over there."] * is_federated
+
+
+class HandOver(_OfUser, _NewOwner):
+    NAME, TITLE = "user-hand-over", "Hand over"
+
+    def fields(self) -> Iterator[Field]:
+        if not self.objects:
+            raise action_error(f"The user {self.user.name} owns nothing in this zone")
+        gids = {it.gid for it in self.objects}
+        return self.owner_fields(self.id, self.user.name, gids, "Each object's own")
+
+    @cached_property
+    def _changing(self) -> tuple[Sequence[handover.Owned], Sequence[handover.Owned]]:
+        """All objects that would change, and those that one call takes."""
+        objects = handover.changing(self.objects, self.id, *self.heir(self.id))
+        return objects, handover.first_part(objects)
+
+    def call(self) -> ApiCall:
+        objects, part = self._changing
+        return ApiCall("one.user.handover", self.id, *self.heir(self.id), len(part) < len(objects))
+
+    def warning(self) -> str:
+        objects, part = self._changing
+        if len(part) == len(objects):
+            return ""
+        return (
+            f"One change holds only {len(part)} of these {len(objects)} objects. Repeat it for the"
+            " others, which a quota may then refuse."
+        )
+
+    def notes(self) -> list[str]:
+        objects, _ = self._changing
+        if not objects:
+            return [f"Choose another owner or group for {counted(self.objects)}."]
+        notes = [f"This hands over {counted(objects)}. VMs keep running."]
+        return notes + [_SHARING] * (self.values["GROUP"] != _AS_IT_IS) + self.other_zones()
+
+
+class Move(_OfUser):
+    NAME, TITLE = "user-move", "Change group"
+
+    @cached_property
+    def _in_group(self) -> list[handover.Owned]:
+        return [it for it in self.objects if it.gid == self.user.gid]
+
+    def fields(self) -> Iterator[Field]:
+        user, viewer = self.user, self.viewer
+        yield Field(
+            "GROUP",
+            "Group",
+            default=str(user.gid),
+            is_required=True,
+            options=_with(_groups(self), user.gid, user.gname),
+            supplies=("group_id",),
+        )
+        is_able = viewer.call().has(handover.LEVEL) and not viewer.services.membership.is_slave
+        if not (is_able and self._in_group):
+            return
+        options = [
+            Option(_ALONG, "Move them to the new group"),
+            Option(_COLLEAGUE, f"Give them to another member of {user.gname}"),
+            Option(_STAY, "Leave them as they are"),
+        ]
+        hint = f"{counted(self._in_group)} in {user.gname}."
+        yield Field("OBJECTS", "Their objects", hint=hint, is_required=True, options=options)
+        if self.typed.get("OBJECTS") == _COLLEAGUE:
+            members = viewer.call().load(Group, user.gid).users
+            others = _users(self, lambda it: self.id != int(it.findtext("ID", "")) in members)
+            yield Field("OWNER", "Owner", is_required=True, options=others, supplies=("user_id",))
+
+    def call(self) -> ApiCall:
+        if self.values.get("OBJECTS", _STAY) == _STAY:
+            return ApiCall("one.user.chgrp", self.id, self.number("GROUP"))
+        return ApiCall("one.user.move", self.id, self.number("GROUP"), self.number("OWNER"))
+
+    def warning(self) -> str:
+        is_promoted = self.number("GROUP") == ONEADMIN not in self.user.groups
+        return "The members of oneadmin may do everything." if is_promoted else ""
+
+    def notes(self) -> list[str]:
+        user, gid, notes = self.user, self.number("GROUP"), []
+        if gid == user.gid:
+            return []
+        if gid in user.groups:
+            notes.append(f"They are in this group already, so they stay in {user.gname} too.")
+        elif user.oid in self.viewer.call().load(Group, user.gid).admins:
+            notes.append(f"They no longer administer {user.gname} afterwards.")
+        choice = self.values.get("OBJECTS", _STAY)
+        if self._in_group and choice == _STAY:
+            notes.append(
+                f"The quota of {user.gname} still counts {counted(self._in_group)}, until you"
+                " choose Hand over on the user's page."
+            )
+        if choice == _ALONG:
+            notes.append(f"VMs keep running, and stay in their networks. {_SHARING}")
+        return notes + self.other_zones()

@@ -1,0 +1,195 @@
+"""Gives all of a user's objects to another owner in one log entry, so a refusal changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from oned.model.access.permissions import Right
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls import access, long_changes, wording
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer
+from oned.model.calls.slices import OBJECT, QUERY, Steps
+from oned.model.common import ownership
+from oned.model.common.resource import Resource
+from oned.model.pools.objects import NO_OID, PoolObject
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources import documents
+from oned.resources.accounts import memberships
+from oned.resources.backups import job_methods as backup_jobs
+from oned.resources.datastores import methods as datastores
+from oned.resources.images import model as images
+from oned.resources.networks import methods as networks
+from oned.resources.secgroups import methods as secgroups
+from oned.resources.templates import network_templates, vm_templates
+from oned.resources.vmgroups import methods as vmgroups
+from oned.resources.vms.definition import allocation as vms
+from oned.resources.vrouters import methods as vrouters
+
+LEVEL = Level.FITNESS
+
+SIZE_MAX = 512 * 1024
+"""Bytes of the objects in one call. With its other rows, a VM's change is 2.6 times its size."""
+
+RESOURCES: tuple[Resource[Any], ...] = tuple(
+    module.RESOURCE
+    for module in (
+        *(vms, images, vm_templates, networks, secgroups, vrouters, vmgroups, backup_jobs),
+        *(documents, network_templates, datastores),
+    )
+)
+"""What a user can own in one zone. Marketplaces and their apps belong to the whole federation."""
+
+_OWNED = "SELECT oid, gid, length(CAST(body AS BLOB)) FROM {0} INDEXED BY {0}_access WHERE uid = ?"
+_NAMED_OWNERS = {"DISK": "IMAGE", "NIC": "NETWORK", "NIC_ALIAS": "NETWORK"}
+
+
+class Owned(NamedTuple):
+    resource: Resource[Any]
+    oid: int
+    gid: int
+    size: int
+
+
+def register(registry: Registry) -> None:
+    rights = ("MANAGE USER", "MANAGE GROUP")
+    with registry.since(LEVEL):
+        registry.write(
+            "one.user.handover",
+            long_changes.method(_hand_over),
+            *(integer("id"), integer("user_id"), integer("group_id")),
+            Parameter("in_parts", Type.BOOLEAN, default=False),
+            rights=rights[:1],
+            summary="Give all of a user's objects in this zone to another user or group, as chown"
+            " does; with in_parts, as many as one change holds (not in OpenNebula)",
+        )
+        registry.write(
+            "one.user.move",
+            long_changes.method(_move),
+            *(integer("id"), integer("group_id"), integer("user_id")),
+            at_master=True,
+            prepare=_refuse_in_slave,
+            rights=rights,
+            summary="Change a user's primary group. Their objects in the former one move too, or"
+            " stay in it and go to user_id unless that is -1 (not in OpenNebula)",
+        )
+
+
+def owned(call: Call, uid: int) -> Steps[list[Owned]]:
+    """List a user's objects. VMs that are DONE keep their owner, who has paid for them."""
+    found: list[Owned] = []
+    for resource in RESOURCES:
+        if call.has(resource.kind.level):
+            found += (more := _of_kind(call.reader, resource, uid))
+            yield QUERY * (1 + len(more))
+    return found
+
+
+def _of_kind(reader: Reader, resource: Resource[Any], uid: int) -> list[Owned]:
+    """An object that is created meanwhile counts as newer, so the query waits for no change."""
+    sql = _OWNED.format(table := resource.kind.table)
+    if resource is vms.RESOURCE:
+        sql += f" AND state != {State.DONE.value[0]}"
+    found: Any = reader.rows(*rows.loose(table, f"{sql} ORDER BY oid")(uid))
+    return [Owned(resource, *row) for row in found]
+
+
+def first_part(objects: Sequence[Owned]) -> Sequence[Owned]:
+    """Return as many objects as one change holds, and at least one."""
+    size = 0
+    for count, each in enumerate(objects):
+        if (size := size + each.size) > SIZE_MAX and count:
+            return objects[:count]
+    return objects
+
+
+def changing(objects: Sequence[Owned], owner: int, uid: int, gid: int) -> list[Owned]:
+    """Return those of an owner's objects that ``chown`` to this user and group would change."""
+    return [it for it in objects if uid not in (NO_OID, owner) or gid not in (NO_OID, it.gid)]
+
+
+def _hand_over(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps[None]:
+    user, draft = call.load_authorized(User, oid, Right.MANAGE), Draft(call)
+    uid, gid = max(uid, NO_OID), max(gid, NO_OID)
+    _check_heir(call, uid, gid)
+    objects = changing((yield from owned(call, oid)), oid, uid, gid)
+    if in_parts and (left := len(objects) - len(objects := list(first_part(objects)))):
+        call.warn(f"{left} objects are left. Repeat this to hand them over.")
+    yield from _give(draft, user, objects, uid, gid)
+    yield from draft.commit_in_steps()
+
+
+def _move(call: Call, oid: int, gid: int, uid: int, *, prepared: str = "") -> Steps[None]:
+    del prepared
+    former, draft = call.load(User, oid), Draft(call)
+    memberships.change_primary(draft, oid, gid)
+    heir = (NO_OID, gid) if uid < 0 or uid == oid else (uid, NO_OID)
+    _check_heir(call, *heir)
+    if former.gid != gid:
+        objects = [it for it in (yield from owned(call, oid)) if it.gid == former.gid]
+        yield from _give(draft, former, objects, *heir)
+    yield from draft.commit_in_steps()
+
+
+def _refuse_in_slave(_call: Call, *_arguments: int) -> str:
+    raise action_error(
+        "A slave zone cannot change a user and its own objects together. Use one.user.chgrp and"
+        " one.user.handover"
+    )
+
+
+def _check_heir(call: Call, uid: int, gid: int) -> None:
+    """Refuse a wrong ID also if there is nothing to hand over."""
+    for model, oid in ((User, uid), (Group, gid)):
+        if oid != NO_OID:
+            call.view(model, oid)
+
+
+def _give(draft: Draft, user: User, objects: Sequence[Owned], uid: int, gid: int) -> Steps[None]:
+    call = draft.call
+    if len(first_part(objects)) < len(objects):
+        text = f"{len(objects)} objects are more than one change holds"
+        raise action_error(
+            f"Nothing was changed: {text}. Use one.user.handover with in_parts",
+            reason=f"{text}. Hand them over first",
+        )
+    for resource, oid, _, size in objects:
+        try:
+            found = ownership.set_owner(draft, resource, oid, uid, gid)
+        except Failure as failure:
+            raise _about(call, call.view(resource.model, oid), failure) from None
+        if resource is vm_templates.RESOURCE and found.uid != user.oid and _names(found, user):
+            call.warn(
+                f"Template {found.name} finds an image or network by its former owner,"
+                f" {user.name}. Edit it to name {found.uname}."
+            )
+        yield 4 * OBJECT + 2 * size
+
+
+def _names(template: PoolObject, user: User) -> bool:
+    """Whether a VM template finds an image or network by its name and this owner."""
+    return any(
+        vector.get(f"{item}_UNAME") == user.name or vector.get(f"{item}_UID") == str(user.oid)
+        for name, item in _NAMED_OWNERS.items()
+        for vector in template.template.vectors(name)
+        if not vector.get(f"{item}_ID")
+    )
+
+
+def _about(call: Call, found: PoolObject, failure: Failure) -> Failure:
+    """Say which object stands in the way. Its name is only for those who may see it."""
+    check = access.needs(Right.USE, found, found.KIND, lock=False)
+    name = found.oid if access.refusal(call.caller, check, call.rules) else found.name
+    return Failure(
+        failure.code,
+        f"Nothing was changed because of {found.KIND.word} [{found.oid}]: {failure.text}",
+        kind=failure.kind,
+        reason=f"{wording.noun(found.KIND.word)} {name} cannot be handed over. {failure.reason}",
+    )
