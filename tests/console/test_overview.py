@@ -22,8 +22,8 @@ def test_the_first_page_says_whether_the_cloud_is_all_right(demo, visit):
     admin.has_state("All right")
     for text in ("of 24 cores", "of 48 GB", "Measured use"):
         admin.sees(text, "[data-key=Capacity]")
-    admin.sees("demo-vm-2", "[data-key='Recent activity']")
-    admin.inspect("overview")
+    demo.call("group.allocate", "support")
+    admin.sees("support", "[data-key='Recent activity']")
 
     vm = demo.call("vm.allocate", "NAME=analytics CPU=1 MEMORY=99999999", False)
     admin.sees("analytics finds no host.Not enough memory", ".problems")

@@ -66,7 +66,7 @@ BAD = [
     (ADMIN, "image-restore", "DATASTORE_ID", "0", "Destination can be only"),
     (ADMIN, "app-import", "NAME", "a/b", "A name cannot contain /."),
     (ADMIN, "template-create", "NAME", "web-server", "This name is taken by another template"),
-    (ADMIN, "template-edit", "TEXT", "DISK=[", "Parse error"),
+    (ADMIN, "template-edit", "TEXT", "DISK=[", "Line 1, column"),
     (TENANT, "vm-create", "NAME", "a/b", "A name cannot contain /."),
     (TENANT, "vm-create", "CPU", "3", "This would exceed your quota for CPU, which is 4."),
     (TENANT, "vm-create", "MEMORY", "16G", "This would exceed your quota for memory, which is 16"),

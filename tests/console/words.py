@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from playwright.sync_api import Page
 
 _ABBREVIATIONS = (
-    "CIDR|DHCP|HTTP|HTTPS|ICMP|JSON|LDAP|NUMA|OIDC|QEMU|SCSI|SATA|UEFI|BIOS|VLAN|VXLAN|YAML"
+    "AAAA|CIDR|DHCP|HTTP|HTTPS|ICMP|JSON|LDAP|NUMA|OIDC|QEMU|SCSI|SATA|UEFI|BIOS|VLAN|VXLAN|YAML"
 )
 _NOUNS = "VM|image|network|datastore|host|template|cluster|user|group|router|reservation|job"
 _FAULTS = {

@@ -58,6 +58,18 @@ _OTHER_QUOTES = {
 """Opening quotes and what closes each. Languages and word processors pair them differently."""
 
 _USE_QUOTES = 'put the value in straight double quotes (")'
+_TOKENS = {
+    "EQUAL or EQUAL_EMPTY": "“=”",
+    "EQUAL_EMPTY": "“=”",
+    "EQUAL": "“=”",
+    "COMMA": "“,”",
+    "OBRACKET": "“[”",
+    "CBRACKET": "“]”",
+    "STRING": "text",
+    "VARIABLE": "a name",
+}
+"""The words of a ``reason`` for the tokens that OpenNebula's messages name."""
+_TOKEN_NAMES = re.compile(rf"\b(?:{'|'.join(_TOKENS)})\b")
 _HINTS = (
     (
         re.compile(rf"\A[{''.join(_OTHER_QUOTES)}]|[{_DOUBLE_QUOTES}] *(?:[\n,\]]|\Z)"),
@@ -341,9 +353,13 @@ class _TextParser:
     def _error(self, message: str, start: int, end: int, hint: str = "") -> TemplateError:
         line_start = self._text.rfind("\n", 0, start) + 1
         first, last = start - line_start + 1, end - line_start + 1
+        line, advice = self._line(start), f". {hint}" if hint else ""
+        plain = message.removeprefix("syntax error, ")
+        if plain != message:  # Other messages quote the user.
+            plain = _TOKEN_NAMES.sub(lambda it: _TOKENS[it[0]], plain)
         return TemplateError(
-            f"Parse error: {message} at line {self._line(start)}, columns {first}:{last}"
-            + (f". {hint}" if hint else "")
+            f"Parse error: {message} at line {line}, columns {first}:{last}{advice}",
+            reason=f"Line {line}, column {first}: {plain}{advice}",
         )
 
 

@@ -86,7 +86,7 @@ class Download(_NewImage):
 
     def fields(self) -> Iterator[Field]:
         hint = "The datastore's host downloads it, and converts it if needed."
-        yield Field("PATH", "URL", _URL, hint=hint, is_required=True)
+        yield Field("PATH", "URL", _URL, hint=hint, is_required=True, supplies=("SIZE",))
         yield from super().fields()
         yield Field("SHA256", "SHA-256 checksum", _SHA256, hint="Optional.")
 

@@ -16,6 +16,13 @@ from oned.resources.secgroups import rules
 from oned.template import Template, Vector, types
 
 _REPLACE = 0
+_LABELS = {
+    "INBOUND": "Inbound",
+    "OUTBOUND": "Outbound",
+    "ALL": "All",
+    "ICMPV6": "ICMPv6",
+    "IPSEC": "IPsec",
+}
 _ASKED = ("RULE_TYPE", "PROTOCOL", "RANGE", "ICMP_TYPE", "ICMPV6_TYPE", "NETWORK_ID")
 _OPEN_PORTS = [
     Option("", "Nothing yet", "add rules afterwards"),
@@ -95,7 +102,9 @@ class Rule(_OfRule):
             ("RULE_TYPE", "Direction", rules.DIRECTION),
             ("PROTOCOL", "Protocol", rules.PROTOCOL),
         ):
-            yield Field(name, label, kind, kind.canonical(now.get(name, "")), is_required=True)
+            options = [Option(it, _LABELS.get(it, it)) for it in kind.words]
+            default = kind.canonical(now.get(name, ""))
+            yield Field(name, label, kind, default, is_required=True, options=options)
         protocol = self.typed.get("PROTOCOL", now.get("PROTOCOL", "TCP"))
         protocol = rules.PROTOCOL.canonical(protocol)
         if protocol in {"TCP", "UDP"}:

@@ -20,6 +20,7 @@ from oned.console.forms.vm_base import (
     network_options,
     size_field,
 )
+from oned.console.names import Names
 from oned.console.views.vms import placement, user_inputs
 from oned.model.access.permissions import Right
 from oned.model.accounts.users import User
@@ -151,7 +152,7 @@ class CreateVm(Form):
         nics, networks = self._devices("NIC"), network_options(self.viewer)
         for number, nic in enumerate(nics[: attributes.NICS_MAX] or [Vector()]):
             options, default = type(networks)(networks), ""
-            if own := _network_of(nic):
+            if own := _network_of(nic, Names(self.viewer)):
                 options.insert(0, Option(_UNCHANGED, "As in the template", own))
             if len(nics) <= 1:  # Without one of several, the boot order could mean another.
                 options.append(vm_new.NO_NETWORK)
@@ -246,7 +247,9 @@ class CreateVm(Form):
             extra.add("CONTEXT", Vector(context))
 
 
-def _network_of(nic: Mapping[str, str]) -> str:
+def _network_of(nic: Mapping[str, str], names: Names) -> str:
     if nic.get("NETWORK_MODE", "").lower() == "auto":
         return "chosen by the scheduler"
-    return f"network {nic['NETWORK_ID']}" if nic.get("NETWORK_ID") else nic.get("NETWORK", "")
+    if oid := nic.get("NETWORK_ID"):
+        return names.of("vnet", types.Integer().read(oid, -1)) or "a network that you may not use"
+    return nic.get("NETWORK", "")

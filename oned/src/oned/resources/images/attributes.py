@@ -16,7 +16,7 @@ class _Size(types.Size):
             return super().parse(text)
         except types.BadValue as error:
             # Clients look for OpenNebula's words.
-            raise types.BadValue(f"a positive integer value: {error}") from None
+            raise types.BadValue(f"a positive integer value: {error}", error.brief) from None
 
 
 SIZE = _Size(1)

@@ -47,7 +47,9 @@ def _fenced(call: Call, oid: int) -> int:
     if not (has_failed or host.state == OFFLINE):
         raise action_error(
             f"Host [{oid}] still counts as reachable, and its VMs may be running. Power it off,"
-            " and wait until 'onehost show' reports the lost connection"
+            " and wait until 'onehost show' reports the lost connection",
+            reason="This host still counts as reachable, and its VMs may be running. Power it off,"
+            " and wait until its page reports the lost connection",
         )
     with Draft(call) as draft:
         phases.declare_off(draft, draft.update(host))

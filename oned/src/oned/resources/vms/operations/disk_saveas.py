@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.disks import ChangeDisk, Verb
+from oned.model.calls import wording
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
@@ -143,6 +144,9 @@ def _save(  # noqa: PLR0917
     with Draft(call) as draft:
         vm = draft.edit(Vm, oid)
         if not lifecycle.accepts(draft, vm, operation):
-            raise internal_error("VM has to be RUNNING, POWEROFF or SUSPENDED to save disks.")
+            raise internal_error(
+                "VM has to be RUNNING, POWEROFF or SUSPENDED to save disks.",
+                reason=wording.in_state(vm.lifecycle_state.name),
+            )
         lifecycle.start(draft, vm, operation)
     return operation.image_id
