@@ -25,6 +25,7 @@ PREPARATIONS = {
     "browser": "-m lab.apt chromium /usr/share/novnc/core/rfb.js",
     "OpenID provider": "-m lab.openid",
     "host lab": "-m lab.hostlab prepare",
+    "Debian 13 hosts": "-m lab.hostlab --debian 13 prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
     "full hosts": "-m lab.hostlab prepare-full",
     "Ceph": "-m lab.hostlab prepare-ceph",
@@ -262,8 +263,11 @@ SLOW = (
     ),
     Part(
         "migration",
-        _files("tests/cloud", "days_work lost_hosts migration migration_orders plans uefi"),
-        needs=("host lab", "UEFI guest"),
+        (
+            *_files("tests/cloud", "days_work lost_hosts migration migration_orders plans uefi"),
+            "tests/cloud/test_host_upgrade.py",
+        ),
+        needs=("host lab", "Debian 13 hosts", "UEFI guest"),
         workers_per_cpu=1,
     ),
     _on_full_hosts("apparmor", ("tests/cloud/test_apparmor.py",)),

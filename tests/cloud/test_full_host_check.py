@@ -7,14 +7,16 @@ from collections.abc import Iterator
 import pytest
 
 from lab.cloudlab import servers
-from lab.cloudlab.cloud import DATASTORES, Cloud
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
 from lab.cloudlab.servers import Servers
-from lab.hostlab import full_hosts
+from lab.hostlab import full_hosts, guests
 from lab.hostlab.hosts import Host
 from lab.hostlab.lab import Lab
 from lab.hostlab.lvm import San
 from lab.hostlab.nfs import Nfs
-from tests.cloud.host_checks import Fault, as_root, assert_named, findings, onehost_check
+from oned.agent.protocol import tpm_setup
+from tests.cloud.confined_cloud import take_denials
+from tests.cloud.host_checks import Fault, as_root, assert_named, broken, findings, onehost_check
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
@@ -22,6 +24,17 @@ FULL_HOSTS = 2
 TIMEOUTS = "TIMEOUTS = [ SSH = 120, LIBVIRT = 120, MOUNT = 30 ]"
 QEMU_CONF = "/etc/libvirt/qemu.conf"
 RULES = "/etc/apparmor.d/local/abstractions/libvirt-qemu"
+SWTPM_PROFILE = """
+include <tunables/global>
+profile swtpm /usr/bin/swtpm {
+  include <abstractions/base>
+  include <abstractions/openssl>
+  include if exists <local/usr.bin.swtpm>
+  /usr/bin/swtpm rm,
+  unix (send, receive) type=stream addr=none peer=(label=libvirt-*),
+}
+"""
+"""Debian has none. Ubuntu's allows this, and paths that OneZone does not use."""
 
 
 @pytest.fixture(scope="module")
@@ -81,6 +94,22 @@ def test_virtualization_and_confinement(cloud: Cloud, host: Host) -> None:
         Fault(unconfined, "AppArmor does not confine guests"),
         Fault("true", "cannot migrate to it from .* confines them with apparmor"),
     )
+
+
+def test_the_rules_for_a_confined_swtpm_let_a_guest_start(cloud: Cloud, host: Host) -> None:
+    profile = tpm_setup.PROFILE
+    host.write(profile, SWTPM_PROFILE)
+    unload = f"apparmor_parser -R {profile}; rm -f {profile} {tpm_setup.LOCAL_RULES}"
+    with broken(host, f"apparmor_parser -r {profile}", unload):
+        assert_named(cloud, host, Fault("true", "no VMs with a TPM: .* has an AppArmor profile"))
+        assert {'profile="swtpm"' in it for it in take_denials(cloud.lab)} == {True}
+        cloud.call("host.status", cloud.host_id(host), 0)  # as `onehost forceupdate` does
+        settle(lambda: cloud.info("host", cloud.host_id(host)).findtext("*/SWTPM") != "YES")
+        template = vm_template(cloud.import_image("tiny", guests.tiny()))
+        cloud.deploy(f"{template} TPM = [MODEL = tpm-tis]", host)
+        assert as_root(host, "cat /proc/$(pgrep -x swtpm)/attr/current") == "swtpm (enforce)\n"
+        cloud.clear()
+    assert not cloud.lab.denials()
 
 
 def test_nfs(cloud: Cloud, host: Host, created: list[int]) -> None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
 from lab.cloudlab.cloud import DATASTORES, MIGRATABLE, Cloud, settle, vm_template
@@ -122,7 +120,9 @@ def test_other_firmware_starts_with_variables_that_oneadmin_made(
 ) -> None:
     """With root_squash, libvirt could not create them."""
     host = cloud.lab.hosts[1]
+    if template == "OVMF/OVMF_VARS.fd" and host.debian > 12:
+        pytest.skip("only Debian 12 has firmware of 2 MB")
+    size = int(host.run("stat", "-Lc%s", f"/usr/share/{template}"))
     vm = cloud.deploy(vm_template(cloud.import_image("tiny", guests.tiny()), 128) + machine, host)
-    size = Path("/usr/share", template).stat().st_size
     assert host.path(f"{DATASTORES}/0/{vm}/{variables}").stat().st_size == size
     assert f"complete {DATASTORES}/0/{vm}/{variables}" in host.run("grep", "-rh", "nvram", JOURNAL)

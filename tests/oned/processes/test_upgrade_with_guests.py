@@ -37,6 +37,7 @@ ADDED = {
         "SWTPM",
         "UEFI_FIRMWARE",
         "UEFI_MACHINES",
+        "MACHINE_ALIASES",
         "SECURITY_GROUP_RULE",
         "SHARED",
     ),

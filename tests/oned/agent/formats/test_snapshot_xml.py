@@ -23,6 +23,12 @@ def test_a_snapshot_adapts_to_its_new_host():
     assert "old" not in xml
 
 
+def test_a_snapshot_of_a_newer_qemu_is_refused():
+    newer = snapshot_xml.describe("snap-0", 17, DOMAIN.replace("pc-7.2", "pc-10.0"), "1")
+    with pytest.raises(Failed, match=r"machine type pc-10\.0, but the guest has pc-7\.2"):
+        snapshot_xml.for_revert(newer, DOMAIN, "1")
+
+
 @pytest.mark.parametrize(
     ("old", "new", "name"),
     [

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection
 from contextlib import suppress
 from xml.etree import ElementTree as ET
@@ -75,6 +76,7 @@ def for_revert(snapshot_xml: str, domain_xml: str, memory: str, memory_disk: str
             )
     if saved.find(_SPICE) is not None and present.find(_SPICE) is None:
         raise Failed("The snapshot has SPICE graphics, but the VM has not. Undo that change first")
+    _check_machine(saved, present)
     _start_with_all_vcpus(saved)
     _keep_hardware(saved, present)
     _keep_io_threads(saved, present)
@@ -96,6 +98,17 @@ def with_closed_taps(domain_xml: str, taps: Collection[str]) -> str:
             nic[:] = [it for it in nic if it.tag != "vlan"]
             ET.SubElement(ET.SubElement(nic, "vlan", trunk="yes"), "tag", id=str(CLOSED_VLAN))
     return ET.tostring(domain, encoding="unicode")
+
+
+def _check_machine(saved: ET.Element, present: ET.Element) -> None:
+    """An older QEMU would fail to start, after libvirt has destroyed the guest."""
+    names = [_value(it, "os/type", "machine") for it in (saved, present)]
+    then, now = (re.search(r"(\d+)\.(\d+)", it) for it in names)
+    if then and now and [*map(int, then.groups())] > [*map(int, now.groups())]:
+        raise Failed(
+            f"The snapshot has the machine type {names[0]}, but the guest has {names[1]}."
+            " Boot the VM on a host with the newer QEMU first"
+        )
 
 
 def _start_with_all_vcpus(saved: ET.Element) -> None:

@@ -1,6 +1,6 @@
 """The machine types and CPU models that a host offers, as OpenNebula's host attributes.
 
-Sunstone fills the menus of its forms with them.
+Sunstone fills the menus of its forms with them. MACHINE_ALIASES is ours: ``pc:pc-i440fx-7.2``.
 """
 
 from __future__ import annotations
@@ -32,10 +32,12 @@ async def attributes(hypervisor: str) -> dict[str, str]:
 def parse(host: str, domain: str, cpu: str, architecture: str) -> dict[str, str]:
     """Read the output of virsh's ``capabilities``, ``domcapabilities`` and ``cpu-baseline``."""
     capabilities, offers, baseline = map(ET.fromstring, (host, domain, cpu))
-    machines = capabilities.iterfind(f"guest/arch[@name='{architecture}']//machine")
+    machines = capabilities.findall(f"guest/arch[@name='{architecture}']//machine")
+    aliases = (f"{it.text}:{name}" for it in machines if (name := it.get("canonical")))
     models = offers.iterfind("cpu/mode[@name='custom']/model")
     return {
         "KVM_MACHINES": " ".join(dict.fromkeys(it.text or "" for it in machines)),
+        "MACHINE_ALIASES": " ".join(dict.fromkeys(aliases)),
         "KVM_CPU_MODEL": capabilities.findtext("host/cpu/model", ""),
         "KVM_CPU_MODELS": " ".join(it.text or "" for it in models if it.get("usable") != "no"),
         "KVM_CPU_FEATURES": ",".join(

@@ -32,7 +32,7 @@ class Level(IntEnum):
     SAFEGUARDS = 5
     """The identity of devices, the authors of templates, VMs' UUIDs, federation and standbys."""
     FITNESS = 6
-    """A leader that is kept though impaired, a confirmed clock, forgotten guests, revocations."""
+    """A kept leader, a confirmed clock, forgotten guests, revocations, guests' machine types."""
 
 
 FIRST = min(Level).value

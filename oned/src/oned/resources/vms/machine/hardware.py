@@ -52,11 +52,14 @@ _DEFAULTS = "HARDWARE_DEFAULTS"
 VARIABLES = "UEFI_VARIABLES"
 """The item of OS with two file names for UEFI variables: ours, a colon, and OpenNebula's."""
 
+BOOTED_MACHINE = "BOOTED_MACHINE"
+"""The item of OS with the exact machine type of the last boot, such as pc-i440fx-7.2."""
+
 _NEW, _IMPORTED = "2", "imported"
 _UEFI_ON_Q35 = "3"
 """As ``_NEW``, but UEFI makes q35 the default machine: RHEL has no firmware for pc."""
 
-INTERNAL_ITEMS = ("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS, VARIABLES)
+INTERNAL_ITEMS = ("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS, VARIABLES, BOOTED_MACHINE)
 """The items of OS that ``resolve`` does not take from a template."""
 
 _CAN_BE_OFF = {

@@ -108,11 +108,10 @@ class _Return(Operation):
 
     @start.result
     def started(self, run: Run, result: Result) -> Next:
-        has_booted = not (self.has_checkpoint and result.get("running")) and power.has_booted(
-            run, result
-        )
-        # A restore that failed may have left its domain paused.
-        self.is_running = has_booted or result["outcome"] == "done"
+        # A restore that failed may have left its domain paused. One that succeeded is no boot.
+        is_done = result["outcome"] == "done"
+        is_restored = self.has_checkpoint and (is_done or result.get("running"))
+        self.is_running = is_done if is_restored else power.has_booted(run, result)
         if self.is_running:
             return COMMIT
         if self.has_checkpoint and run.current.restarts_guest:

@@ -18,7 +18,7 @@ from oned.resources.vms.capacity.dedicated import booking
 from oned.resources.vms.definition import spec
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role, last_booking
-from oned.resources.vms.machine import architectures, software
+from oned.resources.vms.machine import architectures, booted, software
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import owners
 from oned.resources.vms.scheduler.choice import DatastoreOffer, Request
@@ -47,6 +47,8 @@ def build_request(
     placed = PLACEMENTS.find(call.reader, vm=vm.oid) if vm.record else ()
     hardware = booking.refusals(call, vm, last_booking(placed), keeps_memory=keeps_memory)
     missing = software.refusals(vm, call)
+    has_memory = keeps_memory or stored_files.may_have_checkpoint(vm)
+    incompatible = booted.refusals(call, vm, keeps_memory=has_memory)
     group = affinity.load(call, vm, moves=moves, planned=planned)
     quota = cache(partial(_quota_refusal, call, vm)) if checks_quota else None
     # After a host failure, restarting some of the affined VMs is better than restarting none.
@@ -57,6 +59,7 @@ def build_request(
         host = offers.hosts[oid]
         return (
             missing(host)
+            or incompatible(host)
             or (group and group.refusal(oid))
             or (quota and quota(host.cluster_id))
             or ""

@@ -95,7 +95,9 @@ class _Targets:
         yield from screening.slices
         if len(self._screenings) < _SCREENINGS_KEPT:
             self._screenings[key] = screening
-        request = demands.build_request(call, vm, offers, screening, planned=planned)
+        request = demands.build_request(
+            call, vm, offers, screening, keeps_memory=True, planned=planned
+        )
         stores = [demands.own_datastore(call, vm)]
 
         def refusal(oid: int, free: Capacity) -> str:

@@ -7,6 +7,7 @@ import re
 from oned.agent.protocol import Result
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import Run
+from oned.resources.vms.machine import booted
 
 UP = (State.RUNNING, State.UNKNOWN)
 HIDDEN = ("reboot", "wake", "inspect")
@@ -23,6 +24,7 @@ def has_booted(run: Run, result: Result) -> bool:
     """Read the result of a boot. A console port that is in use is replaced for the next one."""
     if result.get("running") or result["outcome"] == "done":
         run.problem = ""
+        booted.record(run.call, run.vm)
         return True
     if _PORT_IN_USE.search(run.problem) and (port := run.change_port()):
         run.problem += f". The console's port is in use: the next attempt gets port {port}"

@@ -17,10 +17,20 @@ STORED = (State.STOPPED, State.UNDEPLOYED)
 UNDEPLOY, UNDEPLOY_HARD, STOP = _REASONS = 5, 6, 9
 """Values of ACTION in a history record. They tell a resumed VM from a new one while it waits."""
 
+_MAY_HAVE_CHECKPOINT = {
+    *(state for state in State if "SUSPEND" in state.name or "STOP" in state.name),
+    *(State.PROLOG_RESUME, State.SAVE_MIGRATE, State.PROLOG_MIGRATE, State.BOOT_MIGRATE),
+}
+
 
 def is_stored(vm: Vm) -> bool:
     """Whether the VM has disks, but no host."""
     return bool(vm.record and vm.record.action in _REASONS) and not vm.lifecycle_state.is_on_host
+
+
+def may_have_checkpoint(vm: Vm) -> bool:
+    """Whether its guest may continue from saved memory, instead of booting."""
+    return vm.lifecycle_state in _MAY_HAVE_CHECKPOINT or has_memory(vm)
 
 
 def has_memory(vm: Vm) -> bool:

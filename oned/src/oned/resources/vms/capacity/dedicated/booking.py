@@ -12,7 +12,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.tables.orders import DUMMY
-from oned.model.vm_states import State
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import inventory
 from oned.resources.hosts.inventory import BOOKINGS, Booking, BookingRow, Occupancy
@@ -21,11 +20,6 @@ from oned.resources.settings.dedication_settings import Settings, is_for_pinned_
 from oned.resources.vms.capacity.dedicated import fitting, numa, pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import stored_files
-
-_MAY_HAVE_CHECKPOINT = {
-    *(state for state in State if "SUSPEND" in state.name or "STOP" in state.name),
-    *(State.PROLOG_RESUME, State.SAVE_MIGRATE, State.PROLOG_MIGRATE, State.BOOT_MIGRATE),
-}
 
 
 def is_needed(vm: Vm) -> bool:
@@ -85,9 +79,7 @@ def show(vm: Vm, text: str) -> None:
 
 def _fixed(vm: Vm, former: str, keeps_memory: bool) -> Booking | None:
     """The booking that the next host has to repeat, if any."""
-    has_memory = (
-        keeps_memory or vm.lifecycle_state in _MAY_HAVE_CHECKPOINT or stored_files.has_memory(vm)
-    )
+    has_memory = keeps_memory or stored_files.may_have_checkpoint(vm)
     return Booking.parse(former) if former and has_memory and "PCI" not in vm.spec else None
 
 

@@ -14,13 +14,15 @@ from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.lifecycle import deployment
-from oned.resources.vms.machine import architectures, software
+from oned.resources.vms.machine import architectures, booted, software
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration.tables import ROUTES
-from oned.resources.vms.storage import volumes
+from oned.resources.vms.storage import stored_files, volumes
 
 
-def check_target(call: Call, vm: Vm, host: Host, datastore: Datastore) -> None:
+def check_target(
+    call: Call, vm: Vm, host: Host, datastore: Datastore, *, keeps_memory: bool = False
+) -> None:
     now = vm.current_history
     if host.state == OFFLINE:
         raise action_error("Host is offline, cannot use it to deploy VM", attribute="HOST_ID")
@@ -34,6 +36,8 @@ def check_target(call: Call, vm: Vm, host: Host, datastore: Datastore) -> None:
     architectures.check(vm, host)
     if host.oid != now.hid:
         software.check(call, vm, host)
+        if keeps_memory or stored_files.may_have_checkpoint(vm):
+            booted.check(call, vm, host)
     clusters = spec.clusters(call, vm)
     if clusters is not None and host.cluster_id not in clusters:
         raise action_error(

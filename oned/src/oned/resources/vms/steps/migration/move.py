@@ -38,7 +38,7 @@ class Move(Operation):
         if self.datastore_id == -1:
             self.datastore_id = vm.current_history.ds_id
         host, datastore = call.load(Host, self.host_id), call.load(Datastore, self.datastore_id)
-        checks.check_target(call, vm, host, datastore)
+        checks.check_target(call, vm, host, datastore, keeps_memory=keeps_memory)
         checks.check_hypervisor(vm, host, keeps_memory=keeps_memory)
         if keeps_memory:
             pci.check_memory_can_be_saved(vm)
