@@ -103,6 +103,9 @@ def test_a_snapshot_that_could_not_be_loaded_is_not_kept(cloud: Cloud, zone: Ser
     disk = "DISK = [TYPE = fs, SIZE = 2, FORMAT = qcow2, TARGET = {}]"
     guest = Guest.boot(cloud, zone, f"CPU = 0.05 MEMORY = 16 {disk.format('vdb')}")
     guest.change("attach", disk.format("vda"))
+    if cloud.lab.hosts[1].debian > 12:  # Its libvirt tells QEMU which disk gets the memory.
+        guest.change("snapshotrevert", guest.change("snapshotcreate", ""))
+        return
     guest.error = "Suspend and resume the VM"
     guest.change("snapshotcreate", "")
     assert cloud.info("vm", guest.vm).find("TEMPLATE/SNAPSHOT") is None
