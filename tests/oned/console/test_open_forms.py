@@ -30,6 +30,8 @@ KNOWN = {
 
 _KEY = "ssh-ed25519 " + base64.b64encode(b"\0\0\0\x0bssh-ed25519\0\0\0\x20" + bytes(32)).decode()
 TEXTS = [("2", "3"), ("10.0.0.98", "10.0.0.99"), ('A="1"', 'A="2"'), (f"{_KEY} a", f"{_KEY} b")]
+OF_A_PART = {"vm-sg-attach", "vm-sg-detach"}
+"""These need a NIC's ID, and show no stored value."""
 IDS = {"user": 2, "group": 1, "datastore": 1}
 
 
@@ -42,6 +44,7 @@ async def objects(one, database):
     text = "NAME=a CPU=1 MEMORY=64 DISK=[TYPE=fs, SIZE=1] NIC=[NETWORK_ID=0]"
     await one("template.allocate", text)
     await one("vm.allocate", text, True)
+    await one("template.chown", await one("template.allocate", "NAME=hers"), 2, 1)
     add_image(database, 0, "os")
 
 
@@ -72,6 +75,7 @@ async def test_a_form_keeps_what_others_have_changed(admin, form):
                 return pair
         return [""]
 
+    assert await fields() or not FORMS[form].EDITS or form in OF_A_PART, "add an object for it"
     for name in await fields():
         if (opened := (await fields()).get(name)) is None or opened["control"] == "password":
             continue

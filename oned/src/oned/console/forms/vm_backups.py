@@ -86,6 +86,7 @@ class Restore(VmForm):
     """``item`` is the backup's image."""
 
     NAME, TITLE = "vm-restore", "Restore"
+    EDITS = False
 
     @cached_property
     def _image(self) -> Image:
