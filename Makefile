@@ -107,8 +107,9 @@ bench.firewall   = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.firewall
 bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.importing
 bench.federation = $(RUN) benchmarks.federation
 bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
+bench.metrics    = $(RUN) benchmarks.cloud_metrics
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, outages, stability, scale, fleet, cloud, migration, firewall, import, federation, console or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, outages, stability, scale, fleet, cloud, migration, firewall, import, federation, console, metrics or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)

@@ -41,6 +41,12 @@ def fill(zone: Oned, hosts: int) -> None:
     leader.calls("vm.allocate", [("CPU=0.1 MEMORY=128", False)])
     files = list(zone.directory.glob("*/var/one.db"))
     wait_until(lambda: all(_counts(files, "vm_pool WHERE lcm_state = 3")), "a running VM", 60)
+    multiply(zone, hosts)
+
+
+def multiply(zone: Oned, hosts: int) -> None:
+    """Restart the servers with copies of their only host and VM."""
+    files = list(zone.directory.glob("*/var/one.db"))
     zone.stop()
     for path in files:
         with closing(sqlite3.connect(path)) as database, database:

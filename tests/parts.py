@@ -235,6 +235,7 @@ SLOW = (
             "tests/oned/storage/test_mysql.py",
             "tests/alerts/test_alerts.py::test_alerts_fire_and_rest",
             "tests/alerts/test_scraped.py",
+            "tests/alerts/test_cloud_scraped.py",
             *_files("tests/docs", "commands_run demo_pages"),
             "tests/routing/",
             "tests/s3/",

@@ -194,11 +194,14 @@ connectionCleaner:
 monitoring:
   # monitoring.monitors: a ServiceMonitor of the operator and a PodMonitor of all servers.
   monitors: false
+  # monitoring.cloudMetrics: zones with spec.cloudMetrics, each as {namespace, zone, tokenSecret}. Each gets a PodMonitor in
+  # its namespace. Leave out tokenSecret for a zone without a token.
+  cloudMetrics: []
   # monitoring.alerts: a PrometheusRule with the alerts of files/alerts.yaml.
   alerts: false
   # monitoring.runbookUrl: put in front of docs/runbooks/… in alerts: where this repository is served, ending in "/".
   runbookUrl: ""
-  # monitoring.labels: on the three above, for a Prometheus that selects by labels.
+  # monitoring.labels: on the monitors and the rule, for a Prometheus that selects by labels.
   labels: {}
   # monitoring.dashboards: a ConfigMap for each dashboard in files/dashboards.
   dashboards: false

@@ -4,64 +4,27 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
-import time
 import urllib.parse
 import urllib.request
 import xmlrpc.client
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
-import yaml
 
-from lab.processes import free_ports
+from tests.alerts.prometheus import Prometheus, filled_in, running, wait_until
 from tools.docs import monitoring
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
-
-SECONDS = 45.0
-"""For whatever is waited for: a member is unreachable after 5, on a busy machine a little later."""
 
 NEEDS_TROUBLE = {"Snapshots in progress", "Databases in trouble"}
 """Panels that are empty while all is well."""
 
 NO_OPERATOR = {"OneZoneOperatorDown"}
 """None runs here, and the alert is right."""
-
-
-class Prometheus:
-    """What is asked of it."""
-
-    def __init__(self, url: str) -> None:
-        self.url = url
-
-    def get(self, path: str, **parameters: str) -> Any:
-        query = urllib.parse.urlencode(parameters)
-        with urllib.request.urlopen(f"{self.url}/api/v1/{path}?{query}", timeout=5) as answer:
-            return json.load(answer)["data"]
-
-    def query(self, expression: str) -> list[dict[str, Any]]:
-        return self.get("query", query=expression)["result"]
-
-    def alerts(self) -> set[str]:
-        """Those that fire, or will when it lasts."""
-        return {each["labels"]["alertname"] for each in self.get("alerts")["alerts"]}
-
-
-def wait_until(what: Callable[[], object], meaning: str) -> None:
-    end = time.monotonic() + SECONDS
-    while time.monotonic() < end:
-        try:
-            if what():
-                return
-        except OSError:
-            pass  # not listening yet
-        time.sleep(0.2)
-    raise AssertionError(f"not within {SECONDS:.0f} s: {meaning}")
 
 
 def zone(*words: object) -> None:
@@ -88,12 +51,6 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[dict[str,
 def prometheus(
     servers: list[dict[str, Any]], tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Prometheus]:
-    program = shutil.which("prometheus")
-    if program is None and os.environ.get("CI") == "true":
-        pytest.fail("prometheus is missing: make prepare installs it, from Debian")
-    if program is None:
-        pytest.skip("no prometheus: it is Debian's package of that name")
-    directory = tmp_path_factory.mktemp("prometheus")
     targets = [
         {
             "targets": [urllib.parse.urlsplit(each["admin_endpoint"]).netloc],
@@ -101,43 +58,10 @@ def prometheus(
         }
         for each in servers
     ]
-    config = {
-        "global": {"scrape_interval": "1s", "scrape_timeout": "1s", "evaluation_interval": "1s"},
-        "scrape_configs": [{"job_name": "oned", "static_configs": targets}],
-        "rule_files": [str(monitoring.FILES / "alerts.yaml")],
-    }
-    (directory / "prometheus.yml").write_text(yaml.safe_dump(config))
-    (port,) = free_ports(1)
-    address = f"127.0.0.1:{port}"
-    log = (directory / "log").open("wb")
-    process = subprocess.Popen(
-        [
-            program,
-            f"--config.file={directory / 'prometheus.yml'}",
-            f"--storage.tsdb.path={directory / 'data'}",
-            f"--web.listen-address={address}",
-        ],
-        stdout=log,
-        stderr=subprocess.STDOUT,
-    )
-    found = Prometheus(f"http://{address}")
-    try:
-        wait_until(
-            lambda: len(found.query('up{job="oned"} == 1')) == len(servers),
-            f"all servers are scraped, see {directory / 'log'}",
-        )
+    job = {"job_name": "oned", "static_configs": targets}
+    directory = tmp_path_factory.mktemp("prometheus")
+    with running(directory, job, monitoring.FILES / "alerts.yaml") as found:
         yield found
-    finally:
-        process.terminate()
-        process.wait(timeout=20)
-        log.close()
-
-
-def filled_in(expression: str) -> str:
-    values = {"$namespace": "default", "$zone": "zone", "$__rate_interval": "30s"}
-    for name, value in values.items():
-        expression = expression.replace(name, value)
-    return expression
 
 
 def test_dashboard_of_a_zone_shows_something_in_every_panel(prometheus: Prometheus):

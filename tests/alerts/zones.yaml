@@ -1078,3 +1078,41 @@ tests:
       - expr: ALERTS{alertname="OneZoneServerImpaired", alertstate="firing"}
         eval_time: 6m
         exp_samples: []
+  - name: "OneZoneDatastoreFilling fires for a datastore and for a host's disk"
+    interval: 1m
+    input_series:
+      - series: 'opennebula_datastore_free_bytes{one_datastore_id="1", one_datastore_name="images", namespace="n", zone="z"}'
+        values: '9+0x20'
+      - series: 'opennebula_datastore_total_bytes{one_datastore_id="1", one_datastore_name="images", namespace="n", zone="z"}'
+        values: '100+0x20'
+      - series: 'oned_host_disk_free_bytes{one_host_id="4", namespace="n", zone="z"}'
+        values: '0+0x20'
+      - series: 'oned_host_disk_total_bytes{one_host_id="4", namespace="n", zone="z"}'
+        values: '100+0x20'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneDatastoreFilling", alertstate="firing"}
+        eval_time: 16m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneDatastoreFilling", alertstate="firing", one_datastore_id="1", one_datastore_name="images", storage="Datastore images", namespace="n", zone="z", severity="warning"}'
+            value: 1
+          - labels: 'ALERTS{alertname="OneZoneDatastoreFilling", alertstate="firing", one_host_id="4", storage="The disk of host 4", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneDatastoreFilling does not fire with room, without a measurement, or for a short peak"
+    interval: 1m
+    input_series:
+      - series: 'opennebula_datastore_free_bytes{one_datastore_id="0", one_datastore_name="system", namespace="n", zone="z"}'
+        values: '0+0x20'
+      - series: 'opennebula_datastore_total_bytes{one_datastore_id="0", one_datastore_name="system", namespace="n", zone="z"}'
+        values: '0+0x20'
+      - series: 'opennebula_datastore_free_bytes{one_datastore_id="1", one_datastore_name="images", namespace="n", zone="z"}'
+        values: '11+0x20'
+      - series: 'opennebula_datastore_total_bytes{one_datastore_id="1", one_datastore_name="images", namespace="n", zone="z"}'
+        values: '100+0x20'
+      - series: 'oned_host_disk_free_bytes{one_host_id="4", namespace="n", zone="z"}'
+        values: '50+0x9 1+0x10'
+      - series: 'oned_host_disk_total_bytes{one_host_id="4", namespace="n", zone="z"}'
+        values: '100+0x20'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneDatastoreFilling", alertstate="firing"}
+        eval_time: 20m
+        exp_samples: []

@@ -76,6 +76,7 @@ SPECS: dict[str, dict[str, Any]] = {
         "archive": {"storage": {"s3": IDENTITY}},
         "backup": {"storage": {"s3": {"bucket": "new", "credentialsSecretRef": {"name": "aws"}}}},
         "oidc": {"issuer": "https://login.example.org", "secretRef": {"name": "sso"}},
+        "cloudMetrics": {"tokenSecretRef": {"name": "scrapes"}},
         "outbound": {"proxy": "http://[2001:db8::4]:3128", "caSecretRef": {"name": "web-ca"}},
         "console": {
             "ingress": {

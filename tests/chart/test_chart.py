@@ -12,6 +12,7 @@ import click.testing
 import pytest
 import yaml
 
+from oned.telemetry import cloud_scrapes
 from onezone_operator import cli, naming
 from onezone_operator.config import Allowed, Settings
 from tests.chart.rendering import CHART, ROOT, helm, needs_helm, render
@@ -264,6 +265,24 @@ def test_monitors_find_the_operator_and_its_servers(namespaces: list[str]):
     assert label == "__meta_kubernetes_pod_label_" + re.sub(r"\W", "_", naming.ZONE_LABEL)
     for monitor in (operator, servers):
         assert monitor["metadata"]["labels"]["release"] == "p"
+
+
+@needs_helm
+def test_each_listed_zone_gets_a_monitor_beside_its_token():
+    zones = [{"namespace": "a", "zone": "1", "tokenSecret": "s"}, {"namespace": "b", "zone": "z"}]
+    objects = render(f"monitoring.cloudMetrics={json.dumps(zones)}")
+    guarded, plain = (each for each in objects if each["kind"] == "PodMonitor")
+    for monitor, zone in zip((guarded, plain), zones, strict=True):
+        assert monitor["metadata"]["namespace"] == zone["namespace"]
+        selected = monitor["spec"]["selector"]["matchLabels"]
+        assert selected.items() <= naming.object_labels(zone["zone"]).items()
+        assert naming.ZONE_LABEL in selected
+    (endpoint,) = guarded["spec"]["podMetricsEndpoints"]
+    credentials = endpoint.pop("authorization")["credentials"]
+    assert credentials == {"name": "s", "key": naming.METRICS_TOKEN_KEY}
+    assert plain["spec"]["podMetricsEndpoints"] == [endpoint]
+    assert (endpoint["port"], endpoint["path"]) == ("admin", cloud_scrapes.PATH)
+    assert endpoint["metricRelabelings"] == [{"action": "labeldrop", "regex": "instance|pod"}]
 
 
 @needs_helm

@@ -80,7 +80,8 @@ def asked_for() -> set[str]:
     for board in monitoring.dashboards().values():
         expressions += monitoring.queries(board)
     names = {name for each in expressions for name in monitoring.asked_for(each)}
-    return names - monitoring.PROMETHEUS_OWN - NOT_YET
+    of_cloud = {name for name, *_ in monitoring.rows(monitoring.cloud())}  # They are off here.
+    return names - monitoring.PROMETHEUS_OWN - NOT_YET - of_cloud
 
 
 def configuration() -> dict[str, Any]:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import yaml
-from prometheus_client import REGISTRY, CollectorRegistry
+from prometheus_client import REGISTRY, CollectorRegistry, Gauge
 
 import onezone_operator.cleaner.service  # Importing these registers their metrics.
 import onezone_operator.handlers.metrics  # noqa: F401
@@ -17,6 +17,7 @@ from oned.api.metrics import Metrics as ApiMetrics
 from oned.federation.metrics import Metrics as FederationMetrics
 from oned.leader_hooks.metrics import Metrics as HookMetrics
 from oned.server import archiver, standby
+from oned.server.exporter import gauges
 from oned.telemetry.metrics import Metrics
 from tools import commands
 
@@ -54,7 +55,16 @@ def registries() -> dict[str, CollectorRegistry]:
     archiver.Metrics(server)
     FederationMetrics(server)
     standby.Metrics(server)
-    return {"oned": server, "onezone-operator": REGISTRY}
+    return {"oned": server, "oned at /metrics/cloud": cloud(), "onezone-operator": REGISTRY}
+
+
+def cloud() -> CollectorRegistry:
+    """Return the metrics of hosts, datastores and VMs, which servers render without a registry."""
+    registry = CollectorRegistry()
+    for each in gauges.ALL:
+        for name, meaning in each.meanings.items():
+            Gauge(name, meaning, each.labels, registry=registry)
+    return registry
 
 
 def rows(registry: CollectorRegistry) -> Iterator[Row]:

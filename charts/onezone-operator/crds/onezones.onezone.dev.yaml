@@ -620,6 +620,24 @@ spec:
                     type: boolean
                 default:
                   enabled: false
+              cloudMetrics:
+                description: Export metrics of hosts, datastores and VMs; {} turns them on without a token.
+                  A change restarts the servers one by one.
+                type: object
+                properties:
+                  tokenSecretRef:
+                    description: 'Secret whose key token holds the bearer token that scrapers must send.
+                      allowed.secrets must list it. Its content may change without a restart. Absent:
+                      no token is needed.'
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
               oneGate:
                 description: Serve OneGate on port 5030, which CONTEXT/TOKEN needs.
                 required:

@@ -381,6 +381,21 @@ groups:
           summary: The floating IP {{ $labels.address }} may be on two machines, or on none ({{ $labels.reason }})
           description: Clients may reach a machine that refuses their connections.
           runbook_url: docs/runbooks/OneZoneFloatingIPInDoubt.md
+      - alert: OneZoneDatastoreFilling
+        # A local system datastore has no size of its own: its space is on each host.
+        expr: |
+          label_replace(opennebula_datastore_free_bytes / opennebula_datastore_total_bytes < 0.1,
+            "storage", "Datastore $1", "one_datastore_name", "(.*)")
+          or
+          label_replace(oned_host_disk_free_bytes / oned_host_disk_total_bytes < 0.1,
+            "storage", "The disk of host $1", "one_host_id", "(.*)")
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.storage }} in {{ $labels.namespace }}/{{ $labels.zone }} is nearly full"
+          description: Only {{ $value | humanizePercentage }} of its space is free. Guests pause when it is full.
+          runbook_url: docs/runbooks/OneZoneDatastoreFilling.md
   - name: onezone-operator
     rules:
       - alert: OneZoneQuorumLost

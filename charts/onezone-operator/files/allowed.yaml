@@ -34,6 +34,9 @@ OneZone:
   - keys: [spec, oidc, secretRef, name]
     list: secrets
     form: text
+  - keys: [spec, cloudMetrics, tokenSecretRef, name]
+    list: secrets
+    form: text
   - keys: [spec, outbound, proxy]
     list: proxies
     form: text

@@ -59,15 +59,15 @@ class Site(LocalZone):
 
 
 class Sites:
-    def __init__(self, folder, stack):
-        self._folder, self._stack = folder, stack
+    def __init__(self, folder, stack, settings=""):
+        self._folder, self._stack, self._settings = folder, stack, settings
         self.archive, self.own_archive = folder / "archive", folder / "second"
         self.archive.mkdir()
         self.own_archive.mkdir()
 
     def primary(self, interval=1, servers=1, more=""):
         settings = f'ARCHIVE=[LOCATION="{self.archive}",INTERVAL={interval}{more}]'
-        site = self._up(Site(self._folder / "primary", settings, servers))
+        site = self._up(Site(self._folder / "primary", f"{settings}\n{self._settings}", servers))
         until(lambda: list(self.archive.glob("*/base/*.bck")), "a base")
         return site
 
@@ -76,7 +76,7 @@ class Sites:
             f'STANDBY=[LOCATION="{self.archive}",INTERVAL=1]\n'
             f'ARCHIVE=[LOCATION="{self.own_archive}",INTERVAL=1]'
         )
-        site = Site(self._folder / "standby", settings, servers)
+        site = Site(self._folder / "standby", f"{settings}\n{self._settings}", servers)
         site.run("onedb", "restore", self.archive, "--latest", "--first-server", "--standby")
         return self._up(site)
 

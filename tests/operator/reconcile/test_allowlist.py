@@ -187,6 +187,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.hooks.configMapRef",
         "spec.ldap.secretRef",
         "spec.oidc.secretRef",
+        "spec.cloudMetrics.tokenSecretRef",
         "spec.fireEdge.image",
         "spec.oneFlow.image",
         "spec.serverAdminSecretRef",

@@ -34,6 +34,7 @@ from oned.config.cloud import (
     VncPortSettings,
     VxlanSettings,
 )
+from oned.config.cloud_metrics import CloudMetricsSettings
 from oned.config.console import ConsoleSettings
 from oned.config.declarations import (
     METADATA,
@@ -406,6 +407,7 @@ class Config:
     )
     audit: AuditSettings = section("AUDIT", AuditSettings)
     oidc: OidcSettings = section("OIDC", OidcSettings)
+    cloud_metrics: CloudMetricsSettings = section("CLOUD_METRICS", CloudMetricsSettings)
 
     @property
     def api_scheme(self) -> str:

@@ -36,6 +36,7 @@ from oned.raft.types import ServerId, Term
 from oned.server import (
     cloud_assembly,
     database,
+    exporter,
     original_probe,
     service_files,
     standby,
@@ -49,6 +50,7 @@ from oned.storage.store import Store
 from oned.telemetry import logs
 from oned.telemetry import metrics as telemetry
 from oned.telemetry.admin import AdminServer
+from oned.telemetry.cloud_scrapes import CloudScrapes
 from oned.transactions.feed import Feed
 
 
@@ -227,6 +229,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     feed.subscribe(cloud.changed, controller.FOLLOWED)
     feed.subscribe(follow_activation, [attributes.TABLE])
     federation = _build_federation(api, node, feed, environment, metrics)
+    admin.cloud = _build_cloud_scrapes(api, node, feed, config)
     observers.changed = feed.applied
     sample_file = SampleFile(environment.var / "monitoring.db")
     samples = SampleRelay(api.changes.services, node.samples, sample_file)
@@ -254,6 +257,24 @@ def _build_auditor(api: ApiServer) -> auditor.Auditor:
     built = auditor.Auditor(api.internals.dispatcher)
     api.add_route(auditor.PATH, built.answer_follower)
     return built
+
+
+def _build_cloud_scrapes(api: ApiServer, node: Node, feed: Feed, config: Config) -> CloudScrapes:
+    shared = api.changes.services
+
+    def may_export() -> bool:
+        """A deposed leader, a standby or an inactive copy would double another server's series."""
+        return node.leads() and _is_confirmed(node) and shared.phase is Phase.ACTIVE
+
+    def installed() -> None:
+        notify_others()
+        node.spawn(collector.prepare())
+
+    collector = exporter.Collector(node, shared.observed, may_export)
+    if config.cloud_metrics.access != "off":
+        feed.subscribe(collector.changed, collector.FOLLOWED)
+        notify_others, node.observers.installed = node.observers.installed, installed
+    return CloudScrapes(config.cloud_metrics, collector.collect, shared.sources.wall)
 
 
 def _build_federation(

@@ -13,6 +13,7 @@ from aiohttp import web
 
 from oned.errors import ConfigError
 from oned.net.listener import Listener
+from oned.telemetry import cloud_scrapes
 from oned.telemetry.loop_lag import LagMonitor
 
 if TYPE_CHECKING:
@@ -70,6 +71,9 @@ class AdminServer:
         status: returns ``/status``; must be fast and must not block.
         metrics: updated from ``status`` at each scrape.
         healthy: whether the process and its database work; False makes ``/healthz`` fail.
+
+    Attributes:
+        cloud: if it is set before ``start``, it answers ``/metrics/cloud``.
     """
 
     def __init__(
@@ -88,6 +92,7 @@ class AdminServer:
         self._runner: web.AppRunner | None = None
         self._listener: Listener | None = None
         self._lag_monitor = LagMonitor(metrics.late)
+        self.cloud: cloud_scrapes.CloudScrapes | None = None
 
     async def start(self) -> None:
         """Start listening.
@@ -106,6 +111,8 @@ class AdminServer:
                 web.get("/metrics", self._get_metrics),
             ]
         )
+        if self.cloud is not None:
+            app.router.add_get(cloud_scrapes.PATH, self.cloud.answer, allow_head=False)
         runner = web.AppRunner(app, access_log=None, shutdown_timeout=SHUTDOWN_SECONDS)
         await runner.setup()
         assert runner.server is not None

@@ -2,8 +2,8 @@
 
 Other packages add their metrics to the same registry: see ``oned.node.metrics``.
 
-The names of OpenNebula's exporter are exported, too, so that its dashboards and alerts keep
-working. docs/reference/admin-api.md describes ``/status``.
+The ``opennebula_ha_*`` metrics are those of OpenNebula's exporter; ``oned.server.exporter`` has its
+others. docs/reference/admin-api.md describes ``/status``.
 """
 
 from __future__ import annotations

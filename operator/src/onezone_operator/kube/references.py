@@ -39,6 +39,8 @@ def _of_logins(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
 def _references(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
     """Yield the field, the object's kind and name, and the key that it needs, if any."""
     yield from _of_logins(spec)
+    if spec.cloud_metrics and (token := spec.cloud_metrics.token_secret_ref) is not None:
+        yield "spec.cloudMetrics.tokenSecretRef", "Secret", token.name, naming.METRICS_TOKEN_KEY
     if (scripts := spec.hooks.config_map_ref) is not None:
         yield "spec.hooks.configMapRef", "ConfigMap", scripts.name, ""
     if (authorities := spec.outbound.ca_secret_ref) is not None:

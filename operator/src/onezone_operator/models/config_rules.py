@@ -21,6 +21,7 @@ _OWNED = {
     **dict.fromkeys(("RAFT_LEADER_HOOK", "RAFT_FOLLOWER_HOOK"), "it routes clients to the leader"),
     "API_TLS": "use spec.tls",
     "ARCHIVE": "use spec.archive",
+    "CLOUD_METRICS": "use spec.cloudMetrics",
     "CONSOLE/ENABLED": "use spec.console.enabled",
     "DB/BACKEND": "use spec.database.backend",
     "FEDERATION": "it identifies the zone and its servers; see spec.federation",

@@ -23,6 +23,7 @@ from onezone_operator.models.base import (
     rules,
 )
 from onezone_operator.models.bootstrap import Bootstrap, ImportSource
+from onezone_operator.models.cloud_metrics import CloudMetrics
 from onezone_operator.models.companions import CompanionSpec, FireEdgeSpec
 from onezone_operator.models.console import Console
 from onezone_operator.models.endpoint import Endpoint
@@ -127,6 +128,10 @@ class OneZoneSpec(Model):
 
     events: Events = Field(default_factory=Events)
     """The ZeroMQ port of events."""
+
+    cloud_metrics: CloudMetrics | None = None
+    """Export metrics of hosts, datastores and VMs; {} turns them on without a token. A change
+    restarts the servers one by one."""
 
     one_gate: OneGate | None = None
     """Serve OneGate on port 5030, which CONTEXT/TOKEN needs."""

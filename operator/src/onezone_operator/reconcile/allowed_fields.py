@@ -155,6 +155,7 @@ ZONE_RULES = (
     _secret("spec.federation.tokenSecretRef"),
     Rule("spec.oidc.issuer", "oidc_issuers"),
     _secret("spec.oidc.secretRef"),
+    _secret("spec.cloudMetrics.tokenSecretRef"),
     Rule("spec.outbound.proxy", "proxies"),
     _secret("spec.outbound.caSecretRef"),
     _secret("spec.tls.secretRef"),

@@ -13,6 +13,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.tls import Protocols
 from onezone_operator.models.zone_config import Setting, parse_settings
 from onezone_operator.resources.archive import render_archive
+from onezone_operator.resources.cloud_metrics import render_cloud_metrics
 from onezone_operator.resources.metadata import build_metadata, digest
 from onezone_operator.resources.oidc import render_oidc
 from onezone_operator.resources.standby import render_standby
@@ -96,6 +97,7 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_onegate(zone)}\
 {_proxies(zone)}\
 {render_oidc(zone)}\
+{render_cloud_metrics(zone)}\
 {_retention(zone)}\
 {_audit(zone)}\
 {render_archive(zone)}\

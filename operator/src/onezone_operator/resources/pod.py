@@ -8,6 +8,7 @@ from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.archive import build_archive_access, share_claim
+from onezone_operator.resources.cloud_metrics import cloud_metrics_mounts, cloud_metrics_volumes
 from onezone_operator.resources.configuration import config_digest
 from onezone_operator.resources.containers import (
     CONFIG_MOUNT,
@@ -110,6 +111,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *_hook_mounts(zone),
             *_ldap_mounts(zone),
             *oidc_mounts(zone),
+            *cloud_metrics_mounts(zone),
             *access.mounts,
             {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
             {
@@ -203,6 +205,7 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
         *_hook_volumes(zone),
         *_ldap_volumes(zone),
         *oidc_volumes(zone),
+        *cloud_metrics_volumes(zone),
         # Optional: a server that cannot reach hosts still has to vote and answer.
         {"name": "ssh", "secret": {"secretName": ssh, "defaultMode": 0o440, "optional": True}},
         {"name": "token", "projected": {"defaultMode": 0o440, "sources": _token_sources()}},

@@ -28,12 +28,18 @@ REFERENCES = Table("object_references", Reference, key=3, level=Level.OPERATIONS
 
 _OF_OWNER = "SELECT member_id FROM object_references WHERE relation = ? AND owner_id = ?"
 _ALL = REFERENCES.query(_OF_OWNER, prefix=2)
+_COUNT = rows.loose(REFERENCES.name, _OF_OWNER.replace("member_id", "count(*)"))
 _NEWEST = rows.loose(REFERENCES.name, f"{_OF_OWNER} ORDER BY member_id DESC LIMIT ?")
 
 
 def members(reader: Reader, relation: str, owner_id: int) -> set[int]:
     """Return the members that have a row."""
     return {int(member or 0) for (member,) in reader.rows(*_ALL(relation, owner_id))}
+
+
+def count(reader: Reader, relation: str, owner_id: int) -> int:
+    """Count the members that have a row."""
+    return int(reader.rows(*_COUNT(relation, owner_id))[0][0] or 0)
 
 
 def sizes(reader: Reader, relation: str, owner_ids: Sequence[int]) -> Counter[int]:
