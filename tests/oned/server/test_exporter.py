@@ -90,13 +90,13 @@ async def test_a_vm_with_odd_values_spoils_no_scrape(zone):
     assert [found[name + '{one_vm_id="0"}'] for name in names] == [0, 0, 1]
 
 
-async def test_libvirt_is_down_only_on_a_host_that_answers(zone):
-    for oid in range(3):
-        host = Host(oid=oid, name=f"h{oid}", im_mad="kvm", vm_mad="kvm", cluster_id=0, cluster="c")
+async def test_libvirt_is_down_only_on_a_real_host_that_answers(zone):
+    for oid, mad in enumerate(("kvm", "kvm", "dummy", "kvm")):
+        host = Host(oid=oid, name=f"h{oid}", im_mad=mad, vm_mad=mad, cluster_id=0, cluster="c")
         zone.rows(*host.insert())
-    zone.observed.hosts |= {0: (0, {"domains": {}}), 1: (0, {"domains": None})}
+    zone.observed.hosts |= {oid: (0, {"domains": it}) for oid, it in enumerate(({}, None, None))}
     found = await zone.scrape("opennebula_libvirt_daemon_up")
-    assert found == {'{one_host_id="0"}': 1, '{one_host_id="1"}': 0}
+    assert found == {'{one_host_id="0"}': 1, '{one_host_id="1"}': 0, '{one_host_id="2"}': 1}
 
 
 async def test_images_are_counted_in_both_stored_forms(zone):

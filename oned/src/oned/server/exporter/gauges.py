@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from oned.model.observed import Observed
 from oned.model.samples import VmSample
+from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import ACTIVE
 from oned.resources.datastores.model import Datastore, Type
 from oned.resources.hosts.model import Host
@@ -119,7 +120,8 @@ def of_host(host: Host, observed: Observed) -> Iterator[Row]:
     if sample := observed.samples.hosts.get(host.oid):
         yield HOST_LOADS, labels, (sample.used_cpu, sample.used_memory_kb * KB)
     if reported := observed.hosts.get(host.oid):
-        yield HYPERVISORS, labels, (int(reported[1]["domains"] is not None),)
+        is_up = reported[1]["domains"] is not None or host.vm_mad == DUMMY  # It lists no domains.
+        yield HYPERVISORS, labels, (int(is_up),)
 
 
 def of_datastore(store: Datastore, images: int) -> Row:
