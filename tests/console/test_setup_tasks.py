@@ -171,7 +171,7 @@ def test_users_move_and_hand_over_in_the_cloud_of_make_run(local, visit):
     dana.fill_in("Change owner", {"Owner": "finn"})
     dana.page.locator("aside").get_by_role("link", name="VMs").click()
     dana.page.get_by_role("link", name="wiki").click()
-    dana.button("More").click()
+    dana.page.locator("summary", has_text="More").click()
     dana.fill_in("Change owner", {"Owner": "finn"})
     dana.sees("finn / dev")
     assert owners(local, "image")["data"] == ("finn", "dev")
