@@ -43,8 +43,8 @@ def zone(tmp_path_factory, token):
     """VM 0 runs, and VM 1 is on hold."""
     settings = f"CLOUD_METRICS=[ACCESS=token, TOKEN_FILE={token}]\nMONITORING_INTERVAL_HOST=2"
     zone = Site(tmp_path_factory.mktemp("cloud") / "zone", settings, servers=3)
-    zone.up()
     try:
+        zone.up()
         one = zone.one
         one.host.allocate("node", "dummy", "dummy", -1)
         store = one.datastore.allocate("NAME=store\nDS_MAD=dummy\nTM_MAD=dummy", -1)
