@@ -55,7 +55,7 @@ def test_from_an_uploaded_iso_to_a_clone(cloud, zone, visit, tmp_path):
     def restart():
         page.get_by_text("More", exact=True).click()
         tenant.fill_in("Force off")
-        tenant.has_state("Poweroff")
+        tenant.has_state("Powered off")
         tenant.button("Start").click()
         tenant.has_state("Running")
 

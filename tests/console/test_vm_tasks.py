@@ -57,7 +57,7 @@ def test_a_vm_allows_only_ssh_from_its_first_boot(demo, visit, office):
     emil.answer("Hold it: do not start it yet", "YES")
     emil.inspect("closed-form")
     emil.button("Create VM").click()
-    emil.has_state("Hold")
+    emil.has_state("On hold")
     rules = etree.fromstring(demo.call("vm.info", shown_id(emil))).iter("SECURITY_GROUP_RULE")
     assert [[it.findtext(key) for key in ("RULE_TYPE", "PROTOCOL", "RANGE")] for it in rules] == [
         ["INBOUND", "TCP", "22"],

@@ -213,7 +213,6 @@ def virtual_machines(zone):
         ("backup", vault, False),
         ("save", "saved"),
         ("savetemplate", "whole"),
-        ("clone", "clone", True),
         *[(it,) for it in ("firewall", "log", "monitoring", "operations", "orders")],
     ):
         zone.admin(f"vm.{method}", vm, *arguments)
@@ -247,6 +246,12 @@ def virtual_machines(zone):
     zone.view("cost")
     zone("vm.action", "terminate", vm)
     zone.until("vm", vm, "STATE=6")
+
+    # Without NICs: the networks have grown beyond what one call may take leases in.
+    disks = each("DISK=[IMAGE_ID={}, DEV_PREFIX=vd]", DISKS_MAX - 2)
+    vm = zone("vm.allocate", f"{CAPACITY} {disks} {filler(spec.SIZE_MAX // 3, 3400)}", False)
+    zone.running(vm)
+    zone("vm.clone", vm, "clone", True)
 
 
 @covers("vn vntemplate", "networks network")
