@@ -54,10 +54,10 @@ def open_page(user, path):
     expect(main.locator("h1")).to_be_visible()
 
 
-def check(user, name):
+def check(user, name, *skipped):
     """Tab must reach everything that can be used, and show where it is."""
     user.inspect(name)
-    user.faults += [f"{name}: {it}" for it in words.of_page(user.page)]
+    user.faults += [f"{name}: {it}" for it in words.of_page(user.page, *skipped)]
     for count in (_WATCH_FOCUS, "unreached.size && 30"):  # A date has several stops.
         for _ in range(user.page.evaluate(count) + 1):
             user.page.keyboard.press("Tab")
@@ -117,10 +117,10 @@ def test_every_dialog(demo, visit, objects):
     # A form without questions would act at once. With a note, it waits in a dialog.
     page.route("**/form", lambda it: it.fulfill(json=_with_note(it.fetch().json())))
 
-    def check_dialog(form):
+    def check_dialog(form, *skipped):
         expect(dialog).to_be_visible()
         assert dialog.evaluate("(it) => it.contains(document.activeElement)"), form
-        check(admin, f"dialog-{form}")
+        check(admin, f"dialog-{form}", *skipped)
         page.keyboard.press("Escape")
         expect(dialog).to_have_count(0)
         unseen.remove(form)
@@ -137,7 +137,7 @@ def test_every_dialog(demo, visit, objects):
         noun = form.partition("-")[0]
         target = {"form": form, "id": objects[_OBJECTS_OF_FORMS.get(noun, f"{noun}s")]}
         page.evaluate(_OPEN_FORM, target)
-        check_dialog(form)
+        check_dialog(form, ".problem")  # It may be about the item that this target lacks.
 
 
 def _with_note(form):

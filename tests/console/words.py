@@ -24,9 +24,9 @@ _FAULTS = {
 }
 
 # Commands, code and a template's text are quoted as they are. So is the ID below a name.
-_TEXTS = """() => {
+_TEXTS = """(skipped) => {
   const root = document.querySelector("dialog[open]") ?? document.body;
-  const quoted = "pre, code, .mono, textarea, .prose, .log";
+  const quoted = ["pre, code, .mono, textarea, .prose, .log", ...skipped].join();
   const isId = (it) => it.matches("small") && /^#\\d/.test(it.textContent) && it.previousSibling;
   const own = [...root.querySelectorAll("*")].filter((it) => !it.closest(quoted) && !isId(it));
   return own.flatMap((it) => [
@@ -45,6 +45,7 @@ def faults(text: str) -> list[str]:
     ]
 
 
-def of_page(page: Page) -> list[str]:
-    """Check the open dialog, or else the page."""
-    return [fault for text in dict.fromkeys(page.evaluate(_TEXTS)) for fault in faults(text)]
+def of_page(page: Page, *skipped: str) -> list[str]:
+    """Check the open dialog, or else the page, except for the ``skipped`` selectors."""
+    texts = page.evaluate(_TEXTS, list(skipped))
+    return [fault for text in dict.fromkeys(texts) for fault in faults(text)]

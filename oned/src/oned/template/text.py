@@ -67,6 +67,8 @@ _TOKENS = {
     "CBRACKET": "“]”",
     "STRING": "text",
     "VARIABLE": "a name",
+    "unexpected": "found",
+    "expecting": "but expected",
 }
 """The words of a ``reason`` for the tokens that OpenNebula's messages name."""
 _TOKEN_NAMES = re.compile(rf"\b(?:{'|'.join(_TOKENS)})\b")

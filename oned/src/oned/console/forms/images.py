@@ -71,7 +71,9 @@ class Upload(_NewImage):
 
     def fields(self) -> Iterator[Field]:
         yield from super().fields()
-        yield Field("PATH", "The file's name", control="hidden")
+        yield Field(
+            "PATH", "The file's name", is_required=True, control="hidden", supplies=("SIZE",)
+        )
         yield Field(attributes.UPLOAD, "The file's size", attributes.UPLOAD_BYTES, control="hidden")
         # The page computes it at the submit, so that a refusal need not wait for that.
         yield Field("SHA256", "The file's checksum", _SHA256, "0" * 64, control="hidden")

@@ -87,6 +87,7 @@ def _delete(call: Call, oid: int, uid: int) -> int:
         raise internal_error(
             f"Cannot edit group. User {uid} is not an administrator of Group {oid}.",
             attribute="USER_ID",
+            reason="This user does not administer the group",
         )
     with Draft(call) as draft:
         draft.update(group).admins.discard(uid)

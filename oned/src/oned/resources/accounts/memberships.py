@@ -65,7 +65,8 @@ def change_primary(draft: Draft, oid: int, gid: int) -> None:
     if oid == ONEADMIN:
         raise internal_error(
             f"user [{ONEADMIN}] {user.name} cannot be moved outside of the group"
-            f" [{ONEADMIN}] oneadmin"
+            f" [{ONEADMIN}] oneadmin",
+            reason=f"The user {user.name} cannot leave the group oneadmin",
         )
     # The right to see a group is not enough to join it.
     right = Right.USE if gid in user.groups else Right.MANAGE
