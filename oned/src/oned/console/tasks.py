@@ -96,6 +96,7 @@ _METHODS = {
     "vm.exec": "Run command",
     "vm.retryexec": "Run command again",
     "vm.save": "Save as template",
+    "vm.savetemplate": "Save as template",
     "vm.snapshotcreate": "Take system snapshot",
     "vm.tunnel": "Connect",
     "vm.updateconf": "Change settings",
