@@ -21,6 +21,7 @@ WITHOUT_BODIES = ("agent/",)
 
 EXCEPTIONS = {
     "importing/fast_templates.py": "parses OpenNebula's bodies, which it must also check to be XML",
+    "model/tables/series.py:Series": "only skips pieces; its caller parses those that remain",
     "resources/federation/secrets.py:_named_in": "searches arguments and events, of any form",
     "resources/images/model.py:SOURCE_END": "a released index; no CDATA can precede SOURCE",
     "template/model.py:Template": "only skips parsing where a name occurs nowhere",

@@ -155,7 +155,7 @@ def devices(zone):
 @covers(
     "vm vmpool template",
     "vms vm placement screen vm-graphs vm-backups vm-firewall operations cost"
-    " templates template template-text",
+    " templates template template-text overview health activity recent-activity",
 )
 def virtual_machines(zone):
     actions = each("SCHED_ACTION=[ACTION=reboot, TIME=+9000{}]", ACTIONS_MAX - 1)
@@ -243,7 +243,9 @@ def virtual_machines(zone):
     zone("vmpool.accounting", -2, -1, -1)
     zone.admin("vmpool.calculateshowback", -1, -1, -1, -1)
     zone("vmpool.showback", -2, -1, -1, -1, -1)
-    zone.view("cost")
+    for name in ("cost", "overview", "health", "activity", "recent-activity"):
+        zone.view(name)
+    zone.view("activity", id=vm)
     zone("vm.action", "terminate", vm)
     zone.until("vm", vm, "STATE=6")
 

@@ -67,11 +67,11 @@ def vm_state(vm: str) -> str:
 _host_id = by_number("HISTORY_RECORDS/HISTORY/HID", Vm.KIND)
 _host_name = text_of("HISTORY_RECORDS/HISTORY/HOSTNAME", Vm.KIND)
 _address = text_of(f"TEMPLATE/NIC|NIC_ALIAS|PCI/{_ADDRESSES}", Vm.KIND)
-_error = text_of("USER_TEMPLATE/ERROR")
+_ERROR = BodyPath(None, "USER_TEMPLATE/ERROR")
 
 
 def vm_error_time(vm: str) -> int:
-    return messages.time_of(_error(vm)) if "<ERROR>" in vm else 0
+    return messages.time_of(_ERROR.text(vm)) if _ERROR.may_be_in(vm) else 0
 
 
 def vm_host_id(vm: str) -> int:
