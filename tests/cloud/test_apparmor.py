@@ -67,6 +67,9 @@ def shared(imported: SimpleNamespace) -> Site:
     cloud = imported.cloud
     old = Marked(cloud, imported.zone, imported.vm.oid)
     old.mark()
+    # The survey of a full host may take longer than a follower waits.
+    leader = imported.zone.local.servers[imported.zone.leader()[0]].endpoint
+    imported.administrator.environment |= {"ONE_XMLRPC": leader, "ONE_XMLRPC_TIMEOUT": "600"}
     imported.administrator.type("onezone activate 0 --front-end old")
     other = cloud.system_datastore("other", "shared")
     site = Site(cloud, imported.zone, imported.nas, imported.system, other)
