@@ -107,9 +107,11 @@ class Devices(Directory):
 
     Attributes:
         sizes: of each active volume, when it was activated or last extended from this host.
+        foreign: the volume below each device that other software has built, by its path.
     """
 
     sizes: dict[Volume, int] = field(default_factory=dict)
+    foreign: dict[str, Volume] = field(default_factory=dict)
 
     def directory(self, name: str) -> dict[str, File | Directory]:
         found = self.entries.setdefault(name, Directory())
@@ -119,6 +121,7 @@ class Devices(Directory):
     def lose_power(self, chance: random.Random) -> None:  # noqa: ARG002
         self.entries.clear()
         self.sizes.clear()
+        self.foreign.clear()
 
 
 def connect(hosts: Iterable[FileSystem], groups: Iterable[str]) -> San:

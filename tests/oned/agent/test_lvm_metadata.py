@@ -111,6 +111,28 @@ async def test_a_group_that_the_devices_file_hides_is_told_from_a_missing_one(ho
     assert await Group(GROUP).space()
 
 
+async def found():
+    facts = await linux_facts.facet().facts(GROUP)
+    ready = facts._replace(is_in_disk_group=True, has_udev_rule=True)
+    return list(diagnosis.findings(GROUP, ready, is_optional=False))
+
+
+async def test_a_disk_whose_end_a_guest_could_write_is_named_and_the_advice_shortens_it(host):
+    run("pvcreate", "--dataalignment=4m", host.disks[1])
+    run("vgextend", GROUP, host.disks[1])
+    (finding,) = await found()
+    assert f"can write to the end of {host.disks[1]}," in finding
+    run("sh", "-c", finding.rpartition(": ")[2].removeprefix("sudo "))
+    assert not await found()
+
+
+async def test_lvm_that_scans_volumes_is_named(host):
+    assert not await found()
+    (host.directory / "lvmlocal.conf").write_text("devices { scan_lvs = 1 }\n")
+    (finding,) = await found()
+    assert "scan_lvs = 0" in finding
+
+
 async def test_metadata_that_is_being_written_is_read_again_and_is_no_missing_group(host):
     with open(host.disks[0], "r+b") as disk:  # noqa: ASYNC230, PTH123
         text = disk.read(128 << 10).replace(b"extent_size = 8192", b"extent_size = 4096")

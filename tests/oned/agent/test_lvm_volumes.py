@@ -6,6 +6,7 @@ from contextlib import closing
 import pytest
 
 from oned.agent.protocol import backups
+from oned.agent.storage.lvm import holding
 from oned.resources.datastores.backends.lvm import LVM
 from proof.orders import Subject, disk
 from proof.sim.cloud import lvm
@@ -96,6 +97,18 @@ async def test_a_thin_volume_on_large_sectors_does_not_migrate_live(pair):
     result = await send(host, vm.order("send", migration="1", target=target, mirrors={}, port=0))
     assert "sectors of 4096 bytes" in result["message"]
     assert (result["details"], result["running"]) == ({"moved": False}, True)
+
+
+@pytest.mark.parametrize("action", ["deactivate", "delete"])
+async def test_a_device_that_the_host_has_built_on_a_volume_is_named(pair, action, monkeypatch):
+    monkeypatch.setattr(holding, "_CLOSE_SECONDS", 0)
+    host, vm = pair.hosts[0], Guest(LVM, pair.new_image(), "thin")
+    await do(host, vm.create())
+    foreign = lvm.devices_of(pair.nodes[0].files).foreign
+    foreign["/dev/md127"] = pair.volumes()[vm.disk]
+    await refused(host, vm.order(action), f"{vm.disk} is in use by /dev/md127 on a")
+    foreign.clear()
+    await do(host, vm.order(action))
 
 
 def restoration(pair, size_mb, **place):

@@ -55,6 +55,9 @@ class _Devices:
         for volume in [*(it for it in self._sizes if it.pool is found), found]:
             self._unmap(volume)
 
+    async def foreign_devices(self, name: str) -> list[str]:
+        return [path for path, it in self._devices.foreign.items() if it.name == name]
+
     async def link(self, name: str, path: str) -> None:
         await self._link(self.device(name), path)
 
@@ -117,7 +120,7 @@ class _Devices:
     def _is_open(self, device: File) -> bool:
         guests = (it for domain in self._host.domains.values() for it in domain.opened())
         stand_ins = (it.volume for it in self._stand_ins.values() if isinstance(it, StandIn))
-        return device in (*guests, *stand_ins)
+        return device in (*guests, *stand_ins, *self._devices.foreign.values())
 
     def _map(self, volume: Volume) -> None:
         """Activate a volume. One that is active keeps its size."""

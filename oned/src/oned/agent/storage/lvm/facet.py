@@ -100,6 +100,9 @@ class Group(Protocol):
         It may have been removed since. Nothing is written to the shared disk. Fails if one is open.
         """
 
+    async def foreign_devices(self, name: str) -> list[str]:
+        """The paths of devices that other software has built on a volume or on its stand-in."""
+
     async def link(self, name: str, path: str) -> None:
         """Make ``path`` a symbolic link to the volume's device, which need not exist yet."""
 

@@ -57,8 +57,9 @@ async def hold(handle: VolumeHandle, group: Group, found: Found, volume: Lv) -> 
 async def discard(handle: VolumeHandle, found: Found, held: Lv) -> None:
     """Drop the devices that this host has kept although it was fenced. This updates ``found``."""
     if active := [it for it in (*_members(found, held), held) if it.is_active]:
-        await _remove_stand_ins(handle, active)
-        await handle.group.discard(held.name)
+        async with _naming_foreign_devices(handle, active):
+            await _remove_stand_ins(handle, active)
+            await handle.group.discard(held.name)
         found.update({it.name: it._replace(is_active=False, is_open=False) for it in active})
 
 
@@ -88,12 +89,13 @@ async def release(handle: VolumeHandle, group: Group, found: Found, volumes: Ite
         active = [it for it in _members(found, held) if it.is_active]
         leaving = [it for it in active if it in own]
         is_last = len(leaving) == len(active)
-        await _remove_stand_ins(handle, leaving)
         names = [it.name for it in leaving]
         if is_last:
             names.append(held.name)
-        if names:
-            await group.deactivate(names)
+        async with _naming_foreign_devices(handle, [*leaving, held]):
+            await _remove_stand_ins(handle, leaving)
+            if names:
+                await group.deactivate(names)
         if is_last:
             await group.retag(held.name, [], [tags.HOST + group.host])
 
@@ -112,6 +114,7 @@ async def require_unused(handle: VolumeHandle, found: Found) -> Found:
         except Failed:
             pass  # The stand-in is open.
         if clock() > deadline or handle.attempt.is_overdue:
+            await _require_no_foreign_devices(handle, [volume])
             raise Failed(
                 f"{handle.path} is in use by a guest or another program on this host."
                 " To find that guest, look for ZOMBIES in: onehost show"
@@ -134,6 +137,27 @@ async def host_lock(handle: VolumeHandle, purpose: str) -> AsyncIterator[None]:
         yield
     finally:
         lock.release()
+
+
+async def _require_no_foreign_devices(handle: VolumeHandle, volumes: Iterable[Lv]) -> None:
+    for volume in volumes:
+        if devices := await handle.group.foreign_devices(volume.name):
+            raise Failed(
+                f"{handle.group_name}/{volume.name} is in use by {', '.join(devices)} on"
+                f" {handle.group.host}, which may have found a guest's RAID or partitions there."
+                " Stop that device, as with 'mdadm --stop' or 'dmsetup remove', and then run:"
+                " onehost check"
+            )
+
+
+@asynccontextmanager
+async def _naming_foreign_devices(handle: VolumeHandle, volumes: list[Lv]) -> AsyncIterator[None]:
+    """LVM and dmsetup say only that a device is busy."""
+    try:
+        yield
+    except Failed:
+        await _require_no_foreign_devices(handle, volumes)
+        raise
 
 
 def _members(found: Found, held: Lv) -> list[Lv]:

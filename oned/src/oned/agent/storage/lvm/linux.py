@@ -141,6 +141,20 @@ class Group:
         for device in own:
             await self._sudo("dmsetup", "remove", "--retry", device)
 
+    async def foreign_devices(self, name: str) -> list[str]:
+        devices, stand_in = _device_names(), self._stand_in(name)
+        names = {kernel: mapped for mapped, kernel in devices.items()}
+        holders = (
+            os.path.basename(path)
+            for own in devices.keys() & {self._mapped(name), stand_in}
+            for path in glob.iglob(f"/sys/block/{devices[own]}/holders/*")
+        )
+        return sorted(
+            f"/dev/mapper/{names[it]}" if it in names else f"/dev/{it}"
+            for it in holders
+            if names.get(it) != stand_in
+        )
+
     async def link(self, name: str, path: str) -> None:
         await _link(path, self.device(name))
 

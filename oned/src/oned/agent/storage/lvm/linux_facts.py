@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import grp
 import os
 import re
@@ -9,7 +10,7 @@ from contextlib import suppress
 
 from oned.agent.errors import Failed
 from oned.agent.linux import programs
-from oned.agent.storage.lvm.diagnosis import Facts, Inspector
+from oned.agent.storage.lvm.diagnosis import UDEV_FILE, UDEV_RULE, Facts, Inspector, Lun
 from oned.agent.storage.lvm.linux import Group
 
 
@@ -23,6 +24,20 @@ class _Reader(Group):
         with suppress(Failed):  # LVM before 2.03.12 has no devices file.
             return bool(await self.fields("vg_name", "--shared", "--devicesfile="))
         return False
+
+    async def scans_volumes(self) -> bool:
+        arguments = ("config", "--typeconfig=full", "devices/scan_lvs")
+        return "=1" in await self._sudo("lvm", *arguments, is_query=True)
+
+    async def luns(self) -> list[Lun]:
+        """Return those that this host sees."""
+        rows = await self._report("vgs", "vg", "pv_name,dev_size,pe_start,pv_size", self._group)
+        found = []
+        for row in rows:
+            if size := int(row["dev_size"]):
+                tail = size - int(row["pe_start"]) - int(row["pv_size"])
+                found.append(Lun(row["pv_name"], size, tail, _other_paths(row["pv_name"])))
+        return found
 
     async def automatic(self) -> list[str]:
         try:
@@ -53,9 +68,16 @@ class _Inspector:
         if (found := await reader.fields("vg_systemid,vg_lock_type", "--shared")) is None:
             return None
         lock_type = found["vg_lock_type"].replace("none", "")
-        automatic = [] if lock_type else await reader.automatic()
-        health = None if lock_type else await reader.health()
-        return Facts(found["vg_systemid"], lock_type, automatic, _is_in_disk_group(), health)
+        return Facts(
+            system_id=found["vg_systemid"],
+            lock_type=lock_type,
+            automatic=[] if lock_type else await reader.automatic(),
+            is_in_disk_group=_is_in_disk_group(),
+            health=None if lock_type else await reader.health(),
+            has_udev_rule=_has_udev_rule(),
+            scans_volumes=await reader.scans_volumes(),
+            luns=[] if lock_type else await reader.luns(),
+        )
 
     async def is_unlisted(self, group: str) -> bool:
         return await _Reader(group).is_unlisted()
@@ -69,3 +91,22 @@ def _is_in_disk_group() -> bool:
     with suppress(KeyError):
         return grp.getgrnam("disk").gr_gid in os.getgroups()
     return False
+
+
+def _has_udev_rule() -> bool:
+    try:
+        with open(UDEV_FILE, errors="replace") as file:
+            lines = file.read().replace("\\\n", "").splitlines()
+    except OSError as error:
+        return isinstance(error, PermissionError)  # Root's umask may hide it, but not from udev.
+    return UDEV_RULE.split() in (it.split() for it in lines)
+
+
+def _other_paths(device: str) -> list[str]:
+    """The SCSI disks that have the same WWID as this disk or partition."""
+    wwids = {}
+    for path in glob.iglob("/sys/block/sd*/device/wwid"):
+        with suppress(OSError), open(path, "rb") as file:
+            wwids[f"/dev/{path.split('/')[3]}"] = file.read().strip()
+    own = wwids.pop(os.path.realpath(device).rstrip("0123456789"), None)
+    return sorted(name for name, wwid in wwids.items() if own and wwid == own)
