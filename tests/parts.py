@@ -28,8 +28,10 @@ PREPARATIONS = {
     "Debian 13 hosts": "-m lab.hostlab --debian 13 prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
     "full hosts": "-m lab.hostlab prepare-full",
+    "full hosts of both releases": "-m lab.hostlab --debian 12,13 prepare-full",
     "Ceph": "-m lab.hostlab prepare-ceph",
     "NFS": "-m lab.hostlab prepare-nfs",
+    "iSCSI": "-m lab.hostlab prepare-iscsi",
     "Open vSwitch": "-m lab.hostlab prepare-ovs",
     "UEFI guest": "-m lab.hostlab prepare-uefi",
     "stand-ins": "-m lab.hostlab prepare-stand-ins",
@@ -96,6 +98,8 @@ def _on_full_hosts(name: str, tests: tuple[str, ...], *needs: str) -> Part:
     needs = ("network tools", "host lab", "full hosts", *needs)
     return Part(name, tests, needs=needs, workers_per_cpu=0)
 
+
+_SAN = ("full hosts of both releases", "iSCSI")
 
 QUICK = (
     Part("ruff", command="-m tools.lint lint format"),
@@ -309,6 +313,12 @@ SLOW = (
             "tests/cloud/test_lvm_guests.py::test_a_live_migration_outlasts_the_leader",
             "tests/cloud/test_lvm_guests.py::test_guests_restart_when_their_host_is_fenced",
         ),
+    ),
+    _on_full_hosts("lvm-san", _files("tests/cloud", "lvm_san"), *_SAN),
+    _on_full_hosts(
+        "lvm-actions",
+        ("tests/cloud/test_lvm_san.py::test_a_guest_rests_moves_and_is_copied",),
+        *_SAN,
     ),
     _on_full_hosts("lvm-moving-in", _files("tests/cloud", "lvm_moving_in")),
     _on_full_hosts("lvm", ("tests/cloud/test_storage_contract.py::*[real-lvm",)),

@@ -13,6 +13,7 @@ from lab.hostlab import (
     full_hosts,
     guests,
     hosts,
+    iscsi,
     nfs,
     openvswitch,
     packages,
@@ -29,6 +30,7 @@ VERBS = {
     "prepare-ceph": "install the packages of Ceph",
     "ceph": "start a Ceph cluster, and print the attributes for its datastores",
     "prepare-nfs": "install an NFS server",
+    "prepare-iscsi": "install an iSCSI target",
     "prepare-ovs": "install Open vSwitch",
     "prepare-uefi": "install UEFI firmware and swtpm, and build the guest for Secure Boot",
     "prepare-stand-ins": "unpack firewalld, and install Python 3.9, UEFI firmware and swtpm",
@@ -40,6 +42,12 @@ VERBS = {
     "heal": "give a host power and network again",
     "bmc": "start a host's management controller, and print its FENCE_* attributes",
     "down": "remove everything, disks too",
+}
+_PACKAGES = {
+    "prepare-ceph": ceph.PACKAGES,
+    "prepare-nfs": nfs.PACKAGES,
+    "prepare-iscsi": iscsi.PACKAGES,
+    "prepare-ovs": openvswitch.PACKAGES,
 }
 
 
@@ -87,12 +95,6 @@ def _prepare(verb: str, debian: tuple[int, ...]) -> None:
             packages.install("mmdebstrap")
             for release in debian:
                 full_hosts.build(release)
-        case "prepare-ceph":
-            packages.install(*ceph.PACKAGES)
-        case "prepare-nfs":
-            packages.install(*nfs.PACKAGES)
-        case "prepare-ovs":
-            packages.install(*openvswitch.PACKAGES)
         case "prepare-uefi":
             packages.install(*packages.FOR_UEFI)
             guests.build(guests.UEFI_SOURCE)
@@ -100,7 +102,7 @@ def _prepare(verb: str, debian: tuple[int, ...]) -> None:
             packages.install(*stand_ins.PACKAGES, "ovmf", "swtpm")
             stand_ins.prepare()
         case _:
-            raise ValueError(verb)
+            packages.install(*_PACKAGES[verb])
 
 
 def main() -> None:

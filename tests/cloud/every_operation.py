@@ -214,7 +214,11 @@ def system_snapshots(site: Site) -> None:
 
 
 def suspension(site: Site) -> None:
-    guest = site.guest()
+    list(pauses(site.guest()))
+
+
+def pauses(guest: Marked) -> Iterator[State]:
+    """Suspend, stop and undeploy a guest. Yield in each state, and then resume it on its host."""
     for action, state in (
         ("suspend", State.SUSPENDED),
         ("stop", State.STOPPED),
@@ -223,11 +227,12 @@ def suspension(site: Site) -> None:
         host, datastore = guest.host, int(guest.directory.split("/")[-2])
         guest.mark()
         guest.act(action, state)
+        yield state
         if state is State.SUSPENDED:
             guest.act("resume", State.RUNNING)
         else:  # The scheduler could choose the datastore of another site.
             guest.state = State.RUNNING
-            guest.change("deploy", site.cloud.host_id(host), False, datastore)
+            guest.change("deploy", guest.cloud.host_id(host), False, datastore)
         guest.check()
 
 

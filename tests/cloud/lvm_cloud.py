@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import os
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 
-from lab.cloudlab.cloud import settle
-from lab.hostlab import records
+from lab.cloudlab import gates, servers
+from lab.cloudlab.cloud import Cloud, settle
+from lab.hostlab import full_hosts, records
 from lab.hostlab.lab import Lab, kept
 from lab.hostlab.lvm import San
 from oned.agent.protocol.disk_types.lvm import mapped_name
 from oned.model.vm_states import State
-from tests.cloud.every_operation import SECONDS, Marked
+from tests.cloud.every_operation import SECONDS, Marked, Site
 
+KINDS = ("thick", "thin", "lvm")
+SAN_IMAGES, SAN_SYSTEM, FILE_IMAGES, COPIES = range(100, 104)
 MARKER_OFFSET = 0x80000
 """Where ``Marked`` writes."""
 TIMEOUTS = "TIMEOUTS = [ SSH = 90, LIBVIRT = 180, MOUNT = 60, COMMAND = 1200, UNPLUG = 300 ]"
@@ -31,6 +38,45 @@ def cleared(san: San) -> Iterator[Lab]:
         yield lab
         assert not records.overlaps(lab.runs())
         assert not lab.denials()
+
+
+def create_groups(lab: Lab, luns: Sequence[str], metadata: str = "128m") -> None:
+    names = {f"/dev/mapper/lun{number}": it for number, it in enumerate(luns, 1)}
+    full_hosts.follow(lab.hosts[0], "lvm.md#Create the volume groups", names | {"128m": metadata})
+
+
+@contextmanager
+def sites(lab: Lab, folder: Path) -> Iterator[dict[str, Site]]:
+    """A zone with the manual's datastores, by their kind. Their volume groups must exist."""
+    gates.install(lab)
+    with servers.running(folder / "zone", lab) as zone:
+        zone.configure(lambda _: TIMEOUTS)
+        cloud = Cloud(zone.client(), lab)
+        _create_datastores(cloud, folder)
+        cloud.register()
+        template = f"DS_MAD=fs TM_MAD=fs_lvm_ssh BRIDGE_LIST={lab.hosts[0].address}"
+        thick = cloud.ensure("datastore", "thick-images", template, -1)
+        places = (thick, COPIES), (FILE_IMAGES, COPIES), (SAN_IMAGES, SAN_SYSTEM)
+        found = {
+            kind: Site(cloud, zone, images, system, system, "raw")
+            for kind, (images, system) in zip(KINDS, places, strict=True)
+        }
+        for each in found.values():
+            cloud.call("datastore.update", each.images, "SAFE_DIRS=/shared", 1)
+        for each in found.values():
+            each.wait_for_datastore(each.images)
+            each.wait_for_datastore(each.system)
+        yield found
+        assert not zone.exceptions()
+
+
+def _create_datastores(cloud: Cloud, folder: Path) -> None:
+    (auth := folder / "auth").write_text(cloud.client.session)
+    environment = os.environ | {"ONE_XMLRPC": cloud.client.endpoint, "ONE_AUTH": str(auth)}
+    environment["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    script = full_hosts.commands("lvm.md#Create the datastores")
+    script = script.replace("node1", cloud.lab.hosts[0].address)
+    subprocess.run(["bash", "-eo", "pipefail", "-c", script], env=environment, check=True)
 
 
 def volumes_of(guest: Marked) -> list[str]:

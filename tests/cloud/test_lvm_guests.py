@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
-from lab.cloudlab import gates, servers
-from lab.cloudlab.cloud import HOST_MONITORED, Cloud, settle
+from lab.cloudlab import gates
+from lab.cloudlab.cloud import HOST_MONITORED, settle
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.servers import Fault
 from lab.hostlab import bmc, full_hosts
@@ -21,29 +17,13 @@ from oned.model.vm_states import State
 from tests.cloud import every_operation, lvm_cloud
 from tests.cloud.backup_cloud import Vault
 from tests.cloud.every_operation import SECONDS, Marked, Site
-from tests.cloud.lvm_cloud import MARKER_OFFSET, check_placement, terminate, volumes_of
+from tests.cloud.lvm_cloud import KINDS, MARKER_OFFSET, check_placement, terminate, volumes_of
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(3600)]
 
-KINDS = ("thick", "thin", "lvm")
-SAN_IMAGES, SAN_SYSTEM, FILE_IMAGES, COPIES = range(100, 104)
 MB = 1 << 20
 STALL = "INPUT -p tcp --dport 49152:49215 -m length --length 300:65535 -j DROP"
 """Lets a migration connect, but holds its memory back."""
-
-
-def follow_the_manual(cloud: Cloud, san: San, folder: Path) -> None:
-    first = cloud.lab.hosts[0]
-    (auth := folder / "auth").write_text(cloud.client.session)
-    environment = os.environ | {"ONE_XMLRPC": cloud.client.endpoint, "ONE_AUTH": str(auth)}
-    environment["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-    script = full_hosts.commands("lvm.md#Create the datastores").replace("node1", first.address)
-    subprocess.run(["bash", "-eo", "pipefail", "-c", script], env=environment, check=True)
-    for name in ("former-1", "former-2"):  # They leave a tenant's data on the disk.
-        san.add_group(name)
-    script = full_hosts.commands("lvm.md#Create the volume groups")
-    script = script.replace("/dev/mapper/lun", f"{full_hosts.SAN}-part")
-    first.run("bash", "-ec", f"vgremove former-1 former-2\n{script}", user="root")
 
 
 @pytest.fixture(scope="module")
@@ -56,26 +36,13 @@ def lab(san: San) -> Iterator[Lab]:
 def sites(
     lab: Lab, san: San, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[dict[str, Site]]:
-    gates.install(lab)
-    folder = tmp_path_factory.mktemp("guests")
-    with servers.running(folder / "zone", lab) as zone:
-        zone.configure(lambda _: lvm_cloud.TIMEOUTS)
-        cloud = Cloud(zone.client(), lab)
-        follow_the_manual(cloud, san, folder)
-        cloud.register()
-        template = f"DS_MAD=fs TM_MAD=fs_lvm_ssh BRIDGE_LIST={lab.hosts[0].address}"
-        thick = cloud.ensure("datastore", "thick-images", template, -1)
-        places = (thick, COPIES), (FILE_IMAGES, COPIES), (SAN_IMAGES, SAN_SYSTEM)
-        found = {
-            kind: Site(cloud, zone, images, system, system, "raw")
-            for kind, (images, system) in zip(KINDS, places, strict=True)
-        }
-        for each in found.values():
-            cloud.call("datastore.update", each.images, "SAFE_DIRS=/shared", 1)
-            each.wait_for_datastore(each.images)
-            each.wait_for_datastore(each.system)
+    for name in ("former-1", "former-2"):  # They leave a tenant's data on the disk.
+        san.add_group(name)
+    lab.hosts[0].run("vgremove", "former-1", "former-2", user="root")
+    partitions = [f"{full_hosts.SAN}-part{it}" for it in (1, 2)]
+    lvm_cloud.create_groups(lab, partitions, metadata="4m")  # The manual's would take most room.
+    with lvm_cloud.sites(lab, tmp_path_factory.mktemp("guests")) as found:
         yield found
-        assert not zone.exceptions()
 
 
 @pytest.fixture
