@@ -170,4 +170,4 @@ def test_a_tenant_needs_permission_for_loopback_and_delays_nobody(cloud: Cloud, 
         for name in range(8):
             download(name)
         cloud.wait_for_boot(deploy(cloud, vm_template(cloud.import_image("tiny", guests.tiny()))))
-        assert 0 < count(host, "download") <= 4
+        assert 0 < count(host, "transfers.download") <= 4
