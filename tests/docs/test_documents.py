@@ -42,7 +42,7 @@ ELSEWHERE |= {"apt", "printf", "useradd", "ssh", "ssh-copy-id", "ssh-keyscan", "
 ELSEWHERE |= {"ceph", "rbd", "ssh-keygen", "test", "tar", "cosign", "sha256sum", "ln"}
 ELSEWHERE |= {"ansible-inventory", "ansible-playbook", "cd", "terraform", "exportfs", "mount"}
 ELSEWHERE |= {"chgrp", "usermod", "vgcreate", "vgextend", "pvcreate"}
-ELSEWHERE |= {"apparmor_parser", "dnf", "firewall-cmd", "sed", "setenforce"}
+ELSEWHERE |= {"apparmor_parser", "dnf", "firewall-cmd", "sed", "setenforce", "udevadm", "iscsiadm"}
 """Programs of others: the end-to-end tests use them, this test does not know their options."""
 
 

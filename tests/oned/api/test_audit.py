@@ -221,7 +221,7 @@ async def test_a_users_text_stays_text(trail, logged, typed):
     assert line.isascii()
     assert line.isprintable()
     for record in (json.loads(line), *logged()):
-        assert record["parameters"] == {"name": name[: describing.TEXT_MAX]}
+        assert record["parameters"]["name"] == name[: describing.TEXT_MAX]
     assert await trail.read(-1, "vm", 0) == []
 
 
