@@ -31,6 +31,7 @@ from onezone_operator.errors import (
     OperatorError,
     Unavailable,
 )
+from onezone_operator.kube.compaction import compacted
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
 
@@ -48,7 +49,9 @@ _MERGE_PATCH = "application/merge-patch+json"
 _APPLY_PATCH = "application/apply-patch+yaml"
 _NAME = re.compile(r"[A-Za-z0-9][-A-Za-z0-9.:_]*")
 _LIST_LIMIT = 500
-"""Page size. One zone never has this many objects, so more of them mean a wrong selector."""
+"""One zone never has this many objects, so more of them mean a wrong selector."""
+_PAGE = 100
+"""Objects in one page of a whole kind. At the start, a page of each kind is in memory at once."""
 _OK, _GONE = 200, 410
 _WATCH_GRACE_SECONDS = 10.0
 """A watch that is still silent this long after its timeout has lost its connection."""
@@ -153,14 +156,14 @@ class KubeClient:
         This is a consistent read, which reflects every earlier write.
         """
         items: list[Manifest] = []
-        page = [*query, ("limit", str(_LIST_LIMIT))]
+        page = [*query, ("limit", str(_PAGE))]
         while True:
             answer = await self._call("GET", KINDS[kind].path(namespace), query=page)
-            items += answer.get("items") or []
+            items += map(compacted, answer.pop("items", None) or ())
             metadata = answer.get("metadata") or {}
             if not metadata.get("continue"):
                 return items, str(metadata.get("resourceVersion", "0"))
-            page = [*query, ("limit", str(_LIST_LIMIT)), ("continue", metadata["continue"])]
+            page = [*query, ("limit", str(_PAGE)), ("continue", metadata["continue"])]
 
     async def watch(
         self,

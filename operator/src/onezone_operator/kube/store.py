@@ -10,10 +10,9 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field
-from functools import lru_cache
-from typing import Any
 
 from onezone_operator import naming
+from onezone_operator.kube.compaction import compacted
 from onezone_operator.models.fixture import has_login
 from onezone_operator.models.fixture_kinds import LOGIN_KINDS
 from onezone_operator.models.observed import Manifest
@@ -23,8 +22,6 @@ Place = tuple[str, str | None]
 
 WITH_LOGIN = "*"
 """Stands for the zone of a fixture with a login: a namespace's are all reconciled together."""
-
-_SHARED_LENGTH = 64
 
 
 def version_of(manifest: Manifest) -> int:
@@ -183,12 +180,11 @@ class Store:
                 await self._changed.setdefault(place, asyncio.Event()).wait()
 
     def _put(self, known: _Known, live: Manifest) -> None:
+        live = compacted(live)
         metadata = live["metadata"]
-        # This is half of an object's size, and is never read.
-        metadata.pop("managedFields", None)
         key = (metadata.get("namespace", ""), metadata["name"])
         self._remove(known, key)
-        known.objects[key] = live = _compacted(live)
+        known.objects[key] = live
         zone = _zone_of(live)
         if zone is not None:
             known.zones.setdefault((key[0], zone), {})[key[1]] = live
@@ -213,20 +209,6 @@ class Store:
         if (zone := zone_of(kind, live)) and not self.is_silent(place):
             wake = self._wake_fixtures if kind in naming.FIXTURE_PLURALS else self._wake
             wake(live["metadata"].get("namespace", ""), zone)
-
-
-def _compacted(value: Any) -> Any:
-    """Copy an object, sharing its keys and short values with others: most have the same ones."""
-    if isinstance(value, dict):
-        return {_compacted(key): _compacted(each) for key, each in value.items()}
-    if isinstance(value, list):
-        return [_compacted(each) for each in value]
-    return _shared(value) if type(value) is str and len(value) <= _SHARED_LENGTH else value
-
-
-@lru_cache(maxsize=4096)  # Unlike sys.intern on Python 3.12, it forgets.
-def _shared(text: str) -> str:
-    return text
 
 
 def zone_of(kind: str, live: Manifest) -> str | None:
