@@ -47,7 +47,7 @@ registry-down: deps # stop that registry, and delete its content
 	$(RUN) tools.envs.registry down
 
 # Testing. tests/parts.py lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
-test: deps ## run ruff, unit tests, the simulator and three real servers, in four minutes; needs only Python (PYTHON=python3.14)
+test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python (PYTHON=python3.14)
 	$(RUN) tools.test $(or $(PARTS),quick)
 lint: deps ## check format, lint, types, import contracts, searches of XML and generated files
 	$(RUN) tools.lint

@@ -19,7 +19,7 @@ class Space(NamedTuple):
 
     Attributes:
         host: the only host that has this file system; empty if it is shared.
-        system: identifies storage that is no file system, such as a Ceph cluster.
+        system: identifies storage that is no file system.
         pool: its part of the ``system``. The pools of one system share their free space.
     """
 
@@ -35,11 +35,9 @@ def of_datastore(store: Datastore) -> Space | None:
     if store.is_backup or not (store.has_own_space and store.total_mb):
         return None
     space = Space(store.total_mb, store.free_mb, store.storage_host)
-    asked = dict(store.backend.measure(store))
-    if isinstance(ceph := asked.get("ceph"), dict):
-        cluster = ceph["config"], frozenset(ceph["monitors"])
-        return space._replace(system=cluster, pool=str(asked["directory"]))
-    is_separate = store.is_dummy or asked.get("backend")
+    if found := store.backend.space_of(store):
+        return space._replace(system=found[0], pool=found[1])
+    is_separate = store.is_dummy or store.backend.measure(store).get("backend")
     return space._replace(system=store.oid) if is_separate else space
 
 

@@ -12,7 +12,7 @@ from oned.console.forms.fields import Field, Option, Refused
 from oned.console.forms.hosts import cluster_field
 from oned.model.access.permissions import Right
 from oned.model.tables.orders import DUMMY
-from oned.resources.datastores import attributes, buckets, repositories
+from oned.resources.datastores import attributes, backends, buckets, repositories
 from oned.resources.datastores.model import Datastore, Type
 from oned.template import Template, types
 
@@ -37,6 +37,14 @@ class _Storage:
 
     def without_images(self) -> _Storage:
         return replace(self, drivers={"TM_MAD": self.drivers["TM_MAD"]})
+
+
+def _prompted(backend: backends.Backend) -> _Storage:
+    fields = [
+        Field(it.name, it.label, default=it.default, hint=it.hint, is_required=bool(it.default))
+        for it in backend.prompts
+    ]
+    return _Storage(backend.title, {"DS_MAD": backend.ds_mad, "TM_MAD": backend.tm_mads[0]}, fields)
 
 
 def _secret(name: str, label: str, hint: str = "") -> Field:
@@ -70,15 +78,7 @@ _OF_FILES = {
     ),
 }
 _OF_VOLUMES = {
-    "ceph": _Storage(
-        "Ceph",
-        {"DS_MAD": "ceph", "TM_MAD": "ceph"},
-        [
-            Field("POOL_NAME", "Pool", default="one", is_required=True),
-            Field("CEPH_HOST", "Monitors", hint="Empty: those in ceph.conf."),
-            Field("CEPH_USER", "Ceph user", hint="Hosts need its keyring."),
-        ],
-    ),
+    **{it.ds_mad: _prompted(it) for it in backends.ALL if it.prompts},
     "lvm": _Storage(
         "LVM on a SAN",
         {"DS_MAD": "lvm", "TM_MAD": "lvm"},

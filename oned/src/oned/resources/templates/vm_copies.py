@@ -43,21 +43,24 @@ def register(registry: Registry) -> None:
             rights=(*verbs.needed(Right.MANAGE, Vm.KIND), "CREATE TEMPLATE"),
             summary="Create a template of a VM as it is now, with its images (not in OpenNebula)",
         )
-    copying = (*verbs.needed(Right.MANAGE, Vm.KIND), "CREATE IMAGE", "USE DATASTORE")
+    copying = verbs.needed(Right.MANAGE, Vm.KIND)
+    each_disk = "Each disk needs CREATE IMAGE and USE DATASTORE"
     with registry.since(Level.FITNESS):
         registry.write(
             "one.vm.savetemplate",
             _save_with_disks,
             *(integer("id"), string("name")),
             rights=(*copying, "CREATE TEMPLATE"),
-            summary="Create a template of a VM, with copies of its disks (not in OpenNebula)",
+            summary="Create a template of a VM, with copies of its disks (not in OpenNebula)."
+            f" {each_disk}",
         )
         registry.write(
             "one.vm.clone",
             _clone,
             *(integer("id"), string("name"), Parameter("hold", Type.BOOLEAN, default=False)),
             rights=(*copying, "CREATE VM"),
-            summary="Copy a VM, with its disks as persistent images (not in OpenNebula)",
+            summary="Copy a VM, with persistent copies of its disks (not in OpenNebula)."
+            f" {each_disk}",
         )
 
 

@@ -6,7 +6,7 @@ The defaults suit a backend whose images and disks are named volumes outside the
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Mapping, MutableMapping
+from collections.abc import Callable, Hashable, Iterable, Mapping, MutableMapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
@@ -50,6 +50,15 @@ class Source(NamedTuple):
 
     format: str
     datastore: Callable[[], Settings]
+
+
+class Prompt(NamedTuple):
+    """An attribute that the console asks for. One with a default is required."""
+
+    name: str
+    label: str
+    default: str = ""
+    hint: str = ""
 
 
 class Imports(NamedTuple):
@@ -109,6 +118,7 @@ class Backend(ABC):
             hosts can reach, so only administrators may set them. Each DISK shows a copy.
         fixed_settings: those that cannot change while the datastore is in use.
         images: the backend of its image datastores, if those work differently.
+        prompts: what the console asks for a new datastore.
     """
 
     name: str
@@ -143,6 +153,7 @@ class Backend(ABC):
     fixed_settings: tuple[str, ...] = ()
     imports: Imports = field(default_factory=Imports)
     images: Backend | None = None
+    prompts: tuple[Prompt, ...] = ()
 
     def of_image(self, source: str) -> Backend:  # noqa: ARG002
         """Choose among the backends with this disk type, by the SOURCE of an image."""
@@ -184,6 +195,10 @@ class Backend(ABC):
         """Build the query for its space. With ``vms``, an image datastore shows orphans too."""
         backend = self.disk_type.backend
         return Measure(query="measure", directory=datastore.base_path, backend=backend)
+
+    def space_of(self, datastore: Settings) -> tuple[Hashable, str] | None:  # noqa: ARG002
+        """Identify a storage system with common free space, and the datastore's part of it."""
+        return None
 
     def vm_of(self, orphan: str) -> str:
         """Return the ID of the VM that a reported orphan is named after; else any other text."""

@@ -5,7 +5,7 @@ A VM's other files are in a directory on its host.
 
 from __future__ import annotations
 
-from collections.abc import MutableMapping
+from collections.abc import Hashable, MutableMapping
 from pathlib import PurePosixPath
 from typing import Any, cast
 
@@ -18,7 +18,7 @@ from oned.model.calls.failures import action_error, internal_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.datastores.backends.ceph import settings
-from oned.resources.datastores.backends.interface import Backend, Imports, Settings, Source
+from oned.resources.datastores.backends.interface import Backend, Imports, Prompt, Settings, Source
 
 
 class CephBackend(Backend):
@@ -39,6 +39,10 @@ class CephBackend(Backend):
     def measure(self, datastore: Settings) -> Measure:
         query = Measure(query="measure", directory=settings.pool(datastore))
         return cast("Measure", {**query, "ceph": settings.connection(datastore)})
+
+    def space_of(self, datastore: Settings) -> tuple[Hashable, str]:
+        cluster = settings.connection(datastore)
+        return (cluster["config"], frozenset(cluster["monitors"])), settings.pool(datastore)
 
     def vm_of(self, orphan: str) -> str:
         return vm_of_volume(orphan) or orphan
@@ -133,6 +137,11 @@ CEPH = CephBackend(
     volume_item="RBD_NAME",
     settings=settings.SETTINGS,
     fixed_settings=("POOL_NAME",),
+    prompts=(
+        Prompt("POOL_NAME", "Pool", default="one"),
+        Prompt("CEPH_HOST", "Monitors", hint="Empty: those in ceph.conf."),
+        Prompt("CEPH_USER", "Ceph user", hint="Hosts need its keyring."),
+    ),
     imports=Imports(
         files={"ceph.conf": "etc/datastore/ceph"},
         defaults=("POOL_NAME=one", "RBD_FORMAT=2", "CEPH_TRASH=no"),
