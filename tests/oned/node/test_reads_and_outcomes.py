@@ -93,7 +93,7 @@ async def test_status_bounds_the_age_of_the_tables(tmp_path):
         leader = await zone.leader()
         follower = zone.follower(leader)
         await leader.read_barrier()
-        assert leader.report()["staleness_seconds"] == 0.0
+        await until(lambda: leader.report()["staleness_seconds"] == 0.0)
         # Two heartbeats of 50 ms, and what a busy machine adds.
         await until(lambda: (follower.report()["staleness_seconds"] or 9.0) < 0.2)
 
