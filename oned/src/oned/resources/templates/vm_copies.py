@@ -44,23 +44,21 @@ def register(registry: Registry) -> None:
             summary="Create a template of a VM as it is now, with its images (not in OpenNebula)",
         )
     copying = verbs.needed(Right.MANAGE, Vm.KIND)
-    each_disk = "Each disk needs CREATE IMAGE and USE DATASTORE"
+    copies = "copies of its disks, which need CREATE IMAGE and USE DATASTORE"
     with registry.since(Level.FITNESS):
         registry.write(
             "one.vm.savetemplate",
             _save_with_disks,
             *(integer("id"), string("name")),
             rights=(*copying, "CREATE TEMPLATE"),
-            summary="Create a template of a VM, with copies of its disks (not in OpenNebula)."
-            f" {each_disk}",
+            summary=f"Create a template of a VM, with {copies} (not in OpenNebula)",
         )
         registry.write(
             "one.vm.clone",
             _clone,
             *(integer("id"), string("name"), Parameter("hold", Type.BOOLEAN, default=False)),
             rights=(*copying, "CREATE VM"),
-            summary="Copy a VM, with persistent copies of its disks (not in OpenNebula)."
-            f" {each_disk}",
+            summary=f"Copy a VM, with persistent {copies} (not in OpenNebula)",
         )
 
 
