@@ -184,7 +184,7 @@ def _names(template: PoolObject, user: User) -> bool:
 
 
 def _about(call: Call, found: PoolObject, failure: Failure) -> Failure:
-    """Say which object stands in the way. Its name is only for those who may see it."""
+    """Say which object caused the refusal. Only callers who may use it get its name."""
     check = access.needs(Right.USE, found, found.KIND, lock=False)
     name = found.oid if access.refusal(call.caller, check, call.rules) else found.name
     return Failure(
