@@ -251,7 +251,7 @@ reasons:
     do: 'Run `onezone handover 0` on the primary: see [Keep a standby zone](../how-to/standby.md).'
   StandbyFailing:
     means: The standby cannot read or apply its primary's archive.
-    do: 'Follow the message: see [When a standby stops](../explanation/standby.md#when-a-standby-stops).'
+    do: 'Follow the message: see [When a standby stops](../how-to/standby.md#when-a-standby-stops).'
   TakeoverReported:
     means: A host reports that another zone has taken over. Until that is settled, the zone fences no host and restarts no VM.
     do: 'Follow the message: see [OneZoneTakeoverReported](../runbooks/OneZoneTakeoverReported.md).'
