@@ -155,7 +155,7 @@ reasons:
     do: The message has the command or field. See [Sunstone](../how-to/sunstone.md#the-zones-endpoint).
   ExpansionRefused:
     means: Kubernetes refuses to expand a volume.
-    do: See [Resize volumes](../how-to/resize-volumes.md).
+    do: See [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
   Failed:
     means: A task or backup failed; the message says why.
     do: Remove the cause, and create another one.
@@ -176,7 +176,7 @@ reasons:
     do: Nothing.
   Growing:
     means: Volumes are being expanded.
-    do: If it lasts, see [Resize volumes](../how-to/resize-volumes.md).
+    do: If it lasts, see [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
   HandOverWaiting:
     means: The chosen server does not follow the leader yet.
     do: Nothing.
@@ -305,7 +305,7 @@ reasons:
     do: If it lasts, look at its `finalizers`.
   OlderStorageClass:
     means: Some volumes have another StorageClass.
-    do: See [Resize volumes](../how-to/resize-volumes.md).
+    do: See [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
   OlderTemplate:
     means: Some pods, or the StatefulSet, are not updated yet.
     do: See `status.plan`.
@@ -420,7 +420,7 @@ reasons:
     do: 'Upgrade in steps: [Upgrade](../how-to/upgrade.md#supported-upgrade-paths).'
   VolumeGrowing:
     means: A volume is being expanded.
-    do: If it lasts, see [Resize volumes](../how-to/resize-volumes.md).
+    do: If it lasts, see [Resize volumes](../how-to/operate-on-kubernetes.md#resize-volumes).
   VolumeTerminating:
     means: An old volume is still being deleted.
     do: 'If it lasts, see which pod uses it: `kubectl describe pvc`.'
