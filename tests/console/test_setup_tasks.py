@@ -1,4 +1,4 @@
-"""Setting up a new zone, moving a user and handing over what they own, in Chromium."""
+"""Setting up a new zone, moving a user and transferring ownership, in Chromium."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def test_an_empty_zone_gets_all_that_a_tenant_needs(local, visit):
     expect(admin.page.locator("td[data-label=Backup] a")).to_have_count(1)
 
 
-def test_users_move_and_hand_over_in_the_cloud_of_make_run(local, visit):
+def test_users_move_and_transfer_ownership_in_the_cloud_of_make_run(local, visit):
     local.start("--examples")
     password = local.session.partition(":")[2]
     assert set(owners(local, "image")) == {"demo", "installer-iso", "rescue-iso"}
@@ -131,7 +131,7 @@ def test_users_move_and_hand_over_in_the_cloud_of_make_run(local, visit):
     expect(rows(admin, "Owns")).to_have_text(["dev1 VM and 1 image"])
     admin.button("Change group").click()
     admin.answer("Group", "ops", dialog)
-    admin.sees("VM build cannot be handed over. This would exceed the group's quota", "dialog")
+    admin.sees("VM build cannot be transferred. This would exceed the group's quota", "dialog")
     admin.inspect("dialog-move-refused")
     with admin.page.expect_response("**/submit"):
         dialog.get_by_role("button", name="Change group").click()
@@ -155,11 +155,11 @@ def test_users_move_and_hand_over_in_the_cloud_of_make_run(local, visit):
     expect(rows(admin, "Members").locator("a")).to_have_text(["erik", "olga"])
 
     follow(admin, "Users", "erik")
-    admin.button("Hand over").click()
+    admin.button("Transfer ownership").click()
     admin.answer("Owner", "dana", dialog)
     expect(dialog.get_by_label("Group", exact=True)).to_have_value("100")
-    admin.inspect("dialog-hand-over-chosen")
-    dialog.get_by_role("button", name="Hand over").click()
+    admin.inspect("dialog-transfer-chosen")
+    dialog.get_by_role("button", name="Transfer ownership").click()
     admin.sees("Nothing in this zone")
     assert owners(local, "vm", -1)["build"] == owners(local, "image")["data"] == ("dana", "dev")
 
@@ -193,7 +193,7 @@ def test_users_move_and_hand_over_in_the_cloud_of_make_run(local, visit):
     slave.fill_in("Change group", {"Group": "ops"})
     slave.sees("ops", "[data-key=facts]")
     expect(rows(slave, "Owns")).to_have_text(["dev1 VM"])
-    slave.fill_in("Hand over")
+    slave.fill_in("Transfer ownership")
     expect(rows(slave, "Owns")).to_have_text(["ops1 VM"])
     assert owners(local, "vm", -1)["build"] == ("dana", "dev")
     follow(slave, "Groups")

@@ -82,7 +82,7 @@ async def test_a_private_network_is_one_change_and_hidden_from_others(admin, tea
     assert "error" in await eve.view(view="network", id=oid)
 
 
-async def test_a_lone_administrator_adds_members_and_hands_over(admin, team, one):
+async def test_a_lone_administrator_adds_members_and_transfers_ownership(admin, team, one):
     assert (await shown(team, "account"))["sees_users"]
     uid = (await submit(team, "user-create", NAME="cy", PASSWORD="pw", REPEATED="pw"))["id"]
     vm = await one("vm.allocate", f"NAME=web CPU=1 MEMORY=64 AS_UID={uid} AS_GID=100", True)
@@ -95,8 +95,8 @@ async def test_a_lone_administrator_adds_members_and_hands_over(admin, team, one
         it["label"] for it in fields(await describe(team, "user-move", uid))["GROUP"]["options"]
     ] == ["team"]
     assert "You may not" in (await submit(team, "user-move", uid, GROUP="1"))["error"]
-    assert "You may not" in (await describe(team, "user-hand-over", 0))["refusal"]["text"]
-    await submit(team, "user-hand-over", uid, OWNER="2")
+    assert "You may not" in (await describe(team, "user-transfer", 0))["refusal"]["text"]
+    await submit(team, "user-transfer", uid, OWNER="2")
     found = await one("vm.info", vm)
     assert (found.UNAME, found.GNAME) == ("bob", "team")
 

@@ -5,7 +5,8 @@ import pytest
 from oned.console.live import VIEWS
 from oned.resources.secgroups.rules import RULES_MAX
 from oned.resources.secgroups.shares import BUDGET
-from tests.oned.limits.full_objects import CAPACITY, METHODS, NOT_RUN, SCENARIOS
+from tests.oned.limits.builders import CAPACITY, METHODS
+from tests.oned.limits.full_objects import NOT_RUN, SCENARIOS
 from tests.oned.limits.metered_server import MILLISECOND
 from tests.oned.limits.metered_zone import Zone
 

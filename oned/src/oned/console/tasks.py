@@ -71,7 +71,7 @@ _METHODS = {
     "user.chgrp": "Change group",
     "user.delgroup": "Remove from group",
     "user.enrollfactor": "Set up a second factor",
-    "user.handover": "Hand over",
+    "user.handover": "Transfer ownership",
     "user.move": "Change group",
     "user.login": "Change login tokens",
     "user.logout": "Log out",

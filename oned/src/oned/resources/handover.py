@@ -1,4 +1,4 @@
-"""Gives all of a user's objects to another owner in one log entry, so a refusal changes nothing."""
+"""Transfers all of a user's objects in one log entry, so that a refusal changes nothing."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def register(registry: Registry) -> None:
     with registry.since(LEVEL):
         registry.write(
             "one.user.handover",
-            long_changes.method(_hand_over),
+            long_changes.method(_transfer),
             *(integer("id"), integer("user_id"), integer("group_id")),
             Parameter("in_parts", Type.BOOLEAN, default=False),
             rights=rights[:1],
@@ -115,13 +115,13 @@ def changing(objects: Sequence[Owned], owner: int, uid: int, gid: int) -> list[O
     return [it for it in objects if uid not in (NO_OID, owner) or gid not in (NO_OID, it.gid)]
 
 
-def _hand_over(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps[None]:
+def _transfer(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps[None]:
     user, draft = call.load_authorized(User, oid, Right.MANAGE), Draft(call)
     uid, gid = max(uid, NO_OID), max(gid, NO_OID)
     _check_heir(call, uid, gid)
     objects = changing((yield from owned(call, oid)), oid, uid, gid)
     if in_parts and (left := len(objects) - len(objects := list(first_part(objects)))):
-        call.warn(f"{left} objects are left. Repeat this to hand them over.")
+        call.warn(f"{left} objects are left. Repeat the call to transfer them.")
     yield from _give(draft, user, objects, uid, gid)
     yield from draft.commit_in_steps()
 
@@ -146,7 +146,7 @@ def _refuse_in_slave(_call: Call, *_arguments: int) -> str:
 
 
 def _check_heir(call: Call, uid: int, gid: int) -> None:
-    """Refuse a wrong ID also if there is nothing to hand over."""
+    """Refuse a wrong ID also if there is nothing to transfer."""
     for model, oid in ((User, uid), (Group, gid)):
         if oid != NO_OID:
             call.view(model, oid)
@@ -155,10 +155,10 @@ def _check_heir(call: Call, uid: int, gid: int) -> None:
 def _give(draft: Draft, user: User, objects: Sequence[Owned], uid: int, gid: int) -> Steps[None]:
     call = draft.call
     if len(first_part(objects)) < len(objects):
-        text = f"{len(objects)} objects are more than one change holds"
+        text = f"{len(objects)} objects are too many to transfer at once"
         raise action_error(
             f"Nothing was changed: {text}. Use one.user.handover with in_parts",
-            reason=f"{text}. Hand them over first",
+            reason=f"{text}. Use Transfer ownership first, which works in parts",
         )
     for resource, oid, _, size in objects:
         try:
@@ -191,5 +191,5 @@ def _about(call: Call, found: PoolObject, failure: Failure) -> Failure:
         failure.code,
         f"Nothing was changed because of {found.KIND.word} [{found.oid}]: {failure.text}",
         kind=failure.kind,
-        reason=f"{wording.noun(found.KIND.word)} {name} cannot be handed over. {failure.reason}",
+        reason=f"{wording.noun(found.KIND.word)} {name} cannot be transferred. {failure.reason}",
     )

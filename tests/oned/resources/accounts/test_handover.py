@@ -119,7 +119,7 @@ def test_a_wrong_heir_is_refused_although_there_is_nothing_to_give(zone, heir):
 def test_more_than_one_change_holds_goes_only_in_parts(zone, monkeypatch):
     monkeypatch.setattr(handover, "SIZE_MAX", 1)
     count = len(owned(zone, ALICE.uid))
-    with pytest.raises(Failure, match="more than one change holds"):
+    with pytest.raises(Failure, match="too many to transfer at once"):
         zone(ONEADMIN, "one.user.handover", ALICE.uid, -1, TEAM, False)
     for done in range(1, count + 1):
         zone(ONEADMIN, "one.user.handover", ALICE.uid, -1, TEAM, True)

@@ -140,7 +140,7 @@ class DeleteUser(Form):
         self._objects = await belongings(self.viewer, self.id)
 
     def warning(self) -> str:
-        left = f" They own {counted(self._objects)}. Choose Hand over first."
+        left = f" They own {counted(self._objects)}. Choose Transfer ownership first."
         return "This deletes the user for good." + left * bool(self._objects)
 
     def call(self) -> ApiCall:

@@ -1,4 +1,4 @@
-"""Moving a user to another group, and giving objects to another owner. Each is a single call."""
+"""Forms that move a user to another group or transfer ownership, each in a single API call."""
 
 from __future__ import annotations
 
@@ -128,11 +128,11 @@ class _OfUser(Form):
 
     def other_zones(self) -> list[str]:
         is_federated = self.viewer.services.membership.epoch is not None
-        return ["What they own in other zones stays as it is. Hand it over there."] * is_federated
+        return ["Objects in other zones do not change. Transfer them in each zone."] * is_federated
 
 
-class HandOver(_OfUser, _NewOwner):
-    NAME, TITLE = "user-hand-over", "Hand over"
+class TransferOwnership(_OfUser, _NewOwner):
+    NAME, TITLE = "user-transfer", "Transfer ownership"
 
     def fields(self) -> Iterator[Field]:
         if not self.objects:
@@ -155,15 +155,15 @@ class HandOver(_OfUser, _NewOwner):
         if len(part) == len(objects):
             return ""
         return (
-            f"One change holds only {len(part)} of these {len(objects)} objects. Repeat it for the"
-            " others, which a quota may then refuse."
+            f"Only {len(part)} of these {len(objects)} objects can be transferred at once. Repeat"
+            " the transfer for the rest. A quota may refuse a later part."
         )
 
     def notes(self) -> list[str]:
         objects, _ = self._changing
         if not objects:
             return [f"Choose another owner or group for {counted(self.objects)}."]
-        notes = [f"This hands over {counted(objects)}. VMs keep running."]
+        notes = [f"This transfers {counted(objects)}. VMs keep running."]
         return notes + [_SHARING] * (self.values["GROUP"] != _AS_IT_IS) + self.other_zones()
 
 
@@ -189,7 +189,7 @@ class Move(_OfUser):
             return
         options = [
             Option(_ALONG, "Move them to the new group"),
-            Option(_COLLEAGUE, f"Give them to another member of {user.gname}"),
+            Option(_COLLEAGUE, f"Transfer them to another member of {user.gname}"),
             Option(_STAY, "Leave them as they are"),
         ]
         hint = f"{counted(self._in_group)} in {user.gname}."
@@ -220,7 +220,7 @@ class Move(_OfUser):
         if self._in_group and choice == _STAY:
             notes.append(
                 f"The quota of {user.gname} still counts {counted(self._in_group)}, until you"
-                " choose Hand over on the user's page."
+                " choose Transfer ownership on the user's page."
             )
         if choice == _ALONG:
             notes.append(f"VMs keep running, and stay in their networks. {_SHARING}")

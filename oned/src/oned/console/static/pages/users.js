@@ -54,7 +54,7 @@ const userFacts = (page, it) => factsCard(facts({
 function ownsCard(it) {
   const columns = { Group: ({ gid, name }) => (name ? link(`groups/${gid}`, name) : muted("Another group")), Objects: (row) => row.objects };
   return card("Owns",
-    it.owns.length > 0 && it.id !== ONEADMIN && buttonFor(it)("Hand over", "user-hand-over", { style: "small.corner" }),
+    it.owns.length > 0 && it.id !== ONEADMIN && buttonFor(it)("Transfer ownership", "user-transfer", { style: "small.corner" }),
     it.owns.length ? table(columns, it.owns, (row) => row.gid) : h("p.muted", "Nothing in this zone."));
 }
 
