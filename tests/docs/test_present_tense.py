@@ -6,8 +6,12 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-ABOUT_RELEASES = {"CHANGELOG.md", "upgrade.md", "upgrade-notes.md", "versions.md"}
-PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
+ABOUT_RELEASES = {"CHANGELOG.md", "upgrade.md", "upgrade-notes.md", "upgrade-notes", "versions.md"}
+PAGES = sorted(
+    page
+    for page in (*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md"))
+    if ABOUT_RELEASES.isdisjoint(page.relative_to(ROOT).parts)
+)
 
 HISTORY = re.compile(
     r"""\b(?:release|releases|OneZone|created\ (?:before|by))\ 0\.\d
@@ -32,11 +36,11 @@ def found(pattern: re.Pattern[str], pages: list[Path]) -> list[tuple[str, str]]:
 
 
 def test_only_the_changelog_and_upgrade_pages_speak_of_releases():
-    assert found(HISTORY, [page for page in PAGES if page.name not in ABOUT_RELEASES]) == []
+    assert found(HISTORY, PAGES) == []
 
 
 def test_no_page_is_a_scorecard_or_the_log_of_a_run():
-    assert found(RESULT, [page for page in PAGES if page.name not in ABOUT_RELEASES]) == []
+    assert found(RESULT, PAGES) == []
 
 
 @pytest.mark.parametrize(

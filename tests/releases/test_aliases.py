@@ -134,7 +134,7 @@ def test_the_project_uses_no_former_path():
     former = (ALIASES | lab_aliases.ALIASES | operator_aliases.ALIASES).keys()
     about_them = (
         *("compat", "test_aliases.py", "moved_modules.py", "test_upgrade_", "versions.md"),
-        *("e2e/releases.py", "full_zone.py", "upgrade-notes.md", "test_former_calls.py"),
+        *("e2e/releases.py", "full_zone.py", "upgrade-notes", "test_former_calls.py"),
     )
     files = subprocess.check_output(
         ["git", "ls-files", "*.py", "*.md", "*.toml", "Makefile"], cwd=history.ROOT, text=True

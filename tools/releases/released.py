@@ -21,7 +21,7 @@ from tools.releases import python_names, xml_elements
 from tools.releases.records import Names, read, render
 
 RECORDS = commands.ROOT / "tests" / "releases"
-NOTES = commands.ROOT / "docs" / "reference" / "upgrade-notes.md"
+NOTES = commands.ROOT / "docs" / "reference" / "upgrade-notes" / "removed-names.md"
 SOURCES = ("oned/src", "operator/src")
 
 Losses = set[tuple[str, str, str]]
@@ -48,7 +48,7 @@ def xml_losses(present: Names) -> Losses:
 
 def excused(heading: str) -> Losses:
     """Read a table of the upgrade notes, whose first columns are releases, groups and names."""
-    section = NOTES.read_text().partition(f"\n### {heading}\n")[2].partition("\n#")[0]
+    section = NOTES.read_text().partition(f"\n## {heading}\n")[2].partition("\n#")[0]
     rows = (line.split("|")[1:4] for line in section.splitlines() if re.match(r"\| \d", line))
     return {
         (release, group, name)
