@@ -1,5 +1,5 @@
 # A zone with OpenNebula's FireEdge and OneFlow. Build both images yourself, and add them to the
-# chart's allowed.images: see docs/how-to/sunstone.md and docs/how-to/oneflow.md.
+# chart's allowed.images: see docs/how-to/sunstone.md.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
 metadata:

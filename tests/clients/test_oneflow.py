@@ -1,7 +1,8 @@
 """OpenNebula's OneFlow, unmodified, beside three real servers whose leader dies.
 
 It is set up as the guide says: ``onezone configure`` and ``oned while-leading`` on each server.
-``ONEFLOW_DIR`` names its installation; see docs/how-to/oneflow.md.
+``ONEFLOW_DIR`` names a directory with ``etc/oneflow-server.conf`` and ``lib``, which is laid out as
+``/usr/lib/one`` in docs/how-to/sunstone.md.
 """
 
 import asyncio

@@ -1,9 +1,8 @@
-"""HAProxy with the configuration that a page shows."""
+"""HAProxy with a configuration of examples/haproxy."""
 
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -12,12 +11,7 @@ from pathlib import Path
 
 import pytest
 
-
-def page_configuration(page: Path) -> str:
-    """The one block for HAProxy on a page."""
-    block = re.search(r"```text\n(defaults\n.*?)```", page.read_text(), re.DOTALL)
-    assert block
-    return block[1]
+EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "haproxy"
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""HAProxy, configured as docs/how-to/clients.md says, sends calls to the leader."""
+"""HAProxy, configured by examples/haproxy/api.cfg, sends calls to the leader."""
 
 from __future__ import annotations
 
@@ -19,14 +19,12 @@ import pytest
 
 from lab.processes import free_ports
 from tests.routing.balanced_client import Client
-from tests.routing.haproxies import haproxy, page_configuration
+from tests.routing.haproxies import EXAMPLES, haproxy
 
-ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "how-to" / "clients.md"
 FAILOVER_SECONDS = 20.0
 HAND_OVERS = 3
 CHECK_SECONDS = 0.5
-"""The page has HAProxy ask so often."""
+"""The example has HAProxy ask so often."""
 
 LONGEST_CALL_SECONDS = 1.0
 """While the lead changes hands a call waits for half a second at most, and the machine is busy."""
@@ -88,7 +86,7 @@ def running(tmp_path: Path) -> Iterator[Zone]:
 def balancer(running: Zone, tmp_path: Path) -> Iterator[str]:
     """HAProxy before the zone; its ``host:port``."""
     (port,) = free_ports(1)
-    text, address = page_configuration(PAGE), f"127.0.0.1:{port}"
+    text, address = (EXAMPLES / "api.cfg").read_text(), f"127.0.0.1:{port}"
     text = text.replace("192.0.2.10:2633", address).replace("check port 2636", "check")
     for number, server in enumerate(running.servers()):
         api = urlsplit(server["endpoint"]).netloc

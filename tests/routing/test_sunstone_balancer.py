@@ -1,4 +1,4 @@
-"""HAProxy, configured as docs/how-to/sunstone.md says, keeps a browser at its FireEdge.
+"""HAProxy, configured by examples/haproxy/sunstone.cfg, keeps a browser at its FireEdge.
 
 FireEdge itself takes ten minutes to build. Of it this needs only what makes it hard to balance: who
 logged in is in the memory of one process.
@@ -19,9 +19,8 @@ from pathlib import Path
 import pytest
 
 from lab.processes import free_ports
-from tests.routing.haproxies import haproxy, page_configuration
+from tests.routing.haproxies import EXAMPLES, haproxy
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "how-to" / "sunstone.md"
 SECONDS = 30.0
 BROWSERS = 6
 NETWORK = "127.0.2."
@@ -127,7 +126,7 @@ def fireedges() -> Iterator[dict[str, FireEdge]]:
 def port(tmp_path: Path) -> Iterator[int]:
     """HAProxy's."""
     (chosen,) = free_ports(1)
-    text = page_configuration(PAGE).replace("192.0.2.10:80", f"127.0.0.1:{chosen}")
+    text = (EXAMPLES / "sunstone.cfg").read_text().replace("192.0.2.10:80", f"127.0.0.1:{chosen}")
     with haproxy(text.replace("192.0.2.", NETWORK), tmp_path):
         yield chosen
 

@@ -137,7 +137,7 @@ reasons:
     do: Wait. The message names the pod and its state.
   CompanionNotStarting:
     means: A pod of FireEdge or OneFlow has not become ready, or has not ended, for ten minutes.
-    do: 'Correct the image or its settings: [Sunstone](../how-to/sunstone.md#on-kubernetes), [OneFlow](../how-to/oneflow.md#on-kubernetes).'
+    do: 'Correct the image or its settings: [Sunstone and OneFlow](../how-to/sunstone.md#on-kubernetes).'
   CredentialsMissing:
     means: The Secret in `spec.credentialsSecretRef` does not exist.
     do: 'Create it with the key `one_auth`: `oneadmin:PASSWORD`.'
