@@ -141,6 +141,12 @@ def test_the_time_of_a_message_is_that_of_its_newest_part():
     assert messages.time_of("Mon Feb 31 00:00:00 2027: x") == 0
 
 
+def test_a_very_long_message_is_cut():
+    start = "x" * messages.LENGTH_MAX
+    message = f"{start} | {dated('b', 86400)}"
+    assert (messages.plain(message), messages.time_of(message)) == (f"{start}…", 0)
+
+
 def test_each_replaced_phrase_is_still_written():
     source = "".join(it.read_text() for it in Path(oned.__file__).parent.glob("resources/**/*.py"))
     source += "Not enough MEMORY"  # It is put together.

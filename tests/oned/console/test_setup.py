@@ -47,6 +47,9 @@ async def test_every_storage_can_be_added_and_is_recognized_again(admin):
             again = await describe(admin, "datastore-storage", answer["id"])
             assert (fields(again)[kind.name]["value"], again.get("refusal")) == (name, None)
             assert "secret" not in str(again)
+            other = next(it for it in reversed(storages) if not storages[it].fields)
+            answer = await submit(admin, "datastore-storage", answer["id"], **{kind.name: other})
+            assert "error" not in answer, (name, other)
 
 
 async def test_the_default_datastore_says_that_it_needs_storage(admin, alice, one):
@@ -59,7 +62,8 @@ async def test_the_default_datastore_says_that_it_needs_storage(admin, alice, on
     await submit(admin, "datastore-storage", 1, BRIDGE_LIST="127.0.0.1")
     assert not (await shown(alice, "datastore", id=1))["lacks_storage"]
     await submit(admin, "datastore-storage", 1, IMAGE_DS="shared")
-    assert (await one("datastore.info", 1)).TM_MAD == "shared"
+    found = await one("datastore.info", 1)
+    assert (found.TM_MAD, found.TEMPLATE.get("BRIDGE_LIST") or "") == ("shared", "")
 
 
 async def test_a_new_group_is_one_change(admin, one, database):
@@ -96,6 +100,8 @@ async def test_a_lone_administrator_adds_members_and_transfers_ownership(admin, 
     ] == ["team"]
     assert "You may not" in (await submit(team, "user-move", uid, GROUP="1"))["error"]
     assert "You may not" in (await describe(team, "user-transfer", 0))["refusal"]["text"]
+    unmoved = await submit(team, "user-move", uid, OBJECTS="colleague", OWNER="2")
+    assert (unmoved["field"], "Transfer ownership" in unmoved["error"]) == ("GROUP", True)
     await submit(team, "user-transfer", uid, OWNER="2")
     found = await one("vm.info", vm)
     assert (found.UNAME, found.GNAME) == ("bob", "team")

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+from unittest.mock import AsyncMock
 
 import pyone
 import pytest
 
+from oned.console.forms import dependencies
 from oned.model.access.acl import GROUP, INDIVIDUAL, ObjectType
 from oned.model.access.permissions import Permissions
 from oned.resources.images import Type
@@ -150,3 +152,10 @@ async def test_taking_use_away_takes_manage_too(admin, one):
     await submit(admin, "template-share", 0, USERS="group")
     bits = (await one("template.info", 0)).PERMISSIONS
     assert (bits.GROUP_U, bits.GROUP_M, bits.OTHER_U, bits.OTHER_M) == (1, 1, 0, 0)
+
+
+async def test_the_search_for_dependencies_pauses_before_each(admin, one, monkeypatch):
+    monkeypatch.setattr(dependencies, "pause", pause := AsyncMock())
+    await one("template.allocate", "NAME=t NIC=[NETWORK_ID=7] NIC=[NETWORK_ID=8]")
+    await describe(admin, "template-share", 0)
+    assert pause.await_count == 2

@@ -14,6 +14,9 @@ from oned.console import tasks
 from oned.model.calls import wording
 from oned.model.vm_states import State
 
+LENGTH_MAX = 16 * 1024
+"""Characters that are read. A VM's owner can write an ERROR that would hold up the event loop."""
+
 PHRASES = {
     "Cannot dispatch VM: ": "",
     "Cannot reschedule VM: ": "It cannot move: ",
@@ -39,7 +42,7 @@ _STATE = re.compile(rf"(?:(?<= state )|(?<= state is ))(?:{'|'.join(State.__memb
 
 def plain(message: str) -> str:
     """Return a stored message without its date, and in the console's words."""
-    text = _DATE.sub("", message)
+    text = _DATE.sub("", message[:LENGTH_MAX]) + "…" * (len(message) > LENGTH_MAX)
     text = _SCHEDULED.sub(lambda it: f"The scheduled “{tasks.of_operation(it[1])}”", text)
     text = _ACTION.sub(lambda it: f"{tasks.of_operation(it[1].lower())}: ", text)
     text = _STATE.sub(lambda it: f"“{wording.state(it[0])}”", _HOST_IDS.sub("", text))
@@ -51,7 +54,7 @@ def plain(message: str) -> str:
 def time_of(message: str) -> int:
     """Return the time of a message's newest part; 0 if it has no date."""
     times = [0]
-    for month, *numbers in _DATE.findall(message):
+    for month, *numbers in _DATE.findall(message, 0, LENGTH_MAX):
         day, hour, minute, second, year = map(int, numbers)
         with suppress(ValueError):  # A VM's owner can write any ERROR.
             date = year, _MONTHS.index(month) + 1, day

@@ -83,7 +83,7 @@ def register(registry: Registry) -> None:
 
 
 def owned(call: Call, uid: int) -> Steps[list[Owned]]:
-    """List a user's objects. VMs that are DONE keep their owner, who has paid for them."""
+    """List a user's objects, without DONE VMs: those keep their owner for the accounting."""
     found: list[Owned] = []
     for resource in RESOURCES:
         if call.has(resource.kind.level):
@@ -93,7 +93,7 @@ def owned(call: Call, uid: int) -> Steps[list[Owned]]:
 
 
 def _of_kind(reader: Reader, resource: Resource[Any], uid: int) -> list[Owned]:
-    """An object that is created meanwhile counts as newer, so the query waits for no change."""
+    """The query does not wait for changes in flight. An object that they create is left out."""
     sql = _OWNED.format(table := resource.kind.table)
     if resource is vms.RESOURCE:
         sql += f" AND state != {State.DONE.value[0]}"
@@ -120,9 +120,10 @@ def _transfer(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps
     uid, gid = max(uid, NO_OID), max(gid, NO_OID)
     _check_heir(call, uid, gid)
     objects = changing((yield from owned(call, oid)), oid, uid, gid)
-    if in_parts and (left := len(objects) - len(objects := list(first_part(objects)))):
+    part = first_part(objects) if in_parts else objects
+    if left := len(objects) - len(part):
         call.warn(f"{left} objects are left. Repeat the call to transfer them.")
-    yield from _give(draft, user, objects, uid, gid)
+    yield from _give(draft, user, part, uid, gid)
     yield from draft.commit_in_steps()
 
 
@@ -135,6 +136,8 @@ def _move(call: Call, oid: int, gid: int, uid: int, *, prepared: str = "") -> St
     if former.gid != gid:
         objects = [it for it in (yield from owned(call, oid)) if it.gid == former.gid]
         yield from _give(draft, former, objects, *heir)
+    elif heir[0] != NO_OID:  # A repeated call must not transfer the objects of the new group.
+        call.warn("The user has this group already, so no object was transferred.")
     yield from draft.commit_in_steps()
 
 
@@ -185,8 +188,8 @@ def _names(template: PoolObject, user: User) -> bool:
 
 def _about(call: Call, found: PoolObject, failure: Failure) -> Failure:
     """Say which object caused the refusal. Only callers who may use it get its name."""
-    check = access.needs(Right.USE, found, found.KIND, lock=False)
-    name = found.oid if access.refusal(call.caller, check, call.rules) else found.name
+    is_visible = call.may(access.needs(Right.USE, found, found.KIND, lock=False))
+    name = found.name if is_visible else found.oid
     return Failure(
         failure.code,
         f"Nothing was changed because of {found.KIND.word} [{found.oid}]: {failure.text}",

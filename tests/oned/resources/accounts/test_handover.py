@@ -92,6 +92,12 @@ def test_a_user_who_moves_can_leave_their_objects_to_a_colleague(zone):
     assert (User.load(zone, ALICE.uid).gid, owned(zone, BOB.uid)) == (TEAM, before)
 
 
+def test_a_move_to_the_same_group_warns_that_it_transfers_nothing(zone):
+    call = new_call(zone, ONEADMIN)
+    METHODS.get("one.user.move").handler(call, ALICE.uid, ALICE.gid, BOB.uid)
+    assert ["no object was transferred" in it for it in call.warnings] == [True]
+
+
 def test_only_the_groups_administrator_hands_over_and_only_within_it(zone):
     with pytest.raises(Failure, match="MANAGE USER"):
         zone(BOB, "one.user.handover", ALICE.uid, BOB.uid, -1, False)

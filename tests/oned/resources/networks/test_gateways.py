@@ -42,6 +42,7 @@ def vm(zone, nics=NIC, key="IP"):
             "231",
         ),
         (f"GATEWAY6=fe80::ff:fe00:1 {SLAAC}", "IP6_GLOBAL", "231"),
+        (f"GATEWAY6=2001:db8::ff:fe00:2 {SLAAC}", "IP6_GLOBAL", "132"),
     ],
 )
 def test_the_gateways_address_is_leased_last_and_with_a_warning(zone, text, key, order):

@@ -22,11 +22,11 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import CORE_DRIVER, User
 from oned.model.calls import wording
 from oned.model.calls.failures import action_error
+from oned.model.common.verbs import APPEND
 from oned.resources.accounts.groups import creation_rule
 from oned.resources.usage.accounting import showback
 from oned.template import Template, Vector, types
 
-_APPEND = 1
 _KEY = "SSH_PUBLIC_KEY"
 _MANAGED, _BACKUPS = "VM_MANAGE_OPERATIONS", ("backup", "restore")
 _MONTHS_OFFERED = 24
@@ -45,7 +45,7 @@ class SshKey(Form):
     def call(self) -> ApiCall:
         template = Template()
         template.set(_KEY, self.values[_KEY])
-        return ApiCall("one.user.update", self.id, template.to_text(), _APPEND)
+        return ApiCall("one.user.update", self.id, template.to_text(), APPEND)
 
 
 class _WithPassword(Form):
@@ -157,7 +157,7 @@ class NewGroup(Form):
         return ApiCall("one.group.allocate", self.values["NAME"], True)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Complete the group if a leader or master of an earlier release has made it."""
+        """Add the rule and the views if a leader or master of an older release left them out."""
         await catch_up(self.viewer.api)
         call, rule = self.viewer.call(), creation_rule(answer)
         if (group := call.peek(Group, answer)) and group.template.count():
@@ -165,7 +165,7 @@ class NewGroup(Form):
         if not call.rules.equal_to(rule):
             numbers = rule.user, rule.resource, rule.rights, rule.zone
             await send(ApiCall("one.acl.addrule", *[f"{int(it):x}" for it in numbers]))
-        await send(ApiCall("one.group.update", answer, GROUP_VIEWS, _APPEND))
+        await send(ApiCall("one.group.update", answer, GROUP_VIEWS, APPEND))
         return []
 
 
@@ -189,7 +189,7 @@ class Dismiss(_OfMember):
 
 class RemoveMember(_OfMember):
     NAME, TITLE = "group-remove-member", "Remove from group"
-    WARNING = "They lose what is shared with this group, and stay in their others."
+    WARNING = "The user loses access to what is shared with this group."
 
     def call(self) -> ApiCall:
         return ApiCall("one.user.delgroup", self.item, self.id)
@@ -213,7 +213,7 @@ class BackupRights(Form):
         if self.flag("ALLOWED"):
             names += _BACKUPS
         template.set(_MANAGED, ", ".join(names))
-        return ApiCall("one.group.update", self.id, template.to_text(), _APPEND)
+        return ApiCall("one.group.update", self.id, template.to_text(), APPEND)
 
 
 @dataclass(frozen=True)

@@ -11,12 +11,12 @@ from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused
 from oned.console.forms.hosts import cluster_field
 from oned.model.access.permissions import Right
+from oned.model.common.verbs import APPEND
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import attributes, backends, buckets, repositories
 from oned.resources.datastores.model import Datastore, Type
 from oned.template import Template, types
 
-_APPEND = 1
 _SYNONYMS = {"ssh": "local", "qcow2": "shared"}
 _PURPOSES = {
     Type.IMAGE_DS: "Images and ISOs",
@@ -168,7 +168,7 @@ class NewDatastore(_WithStorage):
 
 
 class SetStorage(_WithStorage):
-    """It asks for secrets only with another storage: a new password would not open old backups."""
+    """Asks for secrets only if the storage changes: a new password would not open old backups."""
 
     NAME, TITLE = "datastore-storage", "Set storage"
 
@@ -188,8 +188,12 @@ class SetStorage(_WithStorage):
         return next((name for name, it in storages if it.drivers.items() <= drivers.items()), "")
 
     @property
+    def _former(self) -> _Storage:
+        return _STORAGES[Type(self._found.type)][self._present]
+
+    @property
     def _is_replaced(self) -> bool:
-        return self.storage is not _STORAGES[Type(self._found.type)][self._present]
+        return self.storage is not self._former
 
     def fields(self) -> Iterator[Field]:
         found = self._found
@@ -205,8 +209,12 @@ class SetStorage(_WithStorage):
 
     def call(self) -> ApiCall:
         changed = Template()
+        # A storage host that is left over would still get the work of a shared mount.
+        for field in self._former.fields if self._is_replaced else ():
+            if field.control != "password" and self._found.template.get(field.name):
+                changed.set(field.name, "")
         for name in self.asked if self._is_replaced else self.changed:
             if name not in Type.__members__:
                 changed.set(name, self.values[name])
         text = (self.with_drivers(changed) if self._is_replaced else changed).to_text()
-        return ApiCall("one.datastore.update", self.id, text, _APPEND)
+        return ApiCall("one.datastore.update", self.id, text, APPEND)

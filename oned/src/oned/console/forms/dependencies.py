@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
 from itertools import islice
+from typing import NamedTuple
 
 from oned.model.access.permissions import Right
 from oned.model.calls import wording
@@ -21,6 +21,7 @@ from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vmgroups.model import VmGroup
 from oned.resources.vms.storage import file_images
 from oned.template import Template
+from oned.transactions.fair_scheduling import pause
 
 REFERENCES_MAX = 64
 """Share looks at this many of an object's references to others."""
@@ -35,19 +36,18 @@ _KEYS: dict[type[PoolObject], tuple[str, str]] = {
 """The items by which a vector gives each kind's ID and its name."""
 
 
-@dataclass
-class Dependencies:
-    """The objects that the caller may see, and what sharing them cannot repair."""
+class Dependencies(NamedTuple):
+    """The needed objects that the caller may see, and the problems that sharing cannot solve."""
 
-    objects: list[PoolObject] = field(default_factory=list)
-    problems: list[str] = field(default_factory=list)
+    objects: list[PoolObject]
+    problems: list[str]
 
 
 def noun(found: type[PoolObject] | PoolObject) -> str:
     return wording.noun(found.KIND.word)
 
 
-def of(call: Call, shared: PoolObject) -> Dependencies:
+async def of(call: Call, shared: PoolObject) -> Dependencies:
     found: dict[tuple[type[PoolObject], int], PoolObject] = {}
     problems: list[str] = []
     waiting = list(islice(_references(call, shared), REFERENCES_MAX + 1))
@@ -55,6 +55,7 @@ def of(call: Call, shared: PoolObject) -> Dependencies:
         if count == REFERENCES_MAX:
             problems.append(f"Only the first {REFERENCES_MAX} objects that it needs were checked.")
             break
+        await pause()
         by_id, by_name = _KEYS[model]
         try:
             if by_name:

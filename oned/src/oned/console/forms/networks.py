@@ -19,12 +19,12 @@ from oned.console.forms.subnets import Address, Span, subnet_of
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
 from oned.model.access.permissions import Right
+from oned.model.common.verbs import APPEND
 from oned.resources.networks import drivers, filtering
 from oned.resources.networks.attributes import EXPLICIT_ACCESS, NETWORK
 from oned.resources.networks.model import CLOSED, Network
 from oned.template import Template, Vector, types
 
-_APPEND = 1
 _GROUPS = "SECURITY_GROUPS"
 _ADDRESS, _MASK = "NETWORK_ADDRESS", "NETWORK_MASK"
 _OF_GUESTS = {_MASK: "Network mask", "GATEWAY": "Gateway", "GATEWAY6": "IPv6 gateway"}
@@ -127,7 +127,7 @@ class _WithRange(Form):
         elif self._gateway and not span.reaches(self._gateway):
             notes.append(f"{span.unreachable(self._gateway)}. Enter one for this range.")
         if self._gateway and not span.subnet:
-            notes.append("Enter a mask or a prefix, so that guests know what needs the gateway.")
+            notes.append("Enter a mask or a prefix, so that guests know their subnet.")
         return notes
 
     def range(self) -> dict[str, str]:
@@ -268,7 +268,7 @@ class EditNetwork(Form):
         if _MASK in self.changed and self.network.template.get(_ADDRESS):
             for subnet in [it.subnet for it in self._spans(_MASK) if it.subnet][:1]:
                 changed.set(_ADDRESS, str(subnet.network_address))
-        return ApiCall("one.vn.update", self.id, changed.to_text(), _APPEND)
+        return ApiCall("one.vn.update", self.id, changed.to_text(), APPEND)
 
 
 class AddRange(_WithRange):

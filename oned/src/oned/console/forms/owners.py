@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 from lxml import etree
 
 from oned.console.forms.base import ApiCall, Form
-from oned.console.forms.fields import Field, Option, options_of
+from oned.console.forms.fields import Field, Option, Refused, options_of
 from oned.console.views.account import belongings, counted
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
@@ -47,14 +47,14 @@ def _groups(form: Form) -> list[Option]:
 
 
 def _with(options: list[Option], oid: int, name: str) -> list[Option]:
-    """Offer the present value, although it is deleted or hidden from the user."""
+    """Offer the present value even if it is deleted, or hidden from the user."""
     if all(it.value != str(oid) for it in options):
         options.insert(0, Option(str(oid), name))
     return options
 
 
 class _NewOwner(Form):
-    """The group stays if the new owner is in it. Otherwise it becomes theirs."""
+    """Proposes the new owner's primary group, unless they are in the objects' groups already."""
 
     def owner_fields(self, uid: int, name: str, gids: Collection[int], now: str) -> Iterator[Field]:
         users = _with(_users(self), uid, name)
@@ -195,17 +195,19 @@ class Move(_OfUser):
         hint = f"{counted(self._in_group)} in {user.gname}."
         yield Field("OBJECTS", "Their objects", hint=hint, is_required=True, options=options)
         if self.typed.get("OBJECTS") == _COLLEAGUE:
-            members = viewer.call().load(Group, user.gid).users
-            others = _users(self, lambda it: self.id != int(it.findtext("ID", "")) in members)
+            members = set(viewer.call().load(Group, user.gid).users) - {self.id}
+            others = _users(self, lambda it: int(it.findtext("ID", "")) in members)
             yield Field("OWNER", "Owner", is_required=True, options=others, supplies=("user_id",))
 
     def call(self) -> ApiCall:
         if self.values.get("OBJECTS", _STAY) == _STAY:
             return ApiCall("one.user.chgrp", self.id, self.number("GROUP"))
+        if self.values["OBJECTS"] == _COLLEAGUE and self.number("GROUP") == self.user.gid:
+            raise Refused("GROUP", "Choose another group, or use Transfer ownership instead")
         return ApiCall("one.user.move", self.id, self.number("GROUP"), self.number("OWNER"))
 
     def warning(self) -> str:
-        is_promoted = self.number("GROUP") == ONEADMIN not in self.user.groups
+        is_promoted = self.number("GROUP") == ONEADMIN and ONEADMIN not in self.user.groups
         return "The members of oneadmin may do everything." if is_promoted else ""
 
     def notes(self) -> list[str]:

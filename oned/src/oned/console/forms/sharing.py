@@ -39,7 +39,7 @@ _NOUNS: dict[type[PoolObject], str] = {
 def chmod(
     model: type[PoolObject], oid: int, *, group: bool | None = None, others: bool | None = None
 ) -> ApiCall:
-    """Give or take USE; None leaves it. MANAGE goes with it, since it could take USE back."""
+    """Grant or revoke USE; None keeps it. Revoking includes MANAGE, which could grant USE again."""
     bits = {None: (KEEP, KEEP, KEEP), True: (1, KEEP, KEEP), False: (0, 0, KEEP)}
     return ApiCall(f"one.{_NOUNS[model]}.chmod", oid, *bits[None], *bits[group], *bits[others])
 
@@ -58,13 +58,12 @@ class _Share(Form):
     MODEL: ClassVar[type[PoolObject]]
     TITLE = "Share"
 
+    _needs: dependencies.Dependencies
+    _audiences: dict[str, audience.Audience]
+
     @cached_property
     def _found(self) -> PoolObject:
         return self.viewer.call().load_authorized(self.MODEL, self.id, Right.MANAGE, lock=False)
-
-    @cached_property
-    def _needs(self) -> dependencies.Dependencies:
-        return dependencies.of(self.viewer.call(), self._found)
 
     @cached_property
     def _can_close(self) -> bool:
@@ -72,7 +71,7 @@ class _Share(Form):
         return is_whole and self.viewer.call().has(CLOSED.level)
 
     def _ruled(self, *, is_private: bool) -> set[int]:
-        """Whom rules alone let use it."""
+        """Return who may use the object through rules alone, without its permissions."""
         unshared = Access(group=False, everybody=False, is_private=is_private)
         return set(audience.of(self.viewer.call(), self._found, unshared))
 
@@ -80,24 +79,16 @@ class _Share(Form):
     def _groups(self) -> set[int]:
         return audience.all_groups(self.viewer.call())
 
-    @cached_property
-    def _audiences(self) -> dict[str, audience.Audience]:
-        return {}
-
-    def _users_of(self, needed: PoolObject) -> audience.Audience:
-        if _key(needed) not in self._audiences:
-            self._audiences[_key(needed)] = audience.of(self.viewer.call(), needed)
-        return self._audiences[_key(needed)]
-
     def _is_usable(self, needed: PoolObject, by: set[int]) -> bool:
-        users = self._users_of(needed)
+        users = self._audiences[_key(needed)]
         if ALL in by and isinstance(needed, Network) and not needed.is_private:
             by = self._groups  # The default VDC takes in future groups too.
         return ALL in users or by - {GROUP | ONEADMIN} <= users.keys()
 
     async def load(self) -> None:
+        self._needs, self._audiences = await dependencies.of(self.viewer.call(), self._found), {}
         for each in self._needs.objects:  # Each takes a pass over all rules.
-            self._users_of(each)
+            self._audiences[_key(each)] = audience.of(self.viewer.call(), each)
             await pause()
 
     @cached_property
@@ -130,7 +121,7 @@ class _Share(Form):
                 "ALSO",
                 "Also share what it needs",
                 default=",".join(map(_key, usual)) if self._present == NOBODY else "",
-                hint="With the same users. Nobody loses access to these.",
+                hint="These are shared with the same users, in addition to their present ones.",
                 options=[Option(key, it.name, _detail(it)) for key, it in offered.items()],
                 control="several",
                 is_proposal=True,
@@ -138,13 +129,12 @@ class _Share(Form):
 
     @cached_property
     def _offered(self) -> dict[str, PoolObject]:
-        """What it needs, if the user may share that, and not everybody can use it yet."""
+        """The dependencies that the user may share, and that not everybody can use yet."""
         call = self.viewer.call()
         return {
             _key(it): it
             for it in self._needs.objects
-            if not self._is_usable(it, {ALL})
-            and not access.refusal(call.caller, access.needs(Right.MANAGE, it, it.KIND), call.rules)
+            if not self._is_usable(it, {ALL}) and call.may(access.needs(Right.MANAGE, it, it.KIND))
         }
 
     @cached_property
@@ -159,7 +149,7 @@ class _Share(Form):
 
     @cached_property
     def _lacking(self) -> list[PoolObject]:
-        """What it needs, and those whom the user has chosen cannot use yet."""
+        """The dependencies that the chosen users cannot use yet."""
         choice = self.values["USERS"]
         chosen = {NOBODY: set(), OWN_GROUP: {GROUP | self._found.gid}, EVERYBODY: {ALL}}
         wanted = chosen[choice] if choice in chosen else self._ruled(is_private=False)
@@ -197,7 +187,7 @@ class _Share(Form):
         if self._wanted.is_private and not self._found.is_private:
             notes.append("VMs that are in this network keep their addresses.")
         if self._added and self.values["USERS"] == VDCS:
-            notes.append("What you also share becomes usable by everybody.")
+            notes.append("The objects that you share with it become usable by everybody.")
         return [*notes, *self._obstacles()]
 
     def call(self) -> ApiCall:
@@ -207,6 +197,8 @@ class _Share(Form):
         return chmod(self.MODEL, self.id, group=group, others=others)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
+        if not hasattr(self, "_needs"):  # A repeated submit that found its receipt has not loaded.
+            await self.load()
         notes, is_for_group = list(self._obstacles()), self.values["USERS"] == OWN_GROUP
         if self._can_close and self._wanted.is_private != self._found.is_private:
             text = f"{EXPLICIT_ACCESS} = {types.BOOLEAN.format(self._wanted.is_private)}"

@@ -49,7 +49,7 @@ class VmForm(Form):
         """Whether the user has the right for one of VM_*_OPERATIONS, locks aside."""
         call = self.viewer.call()
         needed = access.needs(lifecycle.right(call, operation), self.vm, Vm.KIND, lock=False)
-        return not access.refusal(call.caller, needed, call.rules)
+        return call.may(needed)
 
 
 def size_field(name: str, default: str, section: str = "") -> Field:

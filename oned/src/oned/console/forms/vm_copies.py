@@ -22,7 +22,7 @@ class _Copy(VmForm):
     def notes(self) -> list[str]:
         if self.vm.lifecycle_state not in {State.RUNNING, State.SUSPENDED, State.STOPPED}:
             return []
-        return ["The guest has not shut down, so the copy may be as after a power failure."]
+        return ["The guest has not shut down, so the copy may lack its latest writes."]
 
 
 class _CopyOfVm(_Copy):
@@ -43,7 +43,7 @@ class Clone(_CopyOfVm):
 
     def fields(self) -> Iterator[Field]:
         yield name_field(f"{self.vm.name}-copy")
-        hint = "It gets new addresses. One that was set inside the guest stays, and would collide."
+        hint = "The clone gets new addresses, but a static address inside the guest would collide."
         yield Field("HOLD", "Hold it: do not start it yet", types.BOOLEAN, "NO", hint)
 
     def call(self) -> ApiCall:
@@ -57,7 +57,7 @@ class SaveAsTemplate(_CopyOfVm):
         yield name_field(self.vm.name)
 
     def notes(self) -> list[str]:
-        note = "The VM stays. Every user of the template gets what is on its disks, also secrets."
+        note = "The template's users get all data on the VM's disks, including any secrets."
         return [note, *super().notes()]
 
     def call(self) -> ApiCall:

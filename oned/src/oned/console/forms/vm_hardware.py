@@ -132,7 +132,7 @@ class EjectIso(VmForm):
     NAME, TITLE = "vm-iso-eject", "Eject"
 
     def warning(self) -> str:
-        return f"The guest loses {disk_name(self.device('DISK'))} with its drive. The image stays."
+        return f"This removes {disk_name(self.device('DISK'))} and its drive. The image is kept."
 
     def call(self) -> ApiCall:
         if not disks.is_cdrom(disk := self.device("DISK")):  # Another disk may have the ID by now.

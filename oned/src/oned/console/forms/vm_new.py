@@ -35,7 +35,7 @@ def disk_fields(viewer: Viewer, vector: str, *, is_required: bool) -> Iterator[F
         "Disk size" if is_required else "New disk",
         declared(attributes.DISK, "SIZE"),
         _DISK_MB if is_required else "",
-        hint if is_required else f"To install onto. {hint} Leave it empty to go without.",
+        hint if is_required else f"Optional: a disk to install the system on. {hint}",
         is_required=is_required,
         supplies=(f"{vector}/SIZE",),
         section="Disk",
@@ -58,7 +58,7 @@ def group_field(viewer: Viewer, usual: str) -> Field:
     return Field(
         _GROUP,
         "Security group",
-        hint="With a group chosen here, only what it allows passes, from the first boot on.",
+        hint="A group chosen here replaces all others, and applies from the first boot.",
         options=options,
         supplies=tuple(
             f"{nic}/{item}"

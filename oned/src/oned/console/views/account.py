@@ -56,10 +56,6 @@ def counted(objects: Iterable[handover.Owned]) -> str:
     return f"{', '.join(first)} and {last}" if first else last
 
 
-def _may(call: Call, check: access.AccessCheck) -> bool:
-    return not access.refusal(call.caller, check, call.rules)
-
-
 class AccountView(View):
     def stamp(self) -> Hashable:
         return self.viewer.versions("zone_pool")
@@ -77,11 +73,11 @@ class AccountView(View):
             "version": __version__,
             "sees_zone": may_see_zone(viewer),
             "sees_hosts": self._sees("hosts", 1),
-            "sees_users": self._sees("users", 2) or _may(call, access.create(User.KIND)),
+            "sees_users": self._sees("users", 2) or call.may(access.create(User.KIND)),
             "has_other_groups": len(caller.groups) > 1,
             "is_admin": caller.is_admin,
             "may_create": [
-                name for name, pool in POOLS.items() if _may(call, access.create(pool.kind))
+                name for name, pool in POOLS.items() if call.may(access.create(pool.kind))
             ],
         }
 
@@ -146,7 +142,7 @@ class UserView(ObjectView):
 
     async def _owns(self, call: Call, user: User) -> list[Json] | None:
         """Sum up the user's objects in each group."""
-        if self.query.id == _SELF or not _may(call, access.needs(Right.MANAGE, user, User.KIND)):
+        if self.query.id == _SELF or not call.may(access.needs(Right.MANAGE, user, User.KIND)):
             return None
         by_group = defaultdict(list)
         for each in await belongings(self.viewer, user.oid):
@@ -170,7 +166,7 @@ class GroupView(ObjectView):
             "requires_factor": second_factors.is_required_by(stored.template),
             "admins": sorted(stored.admins),
             "is_system": stored.oid < SYSTEM_IDS,
-            "may_add": _may(call, access.needs(Right.MANAGE, stored, Group.KIND)),
+            "may_add": call.may(access.needs(Right.MANAGE, stored, Group.KIND)),
         }
 
 

@@ -42,7 +42,7 @@ class ObjectView(View):
         shown, call = await self.details(), self.viewer.call()
         found = call.load(MODELS[self.KIND.type], shown["id"])
         needed = access.needs(self.RIGHT, found, self.KIND, lock=False)
-        may_manage = not access.refusal(call.caller, needed, call.rules)
+        may_manage = call.may(needed)
         if may_manage and "shared_with" in shown:
             shown["users"] = audience.describe(call, found) or ["nobody"]
         return shown | {"may_manage": may_manage}

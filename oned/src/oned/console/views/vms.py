@@ -58,9 +58,7 @@ def _offered(call: Call, vm: Vm) -> Iterator[str]:
         possible["retry"] = "retry"
     needed = rights(call, possible.values())
     allowed = {
-        right
-        for right in set(needed.values())
-        if not access.refusal(call.caller, access.needs(right, vm, Vm.KIND), call.rules)
+        right for right in set(needed.values()) if call.may(access.needs(right, vm, Vm.KIND))
     }
     return (name for name, operation in possible.items() if needed[operation] in allowed)
 

@@ -331,6 +331,10 @@ class Call:
         if missing:
             raise access.denied(self.caller, missing, rules, is_removal=is_removal)
 
+    def may(self, check: AccessCheck) -> bool:
+        """Whether the caller has a right."""
+        return not access.refusal(self.caller, check, self.rules)
+
     def new_id(self, table: str) -> int:
         """Allocate an id for ``Draft.new_id``, which also records it.
 

@@ -69,7 +69,7 @@ def required_target(call: Call, datastore: Datastore) -> Target:
             f"No host in the clusters of datastore {datastore.oid} is MONITORED. See"
             f' "onehost list", or name a host that reaches its storage: {update}',
             attribute="DATASTORE_ID",
-            reason=f"No host that reaches the datastore {datastore.name} is on",
+            reason=f"No host with access to the datastore {datastore.name} is in service",
         )
     raise action_error(
         f"Datastore {datastore.oid} has no storage host, and front-ends keep no images. Name one"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left, insort
 from collections.abc import Iterator, Mapping
 
 from oned.model.common import checks
@@ -21,28 +22,28 @@ class Gateways:
         parts += [each.attributes for each in network.ranges]
         texts = {text for part in parts for name in _NAMES if (text := part.get(name, ""))}
         found = [address for text in texts if (address := types.IP.read(text, None))]
-        self._ip = {int(it) for it in found if it.version == types.IP4.version}
-        self._ip6 = {int(it) for it in found if it.version == types.IP6.version}
+        self._ip = sorted(int(it) for it in found if it.version == types.IP4.version)
+        self._ip6 = sorted(int(it) for it in found if it.version == types.IP6.version)
+        self._macs: dict[int, list[int]] = {}
+        """By prefix, the MAC addresses from which SLAAC would derive a gateway's address."""
+        for address in self._ip6:
+            prefix, mac = address & ~ipv6.INTERFACE_BITS, ipv6.to_mac(address)
+            if ipv6.from_mac(prefix, mac) == address:
+                insort(self._macs.setdefault(prefix, []), mac)
 
     def __bool__(self) -> bool:
         return bool(self._ip or self._ip6)
 
     def indexes(self, within: Range) -> set[int]:
         """Return the indexes of a range whose lease includes a gateway's address."""
+        runs = [(within.ip, self._ip), (within.ip6, self._ip6)]
+        runs += [(within.mac, self._macs.get(it, [])) for it in within.prefixes().values()]
         found: set[int] = set()
-        for first, addresses in ((within.ip, self._ip), (within.ip6, self._ip6)):
+        for first, known in runs:
             if first is not None:
-                found.update(it - first for it in addresses)
-        if within.has_slaac:
-            found.update(self._derived(within))
-        return {index for index in found if 0 <= index < within.capacity}
-
-    def _derived(self, within: Range) -> Iterator[int]:
-        prefixes = within.prefixes().values()
-        for address in self._ip6:
-            mac = ipv6.to_mac(address)
-            if any(ipv6.from_mac(prefix, mac) == address for prefix in prefixes):
-                yield mac - within.mac
+                start, end = (bisect_left(known, it) for it in (first, first + within.capacity))
+                found.update(it - first for it in known[start:end])
+        return found
 
     def between(self, within: Range) -> Iterator[range]:
         """Yield the spans of a range's indexes that have no gateway."""

@@ -81,7 +81,7 @@ def _describe(oid: int, host_ids: list[int], call: Call) -> Steps[str]:
     }
     records = []
     for host in hosts:
-        if not access.refusal(call.caller, access.needs(Right.USE, host, Host.KIND), call.rules):
+        if call.may(access.needs(Right.USE, host, Host.KIND)):
             fields = {
                 "ID": host.oid,
                 "NAME": host.name,
