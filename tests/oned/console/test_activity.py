@@ -12,7 +12,7 @@ from oned.resources.vms.history import transitions
 from oned.resources.vms.model import Vm
 from oned.resources.zone import audit
 from tests.oned.api.conftest import Client
-from tests.oned.console.browser import submit
+from tests.oned.console.browser import Browser, describe, submit
 
 DAY = 86400
 
@@ -90,6 +90,21 @@ async def test_a_tenant_sees_only_their_own_calls_and_objects(admin, alice, one,
     for query in ({"id": vm}, {"search": "secret"}, {"group": "failed"}):
         assert await listed(alice, **query) == []
     assert "secret" not in str(await alice.view(view="recent-activity"))
+
+
+async def test_a_token_for_one_group_sees_and_moves_nothing_of_another(admin, one, hers, fail):
+    await one("user.addgroup", 2, gid := await one("group.allocate", "lab", True))
+    await fail(hers, "no disk")
+    limited = Browser(admin.http, admin.origin.rpartition(":")[2])
+    await limited.log_in("alice", await one("user.login", "alice", "", 600, gid))
+    for query in ({}, {"id": hers}, {"search": "shop"}, {"search": "alice"}):
+        assert (await limited.view(view="activity", **query))["data"]["rows"] == []
+    assert not any((await limited.view(view="overview"))["data"]["vms"].values())
+    assert (await limited.view(view="user", id=2))["data"]["owns"] is None
+    for form in ("user-transfer", "user-move"):
+        assert "1 VM" not in str(await describe(limited, form, 2))
+    assert "error" in await submit(limited, "user-transfer", 2, GROUP=str(gid))
+    assert (await one("vm.info", hers)).GID == 1
 
 
 async def test_a_failure_follows_its_call_and_is_no_text_of_the_owner(admin, one, vm, hers, fail):
