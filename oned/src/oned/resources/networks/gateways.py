@@ -26,9 +26,9 @@ class Gateways:
         self._ip6 = sorted(int(it) for it in found if it.version == types.IP6.version)
         self._macs: dict[int, list[int]] = {}
         """By prefix, the MAC addresses from which SLAAC would derive a gateway's address."""
-        for address in self._ip6:
-            prefix, mac = address & ~ipv6.INTERFACE_BITS, ipv6.to_mac(address)
-            if ipv6.from_mac(prefix, mac) == address:
+        for ip6 in self._ip6:
+            prefix, mac = ip6 & ~ipv6.INTERFACE_BITS, ipv6.to_mac(ip6)
+            if ipv6.from_mac(prefix, mac) == ip6:
                 insort(self._macs.setdefault(prefix, []), mac)
 
     def __bool__(self) -> bool:
