@@ -75,7 +75,7 @@ def iscsi(lab: Lab, san: San) -> Iterator[Iscsi]:
     (target := Iscsi(lab)).start(luns=2)
     for host in lab.hosts:
         settle(lambda host=host: target.paths(host) != ["active"] * 4)
-        as_root(host, DEVICES_FILE)
+        as_root(host, f"udevadm settle{DEVICES_FILE}")
     lvm_cloud.create_groups(lab, [target.device(1), target.device(2)])
     as_root(lab.hosts[1], "lvm vgimportdevices --all")
     yield target

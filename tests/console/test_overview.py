@@ -26,7 +26,7 @@ def test_the_first_page_says_whether_the_cloud_is_all_right(demo, visit):
     admin.sees("support", "[data-key='Recent activity']")
 
     vm = demo.call("vm.allocate", "NAME=analytics CPU=1 MEMORY=99999999", False)
-    admin.sees("analytics finds no host.Not enough memory", ".problems")
+    admin.sees("analytics cannot be placed.Not enough memory", ".problems")
     admin.has_state("Has warnings")
     admin.inspect("overview-warning")
     demo.call("vm.action", "terminate", vm)

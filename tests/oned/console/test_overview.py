@@ -98,7 +98,7 @@ async def test_capacity_and_troubles_are_those_that_the_user_may_see(admin, alic
         ("lost", "is out of service", "No route to it"),
         ("full", "is short of space", "1 GB of 100 GB are free."),
         ("The hosts", "have 94% of their CPU booked", "New VMs may find no room."),
-        ("a", "finds no host", "Not enough memory"),
+        ("a", "cannot be placed", "Not enough memory"),
     ]
     hers = (await alice.view(view="overview"))["data"]
     assert (hers["attention"], hers["cpu"]["total"], sum(hers["vms"].values())) == ([], 0, 0)

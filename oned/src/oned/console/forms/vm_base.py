@@ -105,7 +105,7 @@ def image_options(viewer: Viewer, *wanted: images.Type) -> list[Option]:
 
 def iso_field(viewer: Viewer, supplies: tuple[str, ...] = ()) -> Field:
     options = image_options(viewer, images.Type.CDROM)
-    hint = "" if options else "Upload one on the Images page."
+    hint = "" if options else "Upload an ISO first."
     return Field(
         "IMAGE_ID", "ISO image", hint=hint, is_required=True, options=options, supplies=supplies
     )

@@ -37,7 +37,7 @@ class InstallVm(Form):
             supplies=("NIC",),
             section="Network",
         )
-        yield vm_new.group_field(self.viewer, "Those of the network")
+        yield vm_new.group_field(self.viewer, "The network's groups")
         kind = types.Choice("BIOS", "UEFI")
         yield Field("FIRMWARE", "Firmware", kind, is_required=True, section="Machine")
         devices = [

@@ -135,7 +135,7 @@ class OverviewView(Paced):
         found: list[Json] = []
         for pool, group, tone, one, several, field in (
             ("vms", "failed", "bad", "has failed", "VMs have failed", "error"),
-            ("vms", "pending", "warn", "finds no host", "VMs are pending", "reason"),
+            ("vms", "pending", "warn", "cannot be placed", "VMs are pending", "reason"),
             ("images", "error", "warn", "cannot be used", "images cannot be used", "error"),
         ):
             if not (count := counts[pool][group]):
