@@ -45,6 +45,8 @@ SAN_BYTES = 4 << 30
 
 _IMAGE_SOURCE = SOURCE / "machine-image"
 _BLOCK = re.compile(r"^```sh\n(.*?)^```|^\n((?: {4}[^\n]*\n)+)", re.MULTILINE | re.DOTALL)
+# QEMU 10 asks whether a block device is zoned. Debian 13's profile refuses, and QEMU continues.
+_HARMLESS = re.compile(r'name="/sys/devices/\S+/queue/zoned" .* denied_mask="r"')
 # Hosts reach no mirror, so a page may ask only for packages that the image has.
 _APT = 'apt() { [ "$1" = install ] && shift && dpkg-query --status "$@" >/dev/null; }\n'
 
@@ -97,7 +99,8 @@ class FullHost(Host):
 
     def denials(self) -> list[str]:
         log = "".join(self.read("/var/log/audit/audit.log*"))
-        return [f"{self.name}: {it}" for it in log.split("\n") if 'apparmor="DENIED"' in it]
+        denied = (it for it in log.split("\n") if 'apparmor="DENIED"' in it)
+        return [f"{self.name}: {it}" for it in denied if not _HARMLESS.search(it)]
 
     def ssh(self, user: str = "oneadmin") -> list[str]:
         """Commands share a connection, because a login takes seconds."""

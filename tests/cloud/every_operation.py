@@ -126,6 +126,10 @@ class Marked(Guest):
         self.check(marker)
         return marker
 
+    def flush(self) -> None:
+        """Write the host's cache of its disks to the storage."""
+        self.host.virsh("; ".join(self._on_each_disk("flush")))
+
     def check(self, marker: int = 0) -> None:
         """Assert that the disks have the last marker, or have returned to an earlier one."""
         self.marker = marker or self.marker

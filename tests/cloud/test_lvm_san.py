@@ -148,6 +148,7 @@ def test_a_guest_outlasts_a_lost_path_an_unseen_lun_and_a_live_migration(
     guest.call("update", "", 0)  # without its ERROR
     guest.migrate(live=True)
     marker = guest.mark()
+    guest.flush()
     assert san.read(volumes_of(guest)[0], MARKER_OFFSET, 512, second)[0] == marker
     check_placement(san, guest)
     cloud.call("vm.recover", vm, RECOVER["delete"])
