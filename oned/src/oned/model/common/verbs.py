@@ -5,6 +5,7 @@ Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``).
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -359,7 +360,8 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
         found = call.load_authorized(resource.model, oid, resource.delete_right)
         reason = resource.delete_blocker(call, found)
         if reason:
-            raise action_error(f"Cannot delete {resource.kind.word}. {reason}", reason=reason)
+            without_id = re.sub(rf"^\w+ +{found.oid} ", "It ", reason)
+            raise action_error(f"Cannot delete {resource.kind.word}. {reason}", reason=without_id)
         yield from _remove(draft := Draft(call), resource, found)
         yield from draft.commit_in_steps()
 
