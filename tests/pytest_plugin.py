@@ -115,8 +115,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if not terminalreporter.config.option.part:
         return
     counts = {it: len(terminalreporter.stats.get(it, ())) for it in ("passed", "skipped")}
-    if cache := getattr(terminalreporter.config, "cache", None):  # not with -p no:cacheprovider
-        cache.set("counts", counts)
+    terminalreporter.config.cache.set("counts", counts)
     seconds: dict[str, float] = defaultdict(float)
     for reports in terminalreporter.stats.values():
         for report in reports:
