@@ -106,7 +106,7 @@ def test_from_an_ssh_key_to_a_restored_backup(demo, marketplace, visit):
     image = etree.fromstring(demo.call("image.info", int(backup)))
     assert (image.findtext("UNAME"), len(image.findall("BACKUP_DISK_IDS/ID"))) == ("dana", 2)
 
-    restore = f"Restore {image.findtext('NAME')}"
+    restore = re.compile(r"^Restore the backup of \d{4}-\d\d-\d\d \d\d:\d\d:\d\d$")
     tenant.button(restore).click()
     tenant.sees("unless an administrator sets the backup rights", "dialog")
     tenant.button("Close").click()
