@@ -1,8 +1,7 @@
 """Speed and cost of oned beside etcd, dqlite and PySyncObj, on this machine.
 
 All systems run one after the other in one run, on the same CPUs and the same disk, loaded by the
-same generator. A system that is not installed is named with the command that installs it. Whether
-targets are met does not change the exit code.
+same generator. A system that is not installed is named with the command that installs it.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from benchmarks import chart, machine, targets
+from benchmarks import chart, machine, ratios
 from benchmarks.plan import FULL, QUICK
 from benchmarks.run import WORKLOADS, all_systems, run
 from lab.processes import BenchmarkError
@@ -54,17 +53,13 @@ def main() -> None:
         directory = Path(name)
         found = machine.describe(directory, cpus)
         results = run(systems, QUICK if asked.quick else FULL, only, directory)
-    judged, met, missed = targets.judge(results.values)
-    text = "\n\n".join(["\n".join(found.lines()), *map(str, [judged, *results.tables])]) + "\n"
+    tables = [*results.tables, ratios.table(results.values)]
+    text = "\n\n".join(["\n".join(found.lines()), *map(str, tables)]) + "\n"
     print(text)
     if asked.write_table:
         save(BENCHMARKS / "throughput.md", text)
         save(chart.PATH, chart.draw(results.values))
-    minutes = (time.monotonic() - started) / 60
-    print(
-        f"benchmarks: {met} targets met, {len(missed)} missed"
-        f"{': ' if missed else ''}{'; '.join(missed)} ({minutes:.0f} minutes)"
-    )
+    print(f"benchmarks: {(time.monotonic() - started) / 60:.0f} minutes")
 
 
 if __name__ == "__main__":

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from html import escape
 
+from benchmarks.plan import Values
 from benchmarks.systems import dqlite, etcd, pysyncobj
 from benchmarks.systems.oned import Oned, OnedWithMariaDB
-from benchmarks.targets import Values
 from lab.results import ROOT
 
 PATH = ROOT / "docs/images/writes.svg"

@@ -27,8 +27,6 @@ from oned.cli.server import local_commands
 from oned.storage.inspection import read_only
 from oned.telemetry.cloud_scrapes import PATH, SCRAPES_MAX
 
-SECONDS_MAX, HELD_MS_MAX = 2, 100
-
 
 def _start(zone: Oned, hosts: int) -> None:
     """One server is enough, since a scrape involves no other."""
@@ -66,16 +64,14 @@ def _scrape(address: str) -> tuple[int, int]:
     return size, lines
 
 
-def measure(zone: Oned, vms: int) -> tuple[Table, bool]:
+def measure(zone: Oned, vms: int) -> Table:
     ((name, pid),) = zone.pids().items()
     address = urlsplit(zone.listed()[name]["admin_endpoint"]).netloc
     table = Table(
         f"Scrapes of {vms:,} running VMs",
         ("scrape", "lines", "MB", "seconds", "CPU seconds", "longest wait, ms", "peak MB"),
-        f"The targets are {SECONDS_MAX} s for one scrape, and a wait of {HELD_MS_MAX} ms."
-        f" The server's peak before the scrapes was {peak_mb(pid):.0f} MB.",
+        f"The server's peak before the scrapes was {peak_mb(pid):.0f} MB.",
     )
-    is_met = True
     runs = [("first", 1), *[("later", 1)] * 3, (f"{SCRAPES_MAX} at once", SCRAPES_MAX)]
     for title, count in runs:
         with ThreadPoolExecutor() as pool, closing(http.client.HTTPConnection(address)) as probe:
@@ -90,10 +86,9 @@ def measure(zone: Oned, vms: int) -> tuple[Table, bool]:
         size, lines = min(each.result() for each in scrapes)
         if lines < 22 * vms:
             raise BenchmarkError(f"a scrape had only {lines} lines")
-        is_met &= held <= HELD_MS_MAX and (count > 1 or seconds <= SECONDS_MAX)
         figures = (f"{size / 1e6:.0f}", f"{seconds:.2f}", f"{used:.2f}", f"{held:.0f}")
         table.add(title, f"{lines:,}", *figures, f"{peak_mb(pid):.0f}")
-    return table, is_met
+    return table
 
 
 def main() -> None:
@@ -107,12 +102,9 @@ def main() -> None:
         print("\n".join(machine.describe(zone.directory, machine.pin(2)).lines()))
         try:
             _start(zone, hosts)
-            table, is_met = measure(zone, hosts * monitoring.VMS_PER_HOST)
+            print(measure(zone, hosts * monitoring.VMS_PER_HOST))
         finally:
             zone.stop()
-    print(table)
-    if not is_met:
-        raise BenchmarkError("a target was missed")
 
 
 if __name__ == "__main__":

@@ -18,9 +18,9 @@ from pathlib import Path
 from statistics import median
 
 from benchmarks import together
+from benchmarks.plan import Values
 from benchmarks.run import WORKLOADS, say
 from benchmarks.tables import Table
-from benchmarks.targets import Values
 from lab import history, processes
 from lab.processes import BenchmarkError
 

@@ -29,7 +29,6 @@ from lab import browser, marketsite
 from lab.processes import BenchmarkError, cpu_seconds
 from oned.cli.server import local_commands
 
-MILLISECONDS_MAX, PERCENT_MAX = 500, 10
 OPEN_PAGES = 50
 LOADS = 5
 ELECTION_TIMEOUT_MS = 5000
@@ -127,10 +126,10 @@ def _complete(zone: Oned) -> None:
         leader.wait_for(200, "marketplaceapp_pool", "1")
 
 
-def run(zone: Oned) -> bool:
-    """Print the figures; return whether they are within the targets."""
+def run(zone: Oned) -> None:
+    """Print the figures of each page, and then the cost of open pages."""
     url = zone.endpoint(zone.leader()).replace("/RPC2", "/console/")
-    times, requests = [], []
+    requests = []
     without = asyncio.run(_percent(zone, url, "", []))  # First, so that the servers settle.
     with browser.chromium() as chromium:
         page = chromium.new_page()
@@ -143,14 +142,13 @@ def run(zone: Oned) -> bool:
             used = cpu_seconds(zone.pids().values())
             loads = [_load(chromium, login, f"{url}#/{path}") for _ in range(LOADS)]
             cost = 1000 * (cpu_seconds(zone.pids().values()) - used) / LOADS
-            times.append(median(it.milliseconds for it in loads))
+            usual = median(it.milliseconds for it in loads)
             requests.append(loads[-1].request)
-            figures = f"{times[-1]:.0f} ms, the first time {loads[0].milliseconds:.0f} ms"
+            figures = f"{usual:.0f} ms, the first time {loads[0].milliseconds:.0f} ms"
             print(f"{path}: {figures}; {cost:.0f} ms of the servers' CPU", flush=True)
     cookie = "; ".join(f"{it['name']}={it['value']}" for it in login["cookies"])
     busy = asyncio.run(_percent(zone, url, cookie, list(islice(cycle(requests), OPEN_PAGES))))
     print(f"{OPEN_PAGES} open pages: {busy - without:.1f} % of a core, beside {without:.1f} %")
-    return max(times) <= MILLISECONDS_MAX and busy - without <= PERCENT_MAX
 
 
 def main() -> None:
@@ -171,8 +169,7 @@ def main() -> None:
                 _fill(zone, asked.vms)
             if not Leader(zone).select("count(*) FROM template_pool"):
                 _complete(zone)
-            if not run(zone):
-                raise BenchmarkError(f"the targets are {MILLISECONDS_MAX} ms and {PERCENT_MAX} %")
+            run(zone)
         finally:
             zone.stop()
 

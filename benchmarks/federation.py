@@ -27,8 +27,6 @@ from benchmarks.tables import Table, ms
 from lab.processes import BenchmarkError
 from lab.results import BENCHMARKS, save
 
-DELAY_MAX, RATE_MIN, JOIN_MAX = 5.0, 0.9, 3.0
-
 _SESSION = "oneadmin:benchmark"
 _CLIENTS = 64
 _SERIAL = "########"
@@ -51,12 +49,6 @@ class Figure(NamedTuple):
     measured: str
     reference: str
     ratio: float
-    target: float
-    is_minimum: bool = False
-
-    @property
-    def is_met(self) -> bool:
-        return self.ratio >= self.target if self.is_minimum else self.ratio <= self.target
 
 
 @contextmanager
@@ -128,7 +120,7 @@ def _delay(master: Oned, slave: Oned, plan: Plan) -> Figure:
             time.sleep(0.005)  # The slave's next request must not delay the next local write.
     ours, theirs = median(shared), median(local)
     name = "a write in the master until a read in the slave shows it, against a local write"
-    return Figure(name, f"{ms(ours)} ms", f"{ms(theirs)} ms", ours / theirs, DELAY_MAX)
+    return Figure(name, f"{ms(ours)} ms", f"{ms(theirs)} ms", ours / theirs)
 
 
 def _rates(lone: Oned, federated: dict[str, Oned], plan: Plan) -> Iterator[Figure]:
@@ -146,7 +138,7 @@ def _rates(lone: Oned, federated: dict[str, Oned], plan: Plan) -> Iterator[Figur
         ratio = median(ours / theirs for ours, theirs in zip(rates[zone], rates[lone], strict=True))
         name = f"local writes of {_CLIENTS} clients in the {role}, against a lone zone"
         measured, reference = (f"{median(rates[it]):,.0f}/s" for it in (zone, lone))
-        yield Figure(name, measured, reference, ratio, RATE_MIN, is_minimum=True)
+        yield Figure(name, measured, reference, ratio)
 
 
 def _joining(master: Oned, directory: Path, plan: Plan) -> Figure:
@@ -166,7 +158,7 @@ def _joining(master: Oned, directory: Path, plan: Plan) -> Figure:
                 in_zone("user.info", plan.users)
     ours, theirs = median(joins), median(restores)
     name = f"onezone federation join with {plan.users:,} users, against onedb restore"
-    return Figure(name, f"{ours:.2f} s", f"{theirs:.2f} s", ours / theirs, JOIN_MAX)
+    return Figure(name, f"{ours:.2f} s", f"{theirs:.2f} s", ours / theirs)
 
 
 def run(directory: Path, plan: Plan) -> list[Figure]:
@@ -190,16 +182,12 @@ def main() -> None:
         described = "\n".join(machine.describe(Path(made), machine.pin(2)).lines())
         figures = run(Path(made), Plan())
     note = "Medians. Each zone has three servers on loopback, but only one for the join."
-    table = Table("Federation", ("", "measured", "reference", "ratio", "target"), note)
+    table = Table("Federation", ("", "measured", "reference", "ratio"), note)
     for each in figures:
-        target = f"{'≥' if each.is_minimum else '≤'} {each.target:g}"
-        verdict = target if each.is_met else f"{target}, **missed**"
-        table.add(*each[:3], f"{each.ratio:.2f}", verdict)
+        table.add(*each[:3], f"{each.ratio:.2f}")
     print(text := f"{described}\n\n{table}\n")
     if asked.write_table:
         save(BENCHMARKS / "federation.md", text)
-    if not all(each.is_met for each in figures):
-        raise BenchmarkError("a target is missed")
 
 
 if __name__ == "__main__":

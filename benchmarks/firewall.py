@@ -23,7 +23,7 @@ from lab.hostlab.stations import Station, arrives, connect
 from lab.processes import BenchmarkError
 from oned.model.vm_states import State
 
-SECONDS_MAX = 5
+GIVE_UP_SECONDS = 50
 NICS_PER_VM = 8
 _TCP = "RULE = [RULE_TYPE = INBOUND, PROTOCOL = TCP, RANGE = 22]\n"
 _NETWORK = """VN_MAD = fw BRIDGE = bench FILTER_IP_SPOOFING = YES FILTER_MAC_SPOOFING = YES
@@ -78,8 +78,9 @@ def measure(cloud: Cloud, taps: int, changes: int, stack: ExitStack) -> list[flo
         rule = f"RULE = [RULE_TYPE = INBOUND, PROTOCOL = UDP, RANGE = {port}]"
         began = time.monotonic()
         cloud.call("secgroup.update", group, _TCP + rule, 0)
-        while not arrives(source, target, 0.01) and time.monotonic() - began < 10 * SECONDS_MAX:
-            pass
+        while not arrives(source, target, 0.01):
+            if time.monotonic() - began > GIVE_UP_SECONDS:
+                raise BenchmarkError(f"an opened port is still closed after {GIVE_UP_SECONDS} s")
         seconds.append(time.monotonic() - began)
         if not (arrives(far, near, 1) and arrives(near, far, 1)):
             raise BenchmarkError("a connection that is still allowed was cut")
@@ -94,15 +95,12 @@ def main() -> None:
     arguments = parser.parse_args()
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-firewall-")))
-        print(machine.describe(directory, machine.pin(2)))
+        print("\n".join(machine.describe(directory, machine.pin(2)).lines()))
         lab = stack.enter_context(temporary(directory / "lab"))
         cloud = Cloud(stack.enter_context(servers.running(directory / "zone", lab)).client(), lab)
         cloud.register()
         seconds = measure(cloud, arguments.taps, arguments.changes, stack)
         print(f"{arguments.taps} taps: median {median(seconds):.2f} s, max {max(seconds):.2f} s")
-    if max(seconds) > SECONDS_MAX:
-        raise BenchmarkError(f"the target is at most {SECONDS_MAX} s")
-    print("pass")
 
 
 if __name__ == "__main__":

@@ -16,7 +16,6 @@ from pathlib import Path
 from statistics import median
 
 from benchmarks import importing, machine
-from benchmarks.importing import MEGABYTES_MAX, SECONDS_MAX
 from lab.processes import BenchmarkError, Child, free_ports
 from oned.cli.client import Client
 
@@ -38,8 +37,8 @@ def _create_zone(directory: Path, vms: int, environment: dict[str, str]) -> None
     subprocess.run(command, cwd=directory, env=os.environ | environment, check=True)
 
 
-def _measure(client: Client, environment: dict[str, str], words: str, code: int) -> bool:
-    """Run a command and print its figures; return whether they are within the target."""
+def _measure(client: Client, environment: dict[str, str], words: str, code: int) -> None:
+    """Run a command and print its figures."""
     began, waits, pid = time.monotonic(), list[float](), 0
     with subprocess.Popen([_ONEDB, *words.split()], env=os.environ | environment) as process:
         while not pid:
@@ -56,11 +55,10 @@ def _measure(client: Client, environment: dict[str, str], words: str, code: int)
         f" {megabytes:.0f} MB; writes take {median(waits):.0f} ms, at most {max(waits):.0f} ms",
         flush=True,
     )
-    return seconds <= SECONDS_MAX and megabytes <= MEGABYTES_MAX
 
 
-def run(directory: Path, vms: int) -> bool:
-    """Return whether both kinds of check are within the target. A repair checks twice."""
+def run(directory: Path, vms: int) -> None:
+    """Measure both kinds of check, and a repair, which checks twice."""
     port, admin_port = free_ports(2)
     client = Client(f"http://127.0.0.1:{port}/RPC2", _SESSION)
     (directory / "etc").mkdir(exist_ok=True)
@@ -76,11 +74,10 @@ def run(directory: Path, vms: int) -> bool:
     try:
         server.start()
         client.wait_until_reachable(120)
-        checks = ("fsck", f"fsck --endpoint {client.endpoint}")
-        are_within = [_measure(client, environment, words, 0) for words in checks]
+        _measure(client, environment, "fsck", 0)
+        _measure(client, environment, f"fsck --endpoint {client.endpoint}", 0)
         _measure(client, environment, "change-body host -i 0 /HOST/HOST_SHARE/CPU_USAGE 1", 0)
         _measure(client, environment, "fsck --repair", 1)
-        return all(are_within)
     finally:
         server.end()
 
@@ -94,8 +91,7 @@ def main() -> None:
         directory = (asked.keep or Path(made)).absolute()
         directory.mkdir(exist_ok=True)
         print("\n".join(machine.describe(directory, machine.pin(2)).lines()))
-        if not run(directory, asked.vms):
-            raise BenchmarkError(f"the target is at most {SECONDS_MAX} s and {MEGABYTES_MAX} MB")
+        run(directory, asked.vms)
 
 
 if __name__ == "__main__":

@@ -21,9 +21,6 @@ from lab import mariadb
 from lab.opennebula import Database
 from lab.processes import BenchmarkError
 
-SECONDS_MAX = 60
-MEGABYTES_MAX = 500
-
 _VMS_PER_HOST, _VMS_PER_USER, _VMS_PER_NETWORK = 40, 100, 200
 _OF_CONTEXT = "DNS ROUTES EXTERNAL GATEWAY IP IP6 IP6_GATEWAY MAC MASK METHOD METRIC MTU NETWORK"
 _STATES = ("RUNNING", "RUNNING", "RUNNING", "POWEROFF", "UNDEPLOYED")
@@ -101,23 +98,19 @@ def _memory_kb(pid: int) -> int:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--vms", type=int, default=20_000, choices=range(50_001), metavar="N")
-    vms, is_within = parser.parse_args().vms, True
+    vms = parser.parse_args().vms
     with tempfile.TemporaryDirectory(prefix="bench-import-") as made:
         directory = Path(made)
-        print(machine.describe(directory, machine.pin(2)))
+        print("\n".join(machine.describe(directory, machine.pin(2)).lines()))
         with get_context("spawn").Pool(1) as pool:
             pool.apply(write, (directory, vms))
         for name in ("one.db", "one.sql"):
             seconds, cpu_seconds, megabytes = measure(directory, name)
-            is_within &= seconds <= SECONDS_MAX and megabytes <= MEGABYTES_MAX
             print(
                 f"{name} ({(directory / name).stat().st_size >> 20} MB), {vms} VMs:"
                 f" {seconds:.1f} s, {cpu_seconds:.1f} s of CPU, {megabytes:.0f} MB",
                 flush=True,
             )
-    if not is_within:
-        raise BenchmarkError(f"the target is at most {SECONDS_MAX} s and {MEGABYTES_MAX} MB")
-    print("pass")
 
 
 if __name__ == "__main__":

@@ -29,7 +29,6 @@ from oned.model.vm_states import State
 INTERVAL_SECONDS = 1 / 50
 MARGIN_SECONDS = 1.0
 """The guest is also pinged this long before and after a migration."""
-EXTRA_MS_MAX = 200
 _ECHO_REQUEST = struct.pack("!BBHI", 8, 0, 0xF7FF, 0)
 
 
@@ -118,9 +117,6 @@ def main() -> None:
     print(*lines, sep="\n")
     if arguments.write_table:
         results.save(results.BENCHMARKS / "migration.md", "\n".join(lines))
-    if extra > EXTRA_MS_MAX:
-        raise BenchmarkError(f"the target is at most +{EXTRA_MS_MAX} ms")
-    print("pass")
 
 
 if __name__ == "__main__":

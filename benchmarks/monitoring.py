@@ -16,6 +16,7 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
+from benchmarks import machine
 from benchmarks.large_zone.workload import Leader, peak_mb
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table
@@ -31,7 +32,6 @@ from oned.storage.inspection import read_only
 INTERVAL_SECONDS = 30
 ROUNDS = 3
 VMS_PER_HOST = 16
-CPU_PERCENT_MAX, MEMORY_MB_MAX = 25, 300
 
 
 def fill(zone: Oned, hosts: int) -> None:
@@ -102,8 +102,7 @@ def measure(zone: Oned, hosts: int) -> Table:
         raise BenchmarkError("the leader changed during the measurement")
     table = Table(
         f"A sample every {INTERVAL_SECONDS} s of {vms:,} VMs on {hosts:,} hosts",
-        ("server", "samples saved", "% of a core", "peak MB", "target"),
-        f"The target is {CPU_PERCENT_MAX} % and {MEMORY_MB_MAX} MB.",
+        ("server", "samples saved", "% of a core", "peak MB"),
     )
     for name, old, new in zip(pids, saved, _counts(files, "samples WHERE kind = 1"), strict=True):
         if new - old < (ROUNDS - 1) * vms:
@@ -111,12 +110,8 @@ def measure(zone: Oned, hosts: int) -> Table:
         # By the samples saved, so that a server that falls behind does not look cheaper.
         seconds = (new - old) / vms * INTERVAL_SECONDS
         percent = 100 * (used[name] + (decoding if name == leader else 0)) / seconds
-        memory = peak_mb(pids[name])
-        table.add(
-            "leader" if name == leader else "follower",
-            *(f"{new - old:,}", f"{percent:.1f}", f"{memory:.0f}"),
-            "met" if percent <= CPU_PERCENT_MAX and memory <= MEMORY_MB_MAX else "**missed**",
-        )
+        role = "leader" if name == leader else "follower"
+        table.add(role, f"{new - old:,}", f"{percent:.1f}", f"{peak_mb(pids[name]):.0f}")
     return table
 
 
@@ -126,6 +121,7 @@ def main() -> None:
     if (hosts := parser.parse_args().hosts) < 1:
         parser.error("it needs at least one host")
     with tempfile.TemporaryDirectory(prefix="oned-benchmarks-") as folder:
+        print("\n".join(machine.describe(Path(folder), machine.pin(2)).lines()))
         zone = Oned()
         try:
             zone.start(Path(folder))

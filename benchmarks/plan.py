@@ -8,6 +8,8 @@ from typing import Any, Self
 
 from benchmarks.tables import Table
 
+Values = Mapping[str, float]
+
 
 @dataclass(frozen=True, slots=True)
 class Plan:
@@ -52,7 +54,7 @@ QUICK = Plan(
 
 @dataclass(slots=True)
 class Results:
-    """Tables to print, and the values that targets are about, in their units, by name."""
+    """Tables to print, and their figures by name, for ratios, the chart and comparisons."""
 
     tables: list[Table] = field(default_factory=list)
     values: dict[str, float] = field(default_factory=dict)

@@ -10,10 +10,12 @@ from __future__ import annotations
 import argparse
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from pathlib import Path
 
 from benchmarks import machine
 from benchmarks.generator import Outcome
@@ -121,7 +123,9 @@ def main() -> int:
             " 0 and below 1"
         )
     become_root()
-    cpus = len(machine.pin(CPUS))
+    with tempfile.TemporaryDirectory(prefix="oned-benchmarks-") as name:
+        where = machine.describe(Path(name), machine.pin(CPUS))
+    cpus = len(where.cpus)
     spinners = SPINNERS_A_CPU * cpus
     conditions = {
         "cpu": Condition(f"{spinners} busy processes on {cpus} CPUs", spinners=spinners),
@@ -146,7 +150,7 @@ def main() -> int:
         times = map(ms, (writes.p50, writes.p99, writes.longest))
         changes = str(each.elections), str(each.transfers)
         table.add(title, *changes, f"{writes.rate:,.0f}", *times, str(writes.failed))
-    print(table)
+    print(*where.lines(), "", table, sep="\n")
     return 1 if any(each.elections or each.transfers for each in found.values()) else 0
 
 

@@ -17,9 +17,8 @@ from pathlib import Path
 from benchmarks import machine
 from benchmarks.generator import Load
 from benchmarks.measure import measure
-from benchmarks.plan import QUICK
+from benchmarks.plan import QUICK, Values
 from benchmarks.systems.oned import Oned
-from benchmarks.targets import Values
 from lab import history
 
 LOADS: dict[str, Callable[[Oned], Load]] = {

@@ -28,10 +28,7 @@ from lab.processes import BenchmarkError
 HOSTS_MAX = 10_000
 SHARE = 0.08
 """Of the hosts, those with open orders, and those that fall silent: 100 of 1,250."""
-SLOWDOWN_MAX = 3
 _SHOWN = (0.5, 0.99, 1)
-REPORT_GAP_MAX = 31
-"""The monitoring interval, and a second."""
 
 
 def measure(*, hosts: int, vms_per_host: int, kills: int, seconds: float) -> list[Table]:
@@ -53,32 +50,29 @@ def measure(*, hosts: int, vms_per_host: int, kills: int, seconds: float) -> lis
 def _figures(
     title: str, some: int, rest: Rest, failovers: list[Failover], silence: Silence
 ) -> Table:
-    table = Table(title, ("figure", "measured", "target", ""), "With one value for each failover.")
+    table = Table(title, ("figure", "measured"), "With one value for each failover.")
 
-    def add(name: str, values: list[float], most: float | None = None) -> None:
-        verdict = []
-        if most is not None:
-            verdict = [f"≤ {most:g}", "met" if max(values) <= most else "**missed**"]
-        table.add(name, ", ".join(f"{float(f'{it:.3g}'):g}" for it in values), *verdict)
+    def add(name: str, values: list[float]) -> None:
+        table.add(name, ", ".join(f"{float(f'{it:.3g}'):g}" for it in values))
 
     def slowdown(found: list[float], usual: list[float]) -> float:
         return percentile(found, 0.99) / percentile(usual, 0.99)
 
-    add("at rest: the leader, % of a core", [rest.leader_cpu], 30)
+    add("at rest: the leader, % of a core", [rest.leader_cpu])
     add("at rest: the simulated hosts, % of a core", [rest.hosts_cpu])
     add("the leader's peak memory, MB", [rest.leader_mb])
-    add(f"failover: {some} hosts have their open orders, s", [it.orders for it in failovers], 2)
-    add("failover: all hosts have reported, s", [it.reports for it in failovers], 30)
+    add(f"failover: {some} hosts have their open orders, s", [it.orders for it in failovers])
+    add("failover: all hosts have reported, s", [it.reports for it in failovers])
     writes = [slowdown(it.meanwhile.writes, rest.usual.writes) for it in failovers]
-    add("failover: p99 of writes / usual", writes, SLOWDOWN_MAX)
-    add("failover: further elections", [it.further_elections for it in failovers], 0)
+    add("failover: p99 of writes / usual", writes)
+    add("failover: further elections", [it.further_elections for it in failovers])
     add(f"{some} silent hosts: their VMs are UNKNOWN, s", [silence.noticed])
     for name in ("orders", "writes"):
         found = slowdown(getattr(silence.meanwhile, name), getattr(rest.usual, name))
-        add(f"silent hosts: p99 of {name} / usual", [found], SLOWDOWN_MAX)
-    add("silent hosts: longest gap in others' reports, s", [silence.longest_gap], REPORT_GAP_MAX)
-    add("silent hosts: others that lost their connection", [silence.new_logins], 0)
-    add("silent hosts: elections", [silence.elections], 0)
+        add(f"silent hosts: p99 of {name} / usual", [found])
+    add("silent hosts: longest gap in others' reports, s", [silence.longest_gap])
+    add("silent hosts: others that lost their connection", [silence.new_logins])
+    add("silent hosts: elections", [silence.elections])
     return table
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from benchmarks import machine
 from benchmarks.large_zone import paired, report, speed, stages, workload
+from benchmarks.plan import Values
 from benchmarks.tables import Table
-from benchmarks.targets import Values
 from lab import history, results
 from lab.processes import BenchmarkError
 

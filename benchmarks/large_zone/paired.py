@@ -16,8 +16,8 @@ from statistics import median
 
 from benchmarks.large_zone import workload
 from benchmarks.large_zone.workload import Leader
+from benchmarks.plan import Values
 from benchmarks.systems.oned import Oned
-from benchmarks.targets import Values
 
 TURNS = 20
 """Short turns, because the speed of a shared CPU changes within seconds."""

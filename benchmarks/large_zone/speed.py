@@ -16,10 +16,10 @@ from pathlib import Path
 from benchmarks.large_zone import stages, workload
 from benchmarks.large_zone.stages import Size
 from benchmarks.large_zone.workload import Leader
+from benchmarks.plan import Values
 from benchmarks.run import say
 from benchmarks.systems.oned import Oned
 from benchmarks.systems.system import SERVERS
-from benchmarks.targets import Values
 from lab.processes import cpu_seconds
 
 TIMED_PART = 10

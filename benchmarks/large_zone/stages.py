@@ -22,9 +22,9 @@ from typing import NamedTuple
 
 from benchmarks.large_zone import workload
 from benchmarks.large_zone.workload import RUNNING, VMS, Leader
+from benchmarks.plan import Values
 from benchmarks.run import say
 from benchmarks.systems.oned import Oned
-from benchmarks.targets import Values
 from benchmarks.workloads import failover
 from lab.processes import BenchmarkError, cpu_seconds, wait_until
 

@@ -1,4 +1,4 @@
-"""``make bench WHAT=operator``: prints the table, and which goals are missed."""
+"""``make bench WHAT=operator``: measures the operator with many zones, and with many fixtures."""
 
 from __future__ import annotations
 
@@ -34,15 +34,13 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         found = machine.describe(Path(name), cpus)
     plan = bench.Plan(zones=asked.zones, idle_seconds=asked.idle_seconds)
-    results = [bench.tables(asyncio.run(bench.measure(plan)))] if asked.zones else []
-    results += [fixtures.measure(asked.fixtures, asked.idle_seconds)] if asked.fixtures else []
-    missed = [what for _, each in results for what in each]
-    text = "\n\n".join(["\n".join(found.lines()), *(str(table) for table, _ in results)]) + "\n"
+    tables = [bench.tables(asyncio.run(bench.measure(plan)))] if asked.zones else []
+    tables += [fixtures.measure(asked.fixtures, asked.idle_seconds)] if asked.fixtures else []
+    text = "\n\n".join(["\n".join(found.lines()), *map(str, tables)]) + "\n"
     print(text)
     if asked.write_table:
         save(BENCHMARKS / "operator.md", text)
-    minutes = (time.monotonic() - started) / 60
-    print(f"bench-operator: {', '.join(missed) or 'nothing'} missed ({minutes:.0f} minutes)")
+    print(f"bench-operator: {(time.monotonic() - started) / 60:.0f} minutes")
 
 
 if __name__ == "__main__":

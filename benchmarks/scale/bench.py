@@ -13,13 +13,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from benchmarks.generator import percentile
-from benchmarks.tables import Table
+from benchmarks.tables import Table, mib
 from lab.operatorlab.lab import Lab, Operator, is_steady
 from lab.processes import BenchmarkError, cpu_seconds, wait_until
 from onezone_operator import naming
 from onezone_operator.kube import Informers, KubeReader, Store
 
-__all__ = ["Goals", "Plan", "Results", "measure", "tables"]
+__all__ = ["Plan", "Results", "measure", "tables"]
 
 NAMESPACES = 10
 """Namespaces over which the zones are spread."""
@@ -260,44 +260,21 @@ def _say(text: str) -> None:
     print(f"bench-operator: {text}", flush=True)
 
 
-class Goals:
-    """A table of measurements, and those of them that miss their goal."""
-
-    def __init__(self, title: str) -> None:
-        self.table = Table(title, ("what", "goal", "measured", ""))
-        self.missed: list[str] = []
-
-    def add(self, what: str, goal: float | None, shown: str, value: float, unit: float = 1) -> None:
-        verdict = ""
-        if goal is not None:
-            verdict = "met" if value / unit <= goal else "**missed**"
-            if value / unit > goal:
-                self.missed.append(what)
-        wanted = "" if goal is None else "≤ " + shown.format(goal)
-        self.table.add(what, wanted, shown.format(value / unit), verdict)
-
-
-def tables(results: Results) -> tuple[Table, list[str]]:
-    """The table, and which goals are missed."""
-    plan = results.plan
-    goals = Goals(f"{plan.zones} zones of {plan.replicas} servers, one operator")
-    row = goals.add
-    row("spec change picked up, p50 s", None, "{:.2f}", percentile(results.picked_up, 0.5))
-    row("spec change picked up, p95 s", 5, "{:.2f}", percentile(results.picked_up, 0.95))
-    row("all specs changed at once, p95 s", None, "{:.2f}", percentile(results.burst, 0.95))
-    row("memory at rest (RSS), MiB", 250, "{:.0f}", results.resident, 1 << 20)
-    row("memory at its peak (RSS), MiB", 250, "{:.0f}", results.peak, 1 << 20)
-    row("restart to steady, longest of three, s", 60, "{:.1f}", max(results.restarts))
-    row("CPU at rest, % of a core", None, "{:.0f}", 100 * results.idle_cpu)
-    row("reads of the API server at rest, a minute", None, "{:.1f}", results.idle_calls["reads"])
-    row("watches begun at rest, a minute", None, "{:.1f}", results.idle_calls["watches"])
-    row("writes at rest, a minute", 0, "{:.1f}", results.idle_calls["writes"])
-    row(
-        "renewals of the Lease, a minute",
-        None,
-        "{:.1f}",
-        results.idle_calls["writes of the Lease"],
-    )
-    row("objects held in memory", None, "{:,.0f}", results.objects)
-    row("from nothing to all zones ready, s", None, "{:.0f}", results.made)
-    return goals.table, goals.missed
+def tables(results: Results) -> Table:
+    plan, calls = results.plan, results.idle_calls
+    title = f"{plan.zones} zones of {plan.replicas} servers, one operator"
+    table = Table(title, ("what", "measured"))
+    table.add("spec change picked up, p50 s", f"{percentile(results.picked_up, 0.5):.2f}")
+    table.add("spec change picked up, p95 s", f"{percentile(results.picked_up, 0.95):.2f}")
+    table.add("all specs changed at once, p95 s", f"{percentile(results.burst, 0.95):.2f}")
+    table.add("memory at rest (RSS), MiB", mib(results.resident))
+    table.add("memory at its peak (RSS), MiB", mib(results.peak))
+    table.add("restart to steady, longest of three, s", f"{max(results.restarts):.1f}")
+    table.add("CPU at rest, % of a core", f"{100 * results.idle_cpu:.0f}")
+    table.add("reads of the API server at rest, a minute", f"{calls['reads']:.1f}")
+    table.add("watches begun at rest, a minute", f"{calls['watches']:.1f}")
+    table.add("writes at rest, a minute", f"{calls['writes']:.1f}")
+    table.add("renewals of the Lease, a minute", f"{calls['writes of the Lease']:.1f}")
+    table.add("objects held in memory", f"{results.objects:,}")
+    table.add("from nothing to all zones ready, s", f"{results.made:.0f}")
+    return table

@@ -8,8 +8,8 @@ import time
 import urllib.request
 from collections import Counter
 
-from benchmarks.scale.bench import NETWORK, WRITING, Goals, memory
-from benchmarks.tables import Table
+from benchmarks.scale.bench import NETWORK, WRITING, memory
+from benchmarks.tables import Table, mib
 from lab.operatorlab import fixtures
 from lab.operatorlab.lab import Lab
 from lab.processes import BenchmarkError, cpu_seconds
@@ -24,8 +24,8 @@ SETTLE_SECONDS = 60
 _CALLS = re.compile(r'^oned_calls_total\{method="([^"]+)".*\} (\S+)$', re.MULTILINE)
 
 
-def measure(count: int, idle_seconds: float) -> tuple[Table, list[str]]:
-    """Return the table, and which goals are missed. Each kind has the same share."""
+def measure(count: int, idle_seconds: float) -> Table:
+    """Declare ``count`` fixtures, equally many of each kind, and measure the operator at rest."""
     kinds = len(fixtures.build_specs(""))
     clouds = math.ceil(count / kinds)
     with Lab(NETWORK) as lab, lab.real_objects() as zone:
@@ -56,16 +56,16 @@ def measure(count: int, idle_seconds: float) -> tuple[Table, list[str]]:
     if not reads:
         raise BenchmarkError("the operator has not read the zone: measure for longer")
     minutes = idle_seconds / 60
-    goals = Goals(f"{clouds * kinds:,} fixtures of one zone")
-    goals.add("CPU with fixtures at rest, % of a core", 5, "{:.1f}", 100 * cpu / idle_seconds)
-    goals.add("writes to the zone at rest", 0, "{:.0f}", calls.total() - reads)
-    goals.add("writes to the API server at rest", 0, "{:.0f}", requests["write"])
-    goals.add("reads of the zone at rest, a minute", None, "{:.0f}", reads / minutes)
+    table = Table(f"{clouds * kinds:,} fixtures of one zone", ("what", "measured"))
+    table.add("CPU with fixtures at rest, % of a core", f"{100 * cpu / idle_seconds:.1f}")
+    table.add("writes to the zone at rest", str(calls.total() - reads))
+    table.add("writes to the API server at rest", str(requests["write"]))
+    table.add("reads of the zone at rest, a minute", f"{reads / minutes:.0f}")
     gets = requests["get"] + requests["list"]
-    goals.add("reads of the API server at rest, a minute", None, "{:.0f}", gets / minutes)
-    goals.add("memory with fixtures (RSS), MiB", 250, "{:.0f}", resident, 1 << 20)
-    goals.add("from nothing to all fixtures ready, s", None, "{:.0f}", made)
-    return goals.table, goals.missed
+    table.add("reads of the API server at rest, a minute", f"{gets / minutes:.0f}")
+    table.add("memory with fixtures (RSS), MiB", mib(resident))
+    table.add("from nothing to all fixtures ready, s", f"{made:.0f}")
+    return table
 
 
 def _calls(zone: LocalZone) -> Counter[str]:

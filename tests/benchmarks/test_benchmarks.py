@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import chart, compare, federation, targets
+from benchmarks import chart, compare, federation, ratios
 from benchmarks.generator import HttpCalls
 from benchmarks.measure import Generator
 from benchmarks.plan import QUICK
 from benchmarks.run import run
+from benchmarks.scale import bench
 from benchmarks.systems.dqlite import Dqlite
 from benchmarks.systems.etcd import Etcd
 from benchmarks.systems.oned import Oned
@@ -34,21 +35,27 @@ def test_a_system_that_is_not_installed_is_named_with_the_command_that_installs_
         assert "not installed: apt-get install go-dqlite" in text, table.title
 
 
-def test_a_target_is_met_missed_or_not_measured() -> None:
-    values = {"writes oned 64": 4000.0, "writes p99 oned 64": 0.026}
-    table, met, missed = targets.judge(values)
-    verdicts = {row[0]: row[2:] for row in table.rows}
-    assert verdicts["acknowledged writes/s, 64 clients"] == ("4,000", "met")
-    assert verdicts["their p99, ms"] == ("26.0", "**missed**")
-    assert verdicts["idle server, % of a core"] == ("not measured", "")
-    assert (met, missed) == (1, ["their p99, ms"])
+def test_ratios_compare_with_etcd_and_with_the_leader() -> None:
+    values = {"reads oned": 900.0, "reads oned follower": 450.0, "writes cpu oned 64": 0.3}
+    values |= {"reads etcd, JSON": 600.0, "reads etcd, JSON follower": 500.0}
+    values |= {"writes cpu etcd, JSON 64": 0.25}
+    shown = [ratio for _, ratio in ratios.table(values).rows]
+    assert shown == ["not measured", "1.20", "1.50", "0.90", "0.50"]
 
 
-def test_a_peer_is_compared_by_its_best_row() -> None:
+def test_dqlite_is_compared_by_its_best_row() -> None:
     values = {"writes oned 64": 4000.0, "writes dqlite 1": 8000.0, "writes dqlite 64": 100.0}
-    table, _, missed = targets.judge(values)
-    assert "times the best row of dqlite" in missed
-    assert ("times the best row of dqlite", "≥ 1.00", "0.50", "**missed**") in table.rows
+    assert ratios.table(values).rows[0][1] == "0.50"
+
+
+def test_the_table_of_the_operator_shows_each_figure_in_its_unit() -> None:
+    calls = {"reads": 14.5, "watches": 27.0, "writes": 0.0, "writes of the Lease": 12.0}
+    results = bench.Results(bench.Plan(), picked_up=[0.1], burst=[2.0], restarts=[3.0, 4.0])
+    results.idle_calls, results.idle_cpu, results.resident = calls, 0.56, 218 << 20
+    table = bench.tables(results)
+    assert table.columns == ("what", "measured")
+    assert dict(table.rows)["memory at rest (RSS), MiB"] == "218"
+    assert dict(table.rows)["CPU at rest, % of a core"] == "56"
 
 
 def test_an_http_answer_in_pieces_is_one_answer() -> None:
@@ -105,7 +112,7 @@ def test_the_generator_stops_at_a_number_and_a_refusal_is_no_write(tmp_path: Pat
 def test_a_federation_is_measured(tmp_path: Path) -> None:
     plan = federation.Plan(writes=5, rounds=1, seconds=0.5, users=50, joins=1)
     figures = federation.run(tmp_path, plan)
-    assert [each.target for each in figures] == [5, 0.9, 0.9, 3]
+    assert len(figures) == 4
     assert all(each.ratio > 0 for each in figures)
 
 

@@ -34,9 +34,9 @@ def test_an_interrupted_run_continues_and_fills_the_table(tmp_path, monkeypatch)
     assert kept.items() < figures.items()
     assert 9.5 < figures["full reads"]["body"] < 12
     figures["create 5"]["rate"] = 0.79 * figures["create 1"]["rate"]
-    verdicts = {row[0]: row[-1] for row in report.table(figures).rows}
-    assert verdicts["`vm.allocate`/s"] == "**missed**"
-    assert verdicts["peak memory of a server, MB"] == "met"
+    ratios = {name: ratio for name, _, _, ratio in report.table(figures).rows}
+    assert ratios["`vm.allocate`/s"] == "0.79"
+    assert float(ratios["peak memory of a server, MB"]) >= 1
 
 
 @pytest.mark.integration
