@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks.generator import percentile
-from lab.results import current_commit
+from lab.results import current_commit, processors
 
 ROOT = Path(__file__).resolve().parent.parent
 _SYNCS = 500
@@ -22,9 +22,8 @@ class Machine:
     """The description that is printed above the tables."""
 
     commit: str
-    cpu_model: str
+    processors: str
     cpus: tuple[int, ...]
-    cpus_there: int
     system: str
     sync_p50: float
     sync_p99: float
@@ -36,7 +35,7 @@ class Machine:
         used = ", ".join(map(str, self.cpus))
         return [
             f"- commit {self.commit}",
-            f"- {self.cpu_model}, {self.cpus_there} CPUs",
+            f"- {self.processors}",
             f"- servers and load generator together are pinned to {len(self.cpus)} CPUs ({used})",
             f"- {self.system}, CPython {platform.python_version()}{_build()}",
             f"- {self.filesystem}; 4 KiB appended and synced: p50 {self.sync_p50 * 1e6:.0f} µs,",
@@ -65,22 +64,14 @@ def describe(directory: Path, cpus: tuple[int, ...]) -> Machine:
     p50, p99 = _measure_sync(directory)
     return Machine(
         commit=current_commit(),
-        cpu_model=_cpu_model(),
+        processors=processors(),
         cpus=cpus,
-        cpus_there=os.cpu_count() or 0,
         system=f"{platform.system()} {platform.release()}",
         sync_p50=p50,
         sync_p99=p99,
         filesystem=_filesystem(directory),
         busy_before=_busy(cpus),
     )
-
-
-def _cpu_model() -> str:
-    for line in Path("/proc/cpuinfo").read_text().splitlines():
-        if line.startswith("model name"):
-            return line.partition(":")[2].strip()
-    return platform.machine()
 
 
 def _filesystem(directory: Path) -> str:

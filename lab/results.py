@@ -1,7 +1,9 @@
-"""Saves the results of runs, which name their date and commit."""
+"""Saves the results of runs, which name their date, commit and machine."""
 
 from __future__ import annotations
 
+import os
+import platform
 import shutil
 import subprocess
 from datetime import UTC, datetime
@@ -33,6 +35,22 @@ def _git(*arguments: str) -> str:
 
 def today() -> str:
     return datetime.now(UTC).date().isoformat()
+
+
+def processors() -> str:
+    """Return the model and the number of this machine's CPUs."""
+    lines = Path("/proc/cpuinfo").read_text().splitlines()
+    models = (it.partition(":")[2].strip() for it in lines if it.startswith("model name"))
+    return f"{next(models, platform.machine())}, {os.cpu_count()} CPUs"
+
+
+def machine() -> str:
+    return f"{processors()}, CPython {platform.python_version()}"
+
+
+def save_proof(name: str, command: str, commit: str, text: str) -> None:
+    """Save a result in proof/results, below a line that says how, when and where it was found."""
+    save(PROOF / f"{name}.md", f"`{command}`, {today()}, commit {commit}; {machine()}.\n\n{text}")
 
 
 def save(path: Path, text: str) -> None:

@@ -52,11 +52,11 @@ class Report:
     def line(self) -> str:
         told = ", ".join(f"{self.outcomes[o]} {o.value}" for o in Outcome)
         faults = ", ".join(f"{name} {count}" for name, count in sorted(self.faults.items()))
-        verdict = "pass" if not self.wrong else f"FAIL ({len(self.wrong)})"
         return (
             f"chaos: {self.servers} servers, seed {self.seed}, {self.seconds:.0f} s, calls: {told};"
             f" {sum(self.faults.values())} faults ({faults});"
-            f" {self.elections} elections; healed in {self.healed_seconds:.1f} s: {verdict}"
+            f" {self.elections} elections; healed in {self.healed_seconds:.1f} s;"
+            f" {len(self.wrong)} violations"
         )
 
     def row(self) -> list[str]:
@@ -69,7 +69,7 @@ class Report:
             faults,
             str(self.elections),
             f"{self.healed_seconds:.1f} s",
-            "pass" if not self.wrong else f"FAIL ({len(self.wrong)})",
+            str(len(self.wrong)),
         ]
 
 
@@ -81,8 +81,7 @@ def summary(reports: Sequence[Report]) -> str:
     return (
         f"chaos: zones of {' and '.join(str(report.servers) for report in reports)} servers,"
         f" {sum(report.seconds for report in reports):.0f} s, calls: {calls};"
-        f" {sum(report.faults.total() for report in reports)} faults:"
-        f" {f'FAIL ({wrong})' if wrong else 'pass'}"
+        f" {sum(report.faults.total() for report in reports)} faults; {wrong} violations"
     )
 
 
@@ -235,7 +234,7 @@ def main() -> int:
         elif given.keep is None:
             shutil.rmtree(directory.parent)
     if given.write_table:
-        write_table(commit, [report.row() for report in reports])
+        write_table(commit, [report.row() for report in reports], with_mariadb=given.mariadb)
     say(summary(reports))
     return 1 if any(report.wrong for report in reports) else 0
 

@@ -80,9 +80,9 @@ def main() -> None:
         f"libvirt recorded {starts} starts, each of them requested, and no VM ran twice at once"
     )
     if arguments.write_table:
-        body = f"{results.today()}, commit {commit}: {summary}."
-        results.save(results.PROOF / "cloud.md", body)
-    print(f"{_table(passed)}\npass: {summary}")
+        command = f"{parser.prog} --seed {arguments.seed} --rounds {arguments.rounds}"
+        results.save_proof("cloud", command, commit, f"{summary}.")
+    print(f"{_table(passed)}\n{summary}")
 
 
 if __name__ == "__main__":

@@ -22,14 +22,14 @@ def say(text: str) -> None:
 
 def summary(found: list[Found], seconds: float) -> str:
     """All searches in one line."""
-    wrong = sum(each.wrong is not None for each in found)
+    wrong = sum(each.violations for each in found)
     cut = sum(not each.complete and each.wrong is None for each in found)
     extent = "all complete" if not wrong + cut else f"{cut} cut at --max-states"
     return (
         f"exhaust: {len(found)} searches: {sum(each.states for each in found):,} distinct states,"
         f" {sum(each.transitions for each in found):,} transitions,"
         f" depth up to {max(each.depth for each in found)}, {wrong} violations,"
-        f" {extent} in {seconds:.0f} s: {'FAIL' if wrong else 'pass'}"
+        f" {extent} in {seconds:.0f} s"
     )
 
 

@@ -35,8 +35,8 @@ class Found:
     moves: list[Move] = field(default_factory=list)
 
     @property
-    def verdict(self) -> str:
-        return "pass" if self.wrong is None else "FAIL"
+    def violations(self) -> int:
+        return int(self.wrong is not None)
 
     @property
     def extent(self) -> str:
@@ -48,8 +48,7 @@ class Found:
         return (
             f"exhaust: {self.bounds.name}: {self.bounds.told()}: {self.states:,} distinct states,"
             f" {self.transitions:,} transitions, depth {self.depth},"
-            f" {int(self.wrong is not None)} violations, {self.extent} in {self.seconds:.0f} s:"
-            f" {self.verdict}"
+            f" {self.violations} violations, {self.extent} in {self.seconds:.0f} s"
         )
 
 

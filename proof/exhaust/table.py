@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from lab.results import PROOF, save, today
+from lab.results import PROOF, machine, save, today
 from proof.exhaust.search import Found
 
 RESULTS = PROOF / "exhaust.md"
 HEAD = (
-    "| search | date | commit | bounds | states | transitions | depth | s | extent | verdict |\n"
-    "|---|---|---|---|---|---|---|---|---|---|"
+    "| search | date | commit | bounds | states | transitions | depth | s | extent | violations"
+    " | machine |\n"
+    "|---|---|---|---|---|---|---|---|---|---|---|"
 )
 STATES, TRANSITIONS = 4, 5
 """Columns that are added up."""
@@ -25,7 +26,8 @@ def row(commit: str, found: Found) -> list[str]:
         str(found.depth),
         f"{found.seconds:.0f}",
         found.extent,
-        found.verdict,
+        str(found.violations),
+        machine(),
     ]
 
 
@@ -41,7 +43,7 @@ def table(rows: list[list[str]]) -> str:
         f"{sum(int(found[column].replace(',', '')) for found in rows):,}"
         for column in (STATES, TRANSITIONS)
     )
-    together = ["together", "", "", "", states, transitions, "", "", "", ""]
+    together = ["together", "", "", "", states, transitions, "", "", "", "", ""]
     return "\n".join([HEAD, *(f"| {' | '.join(found)} |" for found in [*rows, together])])
 
 
@@ -50,6 +52,6 @@ def write_table(commit: str, found: list[Found], names: list[str]) -> None:
 
     Rows are in the order of ``names``; other searches are dropped.
     """
-    rows = rows_of(RESULTS.read_text(encoding="utf-8"))
+    rows = rows_of(RESULTS.read_text(encoding="utf-8")) if RESULTS.exists() else {}
     rows |= {each.bounds.name: row(commit, each) for each in found}
     save(RESULTS, table([rows[name] for name in names if name in rows]))

@@ -91,7 +91,7 @@ class Report:
         return (
             f"mutants: {len(killed)} of {len(self.trials)} killed{told};"
             f" control: {self.control_seeds} seeds, {wrong} violations;"
-            f" {self.seconds:.0f} s: {'pass' if self.passed else 'FAIL'}"
+            f" {self.seconds:.0f} s"
         )
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import csv
 
-from lab.results import PROOF, save, today
+from lab.results import PROOF, save_proof
 from proof.mutants.catalogue import MUTANTS
 from proof.mutants.runner import Report
 
@@ -29,4 +29,4 @@ def write(commit: str, report: Report) -> None:
     with RESULTS.open("w", encoding="utf-8", newline="") as file:
         csv.writer(file, lineterminator="\n").writerows([("mutant", "rule", "seeds"), *rows])
     if len(report.trials) == len(MUTANTS):
-        save(PROOF / "mutants.md", f"{today()}, commit {commit}. {report.line()}")
+        save_proof("mutants", "python -m proof.mutants", commit, report.line())

@@ -8,11 +8,11 @@ import os
 import sys
 import time
 
-from lab.results import current_commit
+from lab.results import current_commit, save_proof
 from proof.sim.run import Result, in_parallel
 from proof.sim.shrink import shrink
 from proof.sim.suites import CLOUD, CLOUD_FITNESS, FEDERATION, FITNESS, SERIES, ZONE, Suite
-from proof.sim.table import Totals, write_table
+from proof.sim.table import Totals
 
 PROGRESS_EVERY = 200
 
@@ -56,15 +56,15 @@ def main() -> int:
             if not given.keep_going:
                 break
         if time.monotonic() - started > given.seconds:
-            seeds = seeds[: totals.seeds]
             break
     lacking = totals.lacking(suite.expected)
+    summary = "\n".join([*lacking, totals.line(seeds.start, time.monotonic() - started)])
     if not given.hashes:
         if suite is FEDERATION:
             print(totals.reached())
-        print("\n".join([*lacking, totals.line(seeds, time.monotonic() - started)]))
+        print(summary)
     if given.write_table:
-        write_table(suite.mark, commit, totals, seeds, time.monotonic() - started)
+        save_proof(f"sim-{suite.mark}", suite.command, commit, summary)
     return 1 if totals.violations or lacking else 0
 
 

@@ -1,11 +1,10 @@
-"""Sums up the results of many seeds, and saves the summary in proof/results."""
+"""Sums up the results of many seeds."""
 
 from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
 
-from lab.results import PROOF, save, today
 from proof.linearizability import Outcome
 from proof.sim.run import Result
 
@@ -59,19 +58,12 @@ class Totals:
             f" {len(self.violations)} violations"
         )
 
-    def line(self, seeds: range, seconds: float) -> str:
+    def line(self, first_seed: int, seconds: float) -> str:
         """The summary."""
-        verdict = "pass" if not self.violations else f"FAIL ({len(self.violations)})"
         return (
-            f"sim: seeds {seeds.start}:{seeds.stop}, {self.simulated_seconds / HOUR:.2f} simulated"
-            f" hours in {seconds:.0f} s, {self.events:,} events, {self.faults.total():,}"
-            f" faults of {len(self.faults)} kinds, {self.calls.total():,} calls,"
-            f" {self.entries:,} entries,"
-            f" {len(self.violations)} violations: {verdict}"
+            f"sim: {self.seeds:,} seeds from {first_seed},"
+            f" {self.simulated_seconds / HOUR:.2f} simulated hours in {seconds:.0f} s,"
+            f" {self.events:,} events, {self.faults.total():,} faults of {len(self.faults)} kinds,"
+            f" {self.calls.total():,} calls, {self.entries:,} entries,"
+            f" {len(self.violations)} violations"
         )
-
-
-def write_table(mark: str, commit: str, totals: Totals, seeds: range, seconds: float) -> None:
-    """Replace the saved result of the suite with this mark."""
-    summary = f"{today()}, commit {commit}. {totals.line(seeds, seconds)}"
-    save(PROOF / f"sim-{mark}.md", summary)

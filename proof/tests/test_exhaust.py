@@ -8,6 +8,7 @@ from copy import copy
 from dataclasses import replace
 from functools import cache
 from itertools import permutations
+from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -31,7 +32,7 @@ from proof.exhaust.search import Found, Search
 from proof.exhaust.server import AT_ELECTION, AT_HEARTBEAT, AT_ONCE, AT_TIMEOUT, THAWED, Server
 from proof.exhaust.space import Space
 from proof.exhaust.steps import Step
-from proof.exhaust.table import RESULTS, row, rows_of, table
+from proof.exhaust.table import rows_of, write_table
 
 pytestmark = [pytest.mark.spread, pytest.mark.timeout(120)]
 
@@ -46,7 +47,7 @@ def told(bounds: Bounds) -> str:
     search, found = searched(bounds)
     assert found.wrong is not None, found.line()
     assert not found.complete
-    assert found.verdict == "FAIL"
+    assert found.violations == 1
     return "\n".join(trace.lines(search.space, found))
 
 
@@ -220,7 +221,7 @@ def test_a_run_ends_with_one_line_that_says_all(
     assert main() == 0
     assert re.fullmatch(
         r"exhaust: zone: 3 servers, 1 election, 1 crash, <= 2 messages in flight: [\d,]+ distinct"
-        r" states, [\d,]+ transitions, depth \d+, 0 violations, complete in \d+ s: pass",
+        r" states, [\d,]+ transitions, depth \d+, 0 violations, complete in \d+ s",
         capsys.readouterr().out.splitlines()[-1],
     )
 
@@ -235,15 +236,23 @@ def test_a_run_that_was_cut_says_so_and_a_violation_is_a_failure(
     assert main() == 1
     printed = capsys.readouterr().out
     assert "violation: durability" in printed
-    assert printed.splitlines()[-1].endswith("FAIL")
+    assert "1 violations, stopped at the violation" in printed.splitlines()[-1]
 
 
-def test_rows_of_the_table_are_kept_until_their_search_runs_again() -> None:
-    rows = [row("abc", Found(Bounds(name), states=1000, transitions=2)) for name in ("a", "b")]
-    assert rows_of(table(rows)) == {"a": rows[0], "b": rows[1]}
-    assert table(rows).splitlines()[-1].startswith("| together |  |  |  | 2,000 | 4 |")
-    saved = RESULTS.read_text(encoding="utf-8")
-    assert f"{table(list(rows_of(saved).values()))}\n" == saved
+def test_rows_of_the_table_are_kept_until_their_search_runs_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("proof.exhaust.table.RESULTS", saved := tmp_path / "exhaust.md")
+    names = ["a", "b"]
+    write_table("old", [Found(Bounds(it), 1000, 2, complete=True) for it in names], names)
+    write_table("new", [Found(Bounds("b"), 1000, 2, wrong="durability")], names)
+    text = saved.read_text(encoding="utf-8")
+    assert [(it[2], *it[8:10]) for it in rows_of(text).values()] == [
+        ("old", "complete", "0"),
+        ("new", "stopped at the violation", "1"),
+    ]
+    assert text.splitlines()[-1].startswith("| together |  |  |  | 2,000 | 4 |")
+    assert len({line.count("|") for line in text.splitlines()}) == 1
 
 
 # --- teeth --------------------------------------------------------------------------------

@@ -157,8 +157,7 @@ def test_a_run_passes_when_all_are_found_and_the_shipped_source_breaks_no_rule()
     passed = report(found, Trial("two", 12, "hang", "…", 1.0))
     assert passed.passed
     assert passed.line() == (
-        "mutants: 2 of 2 killed, hardest two after 12 seeds;"
-        " control: 10 seeds, 0 violations; 3 s: pass"
+        "mutants: 2 of 2 killed, hardest two after 12 seeds; control: 10 seeds, 0 violations; 3 s"
     )
 
 
@@ -166,7 +165,6 @@ def test_a_run_fails_when_one_survives() -> None:
     failed = report(Trial("one", 3, "x", "…", 1.0), Trial("two", 300, "", "", 1.0))
     assert not failed.passed
     assert "1 of 2 killed" in failed.line()
-    assert failed.line().endswith("FAIL")
 
 
 def test_a_run_fails_when_the_shipped_source_breaks_a_rule() -> None:

@@ -121,7 +121,7 @@ sys.exit(main())
 def test_a_broken_rule_is_told_with_fewer_faults_and_the_command_that_shows_it_again() -> None:
     done = run("--seeds", "0:40", "--jobs", "1", code=BROKEN)
     assert done.returncode == 1
-    assert "FAIL (1)" in done.stdout
+    assert " 1 violations" in done.stdout
     told = re.search(r"again: python -m proof\.sim (.*)", done.stdout)
     assert told is not None, done.stdout
     again = run(*told.group(1).split(), code=BROKEN)

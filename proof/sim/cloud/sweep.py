@@ -18,7 +18,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 
-from lab.results import PROOF, current_commit, save, today
+from lab.results import current_commit, save_proof
 from oned.resources.vms import lifecycle
 from proof.linearizability import Outcome
 from proof.sim.cloud.catalogue import CASES
@@ -179,11 +179,11 @@ def main() -> int:
         print(f"never reached: step {step.name} of {step.kind}, which needs a case")
     summary = (
         f"sweep: {runs.total():,} runs with a fault in {time.monotonic() - started:.0f} s,"
-        f" {violations} violations: {'FAIL' if violations else 'pass'}"
+        f" {violations} violations"
     )
     print(summary)
     if given.write_table:
-        save(PROOF / "sim-sweep.md", f"{today()}, commit {commit}. {summary}")
+        save_proof("sim-sweep", COMMAND, commit, summary)
     return 1 if violations else 0
 
 
