@@ -14,6 +14,7 @@ ALIASES = {
     "benchmarks.scale.lab": "lab.operatorlab.lab",
     "benchmarks.scale.servers": "lab.operatorlab.servers",
     "benchmarks.scale.simulator": "lab.operatorlab.simulator",
+    "benchmarks.targets": "benchmarks.ratios",
     "proof.chaos.network": "lab.zonelab.network",
     "proof.chaos.trouble": "lab.zonelab.trouble",
     "proof.chaos.zone": "lab.zonelab.zone",

@@ -57,6 +57,7 @@ EXCEPTIONS = {
     "A misspelt quota limit": ("user.quota", ".*", "misspelt"),
     "`PERSISTENT`": ("image.*", "PERSISTENT", "value|repeated"),
     "`INHERITED_SECURITY_GROUPS`": (".*", r"\w+/INHERITED_SECURITY_GROUPS", "value"),
+    "A disk's `NEW_IMAGE_DS`": (".*", "DISK/NEW_IMAGE_DS", "value"),
     "`IPAM_MAD`": ("vn.*", "(AR/)?IPAM_MAD", "value|vector"),
     "A vector for an unsupported feature": (".*", f"{_FEATURES}|FROM_BACKUP_DS", "vector"),
     "`FENCE_AGENT`": ("host.update", "FENCE_AGENT", "value|repeated"),
