@@ -12,10 +12,12 @@ import pytest
 from lab.operatorlab.lab import Lab
 from lab.processes import wait_until
 from onezone_operator.kube import WATCHED
+from onezone_operator.kube.informer import SILENCE_SECONDS
 
 READING = {"get", "list", "watch"}
 REPAIR_SECONDS = 10.0
-IDLE_SECONDS = 30.0
+IDLE_SECONDS = SILENCE_SECONDS
+"""Long enough for a quiet watch to be mistaken for a dead one."""
 
 
 @pytest.fixture(scope="module")
@@ -34,6 +36,7 @@ def requests(lab: Lab, mark: int) -> Counter[tuple[str, str]]:
     return Counter((each["verb"], each["objectRef"]["resource"]) for each in events)
 
 
+@pytest.mark.timeout(400)
 def test_a_zone_at_rest_is_neither_written_nor_read(lab: Lab, zone: str):
     """Only watches that end and begin again; the servers' own status is asked for all the time."""
     before = lab.zone(zone, "zone")
@@ -42,7 +45,7 @@ def test_a_zone_at_rest_is_neither_written_nor_read(lab: Lab, zone: str):
     time.sleep(IDLE_SECONDS)
     seen = requests(lab, mark)
     assert not {each for each in seen if each[0] != "watch"}, seen
-    assert sum(seen.values()) <= len(WATCHED)
+    assert sum(seen.values()) <= 4 * len(WATCHED)  # two renewals, each with an end and a start
     assert (
         lab.zone(zone, "zone")["metadata"]["resourceVersion"]
         == (before["metadata"]["resourceVersion"])

@@ -55,8 +55,6 @@ _PAGE = 100
 _OK, _GONE = 200, 410
 _WATCH_GRACE_SECONDS = 10.0
 """A watch that is still silent this long after its timeout has lost its connection."""
-_BOOKMARK_SECONDS = 90.0
-"""Longest silence on a live watch, which gets a bookmark every minute."""
 _KEEP_ALIVE = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
 """TCP keepalive: the kernel closes the connection to a dead peer within half a minute."""
 _EVENT_MAX = 4 * 1024 * 1024
@@ -195,8 +193,7 @@ class KubeClient:
             header_params={"Accept": "application/json"},
             auth_settings=["BearerToken"],
         )
-        silence = min(seconds, _BOOKMARK_SECONDS) + _WATCH_GRACE_SECONDS
-        timeout = aiohttp.ClientTimeout(connect=3.0, sock_read=silence)
+        timeout = aiohttp.ClientTimeout(connect=3.0, sock_read=seconds + _WATCH_GRACE_SECONDS)
         started, status = time.monotonic(), "unavailable"
         try:
             # The headers arrive at once, unless the pooled connection is dead.

@@ -51,11 +51,11 @@ WATCHED: Mapping[str, list[tuple[str, str]]] = {
 }
 """The watched kinds and their selectors. A new kind also needs a rule in ``naming.RBAC_RULES``."""
 
-WATCH_SECONDS = 240.0
-"""A watch is restarted after this time, which also detects a dead connection."""
+WATCH_SECONDS = 90.0
+"""A watch ends after this time, which shows that it lived: a quiet kind gets no bookmarks."""
 
 SILENCE_SECONDS = 120.0
-"""After this long without an event or a bookmark (one a minute), the store is stale."""
+"""After this long without an event or the end of a watch, the store is stale."""
 
 DOUBT_SECONDS = 10.0
 """Shortest interval between forced restarts of the watches, to spare a slow API server."""
