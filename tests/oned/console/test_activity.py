@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 
 import pytest
@@ -130,3 +131,31 @@ async def test_an_open_page_gets_new_records_and_a_deleted_object_has_no_name(ad
         assert await rows_once(1) == [("oneadmin", "Create", "staff")]
         await one("group.delete", group)
         assert await rows_once(2) == [("oneadmin", "Delete", None), ("oneadmin", "Create", None)]
+
+
+@pytest.mark.parametrize(
+    ("form", "objects"),
+    [("vm-create", [{"type": "template", "id": 0, "owner": 0}]), ("zone-transfer", [])],
+)
+async def test_a_refused_form_names_the_kind_of_its_id(alice, one, monkeypatch, form, objects):
+    await one("template.allocate", "NAME=private")
+    lines = []
+    monkeypatch.setattr("oned.telemetry.logs.write_json", lambda _event, new: lines.extend(new))
+    await describe(alice, form, 0)
+    assert [json.loads(it)["objects"] for it in lines] == [objects]
+
+
+@pytest.mark.parametrize(
+    ("method", "error", "words"),
+    [
+        ("one.secgroup.allocate", "ALLOCATE", "A name is taken"),
+        ("one.vn.allocate", "INTERNAL", "A name is taken"),
+        ("one.vm.action", "ACTION", "state does not allow it"),
+        ("one.vm.action", "AUTHORIZATION", "is locked"),
+        ("one.vm.allocate", "AUTHORIZATION", "a right, or a quota"),
+        ("one.vm.info", "AUTHORIZATION", "may not see it"),
+        ("login", "AUTHENTICATION", "was not accepted"),
+    ],
+)
+def test_a_refusal_says_what_its_code_tells(method, error, words):
+    assert words in activity._refusal(method, error)

@@ -80,7 +80,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         failure = failures.from_template(error)
     if failure is None or _is_premature(failure, refused := form.explain(failure), form):
         return shown
-    viewer.note_refusal(filled.form, filled.id, failure)
+    form.note_refusal(failure)
     return shown | {"refusal": {"field": refused.field, "text": refused.text}}
 
 
@@ -136,7 +136,7 @@ async def _send_once(form: Form, submit: Submit) -> int:
     try:
         call = await viewer.charged(_checked_call(form, is_current=is_current))
     except Failure as failure:
-        viewer.note_refusal(submit.form, submit.id, failure)
+        form.note_refusal(failure)
         if submit.attempt != "first" and not _has_receipts(viewer, submit, at_master=True):
             raise _no_receipt() from None  # The first attempt may be the cause.
         raise

@@ -44,6 +44,7 @@ class Form:
         REHEARSES: whether any server can decide its call in a dry run, and cheaply.
         EDITS: whether the defaults of its fields are what the object ``oid`` has now. See
             ``stored``. Turn it off if they are proposals that vary, such as a time or a host.
+        ID_OF: the kind of object that ``oid`` is, for the audit trail, unless NAME begins with it.
         VECTOR: the vector, such as DISK, whose items its fields are named after.
         page: shows the result, if ``follow_up`` knows a better one than that of the first call.
     """
@@ -53,6 +54,7 @@ class Form:
     WARNING: ClassVar[str] = ""
     REHEARSES: ClassVar[bool] = True
     EDITS: ClassVar[bool] = True
+    ID_OF: ClassVar[str] = ""
     VECTOR: ClassVar[str] = ""
     page = ""
 
@@ -137,6 +139,10 @@ class Form:
             field = self.stored[name]
             if not field.is_same(self._seen.get(name, field.default), field.default):
                 raise Refused(name, "This was changed while the form was open")
+
+    def note_refusal(self, failure: Failure) -> None:
+        name = f"{self.ID_OF}-{self.NAME}" if self.ID_OF else self.NAME
+        self.viewer.note_refusal(name, self.id, failure)
 
     def explain(self, failure: Failure) -> Refused:
         """Find a failure's field. There is none if the fields themselves could not be read."""

@@ -97,9 +97,8 @@ class Fenced(Form):
 
 
 class Transfer(Form):
-    """``id`` is a server."""
-
     NAME, TITLE, REHEARSES = "zone-transfer", "Make leader", False
+    ID_OF = "server"
 
     def call(self) -> ApiCall:
         return ApiCall("one.zone.transferleader", self.viewer.services.zone_id, self.id)
@@ -117,6 +116,7 @@ class Transfer(Form):
 
 class Release(Form):
     NAME, TITLE, REHEARSES = "zone-release", "Release", False
+    ID_OF = "server"
 
     def call(self) -> ApiCall:
         return ApiCall("one.zone.releaseleader", self.viewer.services.zone_id)

@@ -44,10 +44,8 @@ _OF_FORMER_NETWORK = (
 
 
 class CreateVm(Form):
-    """``id`` is the template."""
-
     NAME, TITLE = "vm-create", "Create VM"
-    EDITS = False
+    EDITS, ID_OF = False, "template"
 
     @cached_property
     def source(self) -> VmTemplate:

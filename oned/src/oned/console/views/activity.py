@@ -45,10 +45,18 @@ _GROUPS = {
 _CREATED = {"one.template.instantiate": "vm", "one.vntemplate.instantiate": "vnet"}
 _NEW_VM = ("one.vm.allocate", "one.template.instantiate")
 _REFUSALS = {
-    "AUTHORIZATION": "The user lacks the right, or a quota is used up.",
+    "AUTHENTICATION": "The password, token or code was not accepted.",
+    "AUTHORIZATION": "The user lacks a right, a quota is used up, or the object is locked.",
     "LOCKED": "The object is locked.",
     "NO_EXISTS": "The object does not exist.",
+    "ACTION": "The object's state does not allow it, or a name or value was not accepted.",
+    "RPC_API": "A value is not valid.",
+    **dict.fromkeys(
+        ("ALLOCATE", "INTERNAL"),
+        "A name is taken, a value is not valid, or something that it needs is not available.",
+    ),
 }
+"""A record has only the error's code, and most codes have several causes."""
 _BY_LAST_ERROR = replace(POOLS["vms"], sorts={"error": columns.vm_error_time})
 
 
@@ -191,6 +199,14 @@ def _with_vm(names: Names, failure: Json) -> Json:
     return failure | {"result": "failed", "object": _object(names, "vm", failure["vm"])}
 
 
+def _refusal(method: str, error: str) -> str:
+    if error == "AUTHORIZATION" and method.endswith(".info"):
+        return "The user may not see it."
+    if error == "AUTHORIZATION" and method.endswith(".allocate"):
+        return "The user lacks a right, or a quota is used up."
+    return _REFUSALS.get(error, "")
+
+
 def _of_record(names: Names, time: int, record: Json) -> Json:
     """The call's own object is shown, and beside it those that its parameters name."""
     method, parameters = record["call"], record["parameters"]
@@ -209,6 +225,6 @@ def _of_record(names: Names, time: int, record: Json) -> Json:
         "noun": wording.noun(kinds()[noun].word) if noun in kinds() else "",
         "others": [it for each in others if (it := _object(names, *each))["name"]],
         "result": "refused" if error else "accepted",
-        "reason": _REFUSALS.get(error, ""),
+        "reason": _refusal(method, error),
         **{field: record[field] for field in ("user", "via", "service", "address")},
     }
