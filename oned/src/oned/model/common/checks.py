@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
@@ -67,6 +68,14 @@ def warn(template: Template, *texts: str) -> None:
     if texts:
         lines = warnings.joined(template.get(warnings.ATTRIBUTE).splitlines(), texts)
         template.set(warnings.ATTRIBUTE, "\n".join(lines))
+
+
+def drop_warnings(template: Template, pattern: str) -> None:
+    """Remove the warnings in which a regular expression is found."""
+    lines = template.get(warnings.ATTRIBUTE).splitlines()
+    if (kept := [it for it in lines if not re.search(pattern, it)]) != lines:
+        template.remove(warnings.ATTRIBUTE)
+        warn(template, *kept)
 
 
 def required(values: Values, key: str, kind: types.Type[T]) -> T:

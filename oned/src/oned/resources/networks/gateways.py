@@ -62,6 +62,6 @@ def unasked(network: Network, nic: Mapping[str, str], lease: Lease) -> str:
         return ""
     cause = "its MAC belongs to that address" if "MAC" in nic else "no other address was free"
     return (
-        f"NIC {nic['NIC_ID']} has the address of a gateway of network {network.oid}, since {cause}."
-        " Unless this VM is the gateway, detach the NIC, and put that address on hold"
+        f"NIC {nic['NIC_ID']} has the address of a gateway of the network “{network.name}”, since"
+        f" {cause}. Unless this VM is the gateway, detach the NIC, and put that address on hold"
     )

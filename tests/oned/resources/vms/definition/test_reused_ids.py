@@ -214,3 +214,17 @@ def test_the_disk_ids_of_a_job_stay_because_they_are_those_of_all_its_vms(zone):
 
     run_job(), zone.complete("detach", 1), run_job()
     assert zone.shown("BACKUP_DISK_IDS/ID", "image", BACKUP + 1) == ["0"]
+
+
+def test_the_warnings_about_a_nic_go_with_it(zone):
+    zone.boot("", CLONE)
+    ranges = [f"AR=[TYPE=IP4, IP={it}, SIZE=1, GATEWAY={it}]" for it in ("10.9.0.1", "10.9.1.1")]
+    zone.admin("vn.allocate", text(f"NAME=tiny VN_MAD=fw {' '.join(ranges)}"), -1)
+    for _ in range(2):
+        zone.admin("vm.attachnic", 0, text("NIC=[NETWORK=tiny, NETWORK_UID=0]"))
+        zone.finish()
+    first, second = zone.shown("USER_TEMPLATE/TEMPLATE_WARNING")[0].splitlines()
+    assert "gateway of the network “tiny”" in first
+    for line, left in ((first, [second]), (second, [])):
+        zone.complete("detachnic", int(line.split()[1]))
+        assert zone.shown("USER_TEMPLATE/TEMPLATE_WARNING") == left

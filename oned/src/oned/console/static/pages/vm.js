@@ -73,7 +73,7 @@ export const vm = {
       main.state === "PENDING" && callout("warn", "Why it is pending", h("p.text", main.reason || "The scheduler has not placed it yet."), placement && reasons(placement)),
       main.state === "CLONING" && callout("info", "It waits for its disks", h("p", "They are being created or copied. ", link("operations", "Operations"), " shows the progress.")),
       main.is_leaving && callout("warn", "It waits for another host", h("p.text", main.reason || "The scheduler will move it.")),
-      main.warnings && callout("warn", "Parts of its template do not apply", h("p.text", main.warnings)),
+      main.warnings && callout("warn", "Warnings about its settings", h("p.text", main.warnings)),
       nextAction(main),
       summary(page, main),
       (main.host || load?.cpu.length > 0) && graphs(page, load),

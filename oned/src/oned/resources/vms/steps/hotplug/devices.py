@@ -175,6 +175,8 @@ def _remove(call: Call, vm: Vm, name: Name, number: int) -> Vector:
     layout.pop(bus_addresses.name(name.removesuffix("_ALIAS"), device), None)
     bus_addresses.store(vm, layout)
     spellings.forget(vm, name, found.index(device))
+    if "NIC_ID" in device:
+        checks.drop_warnings(vm.template, rf"(^NIC| of alias) {device['NIC_ID']} ")
     _update_requirements(call, vm)
     return device
 
