@@ -159,3 +159,18 @@ async def test_the_search_for_dependencies_pauses_before_each(admin, one, monkey
     await one("template.allocate", "NAME=t NIC=[NETWORK_ID=7] NIC=[NETWORK_ID=8]")
     await describe(admin, "template-share", 0)
     assert pause.await_count == 2
+
+
+@pytest.mark.parametrize("present", ["nobody", "group"])
+async def test_the_defaults_give_everybody_a_usable_template(admin, alice, one, database, present):
+    add_image(database, 0, "os")
+    await one("vn.allocate", LAN, -1)
+    nic = f"NIC=[NETWORK_ID=0, SECURITY_GROUPS={await one('secgroup.allocate', 'NAME=web')}]"
+    await one("template.allocate", f"NAME=t CPU=1 MEMORY=64 DISK=[IMAGE_ID=0] {nic}")
+    await submit(admin, "template-share", 0, USERS=present)
+    assert await submit(admin, "template-share", 0, USERS="everybody") == {"id": 0, "notes": []}
+    assert "data" in await alice.view(view="secgroup", id=100)
+
+    assert len((await describe(admin, "template-share", 0))["notes"]) == 1
+    notes = (await describe(admin, "template-share", 0, USERS=present))["notes"]
+    assert notes[1].startswith("The image os and its data stay shared with everybody.")

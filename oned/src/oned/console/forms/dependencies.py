@@ -77,6 +77,12 @@ async def of(call: Call, shared: PoolObject) -> Dependencies:
     return Dependencies(list(found.values()), list(dict.fromkeys(problems)))
 
 
+def own_groups(call: Call, found: PoolObject) -> set[int]:
+    """Return the security groups that an object names itself, and not through a network."""
+    named = islice(_references(call, found), REFERENCES_MAX)
+    return {int(items["ID"]) for model, items in named if model is SecurityGroup}
+
+
 def _references(call: Call, found: PoolObject) -> Iterator[_Reference]:
     if isinstance(found, Network):  # A NIC does not get a group that was deleted.
         parts: list[checks.Values] = [found.template, *(it.attributes for it in found.ranges)]

@@ -115,17 +115,24 @@ class _Share(Form):
             "USERS", "Who may use it", kind, self._present, is_required=True, options=options
         )
         if offered := self._offered:
-            # Sharing a network or a persistent image lets others change more than their own copy.
-            usual = [it for it in offered.values() if isinstance(it, Image) and not it.persistent]
+            is_opened = self._present != EVERYBODY and self.typed.get("USERS") == EVERYBODY
             yield Field(
                 "ALSO",
                 "Also share what it needs",
-                default=",".join(map(_key, usual)) if self._present == NOBODY else "",
+                default=",".join(self._usual()) if is_opened or self._present == NOBODY else "",
                 hint="These are shared with the same users, in addition to their present ones.",
                 options=[Option(key, it.name, _detail(it)) for key, it in offered.items()],
                 control="several",
                 is_proposal=True,
             )
+
+    def _usual(self) -> Iterator[str]:
+        """Sharing a network or a persistent image lets others change more than their own copy."""
+        groups = dependencies.own_groups(self.viewer.call(), self._found)
+        for key, it in self._offered.items():
+            is_copied = isinstance(it, Image) and not it.persistent
+            if is_copied or (isinstance(it, SecurityGroup) and it.oid in groups):
+                yield key
 
     @cached_property
     def _offered(self) -> dict[str, PoolObject]:
@@ -179,6 +186,20 @@ class _Share(Form):
         if self.values["USERS"] != NOBODY:
             yield from self._needs.problems
 
+    def _still_shared(self) -> Iterator[str]:
+        """Name the user's images that stay open to more users than the object will be."""
+        call, wanted = self.viewer.call(), self._wanted
+        for it in () if wanted.everybody else self._needs.objects:
+            now = Access.of(it)
+            is_wider = now.everybody or (now.group and not wanted.group)
+            is_own = isinstance(it, Image) and call.may(access.needs(Right.MANAGE, it, it.KIND))
+            if is_wider and is_own:
+                users = "everybody" if now.everybody else f"the group {it.gname}"
+                yield (
+                    f"The {_called(it)} and its data stay shared with {users}."
+                    " To change that, choose Share on the image's page."
+                )
+
     def notes(self) -> list[str]:
         phrases = audience.describe(self.viewer.call(), self._found, self._wanted)
         always = f"its owner {self._found.uname} and the zone's administrators"
@@ -188,7 +209,7 @@ class _Share(Form):
             notes.append("VMs that are in this network keep their addresses.")
         if self._added and self.values["USERS"] == VDCS:
             notes.append("The objects that you share with it become usable by everybody.")
-        return [*notes, *self._obstacles()]
+        return [*notes, *self._still_shared(), *self._obstacles()]
 
     def call(self) -> ApiCall:
         now, wanted = Access.of(self._found), self._wanted
