@@ -98,3 +98,20 @@ async def test_an_address_is_held_and_released(admin, prefix, first):
     assert "in use" in (await submit(admin, "vn-hold", 0, IP=first))["error"]
     await submit(admin, "vn-release", 0, IP=first)
     assert (await admin.view(view="network", id=0))["data"]["rows"] == []
+
+
+@pytest.mark.parametrize(
+    ("prefix", "name", "first"),
+    [("10.0.0.0/24", "GATEWAY", "10.0.0.1"), ("fd00::/64", "GATEWAY6", "fd00::1")],
+)
+async def test_a_gateway_that_a_vm_has_gets_a_note(admin, alice, one, *, prefix, name, first):
+    await submit(admin, "vn-create", **LAN, IP=prefix)
+    await one("vm.allocate", "NAME=web CPU=1 MEMORY=64 NIC=[NETWORK_ID=0]", True)
+    await one("vn.chown", 0, 2, 1)
+    for browser, who in ((admin, "The VM web"), (alice, "A VM")):
+        (note,) = (await describe(browser, "vn-edit", 0, **{name: first}))["notes"]
+        assert note.startswith(f"{who} has the address {first}.")
+    assert "The VM web" in (await describe(admin, "vn-add-range", 0, GATEWAY=first))["notes"][0]
+    await one("vm.recover", 0, 3)
+    await submit(admin, "vn-hold", 0, IP=first)
+    assert "is on hold" in (await describe(admin, "vn-edit", 0, **{name: first}))["notes"][0]

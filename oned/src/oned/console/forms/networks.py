@@ -16,12 +16,15 @@ from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, declared, options_of
 from oned.console.forms.hosts import cluster_field
 from oned.console.forms.subnets import Address, Span, subnet_of
+from oned.console.names import Names
 from oned.console.viewer import Viewer
 from oned.console.views import summaries
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.common.verbs import APPEND
-from oned.resources.networks import drivers, filtering
+from oned.resources.networks import drivers, filtering, holders, ranges
 from oned.resources.networks.attributes import EXPLICIT_ACCESS, NETWORK
+from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import CLOSED, Network
 from oned.template import Template, Vector, types
 
@@ -46,6 +49,26 @@ def _gateway_note(gateway: Address) -> str:
         f"The gateway {gateway} is among these addresses. Virtual routers may take it. A VM gets it"
         " only if it asks for it, or if no other is free. Hold the address to rule that out."
     )
+
+
+def _leased_note(viewer: Viewer, network: Network, gateway: Address) -> str:
+    """Say who has a gateway's address already; empty if it is free."""
+    wanted = {"IP" if isinstance(gateway, IPv4Address) else "IP6": str(gateway)}
+    for each, index in ranges.matching(network.ranges, wanted):
+        if (holder := StoredLeases(viewer.call(), network.oid, each).holder(index)) is None:
+            continue
+        kind, oid = holders.split(holder)
+        if holder == holders.HELD:
+            return f"The address {gateway} is on hold, so no VM gets it."
+        if kind is not ObjectType.VM:
+            who = "A reservation" if kind is ObjectType.NET else "A virtual router"
+            return f"{who} has the address {gateway}."
+        name = Names(viewer).of("vm", oid)
+        return (
+            f"{f'The VM {name}' if name else 'A VM'} has the address {gateway}. Unless that VM is"
+            " the gateway, choose another address, or detach its NIC and hold the address."
+        )
+    return ""
 
 
 class _WithRange(Form):
@@ -253,11 +276,20 @@ class EditNetwork(Form):
                 raise Refused(name, spans[0].unreachable(gateway))
 
     def notes(self) -> list[str]:
+        gateway6 = (
+            types.IP.read(self.values["GATEWAY6"], None) if "GATEWAY6" in self.changed else None
+        )
+        leased = _leased_note(self.viewer, self.network, gateway6) if gateway6 else ""
+        return [it for it in (*self._ip4_notes(), leased) if it]
+
+    def _ip4_notes(self) -> list[str]:
         if (gateway := self._gateway) is None:
             return []
         self._check_together()
         spans = self._spans("GATEWAY")
         notes = [f"{it.unreachable(gateway)}." for it in spans if not it.reaches(gateway)][:1]
+        if leased := _leased_note(self.viewer, self.network, gateway):
+            return [*notes, leased]
         return notes + [_gateway_note(gateway) for it in spans if gateway in it][:1]
 
     def call(self) -> ApiCall:
@@ -283,6 +315,12 @@ class AddRange(_WithRange):
 
     def fields(self) -> Iterator[Field]:
         return self.range_fields()
+
+    def notes(self) -> list[str]:
+        gateway = self._gateway if self.values["GATEWAY"] else None
+        network = self.viewer.call().load_authorized(Network, self.id, Right.USE, lock=False)
+        leased = _leased_note(self.viewer, network, gateway) if gateway else ""
+        return [it for it in (*super().notes(), leased) if it]
 
     def call(self) -> ApiCall:
         template = Template()

@@ -136,6 +136,11 @@ class StoredLeases:
         ((index,),) = self._call.reader.rows(*_HIGHEST(*self._key))
         return max([-1 if index is None else int(index), *self.range.inline])
 
+    def holder(self, index: int) -> int | None:
+        """Return the holder of an index; None if it is free, or the range is shared."""
+        found = LEASES.get(self._call.reader, *self._key, index)
+        return self.range.inline.get(index, found.vm_id if found else None)
+
     def next_used(self, start: int) -> int | None:
         """Return the first index in use from ``start`` on."""
         ((index,),) = self._call.reader.rows(*_NEXT_USED(*self._key, start))
