@@ -163,3 +163,13 @@ def test_every_state_and_every_write_has_everyday_words():
             assert tasks.of_call(method.name, {}).lower() != verb.replace("_", " "), method.name
     assert [it.name for it in State if "_" in wording.state(it.name)] == []
     assert wording.state("PROLOG_MIGRATE_POWEROFF_FAILURE") == "Migrating failed"
+
+
+async def test_an_offline_host_needs_attention_if_it_has_vms(admin, one, add_host):
+    used, empty = await add_host("used"), await add_host("empty")
+    for _ in range(2):
+        await one("vm.deploy", await one("vm.allocate", "CPU=1 MEMORY=64", True), used, False)
+    for host in (used, empty):
+        await one("host.status", host, 2)
+    (item,) = (await admin.view(view="overview"))["data"]["attention"]
+    assert (item["name"], item["text"]) == ("used", "is offline, but has 2 VMs")

@@ -19,7 +19,7 @@ from oned.model.common.lists import Chosen
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.datastores.model import Datastore, Type
-from oned.resources.hosts.model import ERROR, MONITORED, Host
+from oned.resources.hosts.model import ERROR, MONITORED, OFFLINE, Host
 
 FULL = 0.9
 """From this part of a capacity on, it needs attention."""
@@ -111,6 +111,7 @@ class OverviewView(Paced):
             "storage_mb": {"total": storage.total_mb, "used": storage.total_mb - storage.free_mb},
             "attention": [
                 *_limited("hosts?group=error", "hosts are out of service", _host_errors(hosts)),
+                *_limited("hosts?group=offline", "offline hosts have VMs", _offline_hosts(hosts)),
                 *_limited("datastores", "datastores need attention", _store_troubles(stores)),
                 *_limited("hosts", "hosts are short of disk space", _full_disks(disks)),
                 *_bookings(sums),
@@ -202,6 +203,14 @@ def _host_errors(hosts: dict[int, _Host]) -> Iterator[Json]:
         if it.state == ERROR:
             cause = messages.plain(it.error.partition("\n")[0])
             yield _item("bad", f"hosts/{oid}", it.name, "is out of service", cause)
+
+
+def _offline_hosts(hosts: dict[int, _Host]) -> Iterator[Json]:
+    for oid, it in sorted(hosts.items()):
+        if it.state == OFFLINE and (count := it.share["RUNNING_VMS"]):
+            text = f"is offline, but has {count:,} VM{'s' * (count > 1)}"
+            detail = "VMs there show their last known state until you enable the host."
+            yield _item("warn", f"hosts/{oid}", it.name, text, detail)
 
 
 def _full_disks(hosts: dict[int, _Host]) -> Iterator[Json]:
