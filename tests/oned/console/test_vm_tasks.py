@@ -142,3 +142,28 @@ async def test_a_copy_says_what_it_lacks(alice, one):
         "The disk sdb (volatile) is empty in the copy.",
         "UEFI variables and the TPM are not copied.",
     ]
+
+
+async def test_a_clone_says_that_its_disks_stay(alice, one):
+    vm = (await created(alice, one, "vm-install", **ANSWERS)).ID
+    assert "become persistent images" in (await describe(alice, "vm-clone", vm))["notes"][0]
+
+
+async def test_a_proposed_name_is_free(alice, one):
+    for name in ("ssh-only", "ssh-only-2"):
+        group = await one("secgroup.info", (await submit(alice, "secgroup-create-ssh"))["id"])
+        assert (group.NAME, group.TEMPLATE["RULE"][0]["RANGE"]) == (name, "22")
+    vm = (await created(alice, one, "vm-install", **ANSWERS)).ID
+    await one("template.chown", await one("template.allocate", "NAME=web"), 2, 1)
+    assert (await describe(alice, "vm-save", vm))["fields"][0]["value"] == "web-2"
+
+
+@pytest.mark.parametrize(
+    ("nic", "noun"),
+    [("NETWORK_ID=0, SECURITY_GROUPS=101", "security groups"), ("NETWORK_ID=2", "networks")],
+)
+async def test_what_the_user_may_not_use_has_neither_name_nor_id(alice, one, nic, noun):
+    await one("secgroup.allocate", "NAME=secret")
+    await one("vn.allocate", "NAME=secret VN_MAD=fw EXPLICIT_ACCESS=YES", -1)
+    refusal = (await describe(alice, "vm-create", await template(one, f"NIC=[{nic}]")))["refusal"]
+    assert refusal["text"] == f"You may not use one of the {noun} that this needs."

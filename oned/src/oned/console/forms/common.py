@@ -9,10 +9,22 @@ from lxml import etree
 
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field
+from oned.console.viewer import Viewer
+from oned.model.pools import objects
+from oned.model.pools.objects import Kind
+
+_NAMES_TRIED = 100
 
 
 def name_field(default: str = "") -> Field:
     return Field("NAME", "Name", default=default, is_required=True)
+
+
+def free_name(viewer: Viewer, kind: Kind, name: str) -> str:
+    """Return the name, with a number if the user has an object of that name already."""
+    reader = viewer.services.database.reader
+    names = (f"{name}-{it}" if it > 1 else name for it in range(1, _NAMES_TRIED + 1))
+    return next((it for it in names if objects.named(reader, kind, it, viewer.uid) is None), "")
 
 
 class _OfObject(Form):

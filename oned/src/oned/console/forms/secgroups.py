@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import cached_property
 from ipaddress import ip_network
 
 from oned.console.forms.base import ApiCall, Form
-from oned.console.forms.common import name_field
+from oned.console.forms.common import free_name, name_field
 from oned.console.forms.fields import Field, Option, options_of
 from oned.console.views.objects import template_of
 from oned.console.views.summaries import rule_addresses, rule_id
 from oned.model.calls.failures import action_error
 from oned.resources.secgroups import rules
+from oned.resources.secgroups.model import SecurityGroup
 from oned.template import Template, Vector, types
 
 _REPLACE = 0
@@ -65,6 +67,14 @@ class NewGroup(Form):
             group.add("RULE", Vector({"RULE_TYPE": "INBOUND", "PROTOCOL": "TCP", "RANGE": ports}))
             group.add("RULE", Vector({"RULE_TYPE": "OUTBOUND", "PROTOCOL": "ALL"}))
         return ApiCall("one.secgroup.allocate", group.to_text())
+
+
+class NewSshGroup(NewGroup):
+    NAME = "secgroup-create-ssh"
+
+    def fields(self) -> Iterator[Field]:
+        proposed = {"NAME": free_name(self.viewer, SecurityGroup.KIND, "ssh-only"), "PORTS": "22"}
+        return (replace(it, default=proposed.get(it.name, "")) for it in super().fields())
 
 
 class _OfRule(Form):

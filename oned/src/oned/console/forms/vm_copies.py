@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from oned.console.forms.base import ApiCall
-from oned.console.forms.common import name_field
+from oned.console.forms.common import free_name, name_field
 from oned.console.forms.fields import Field
 from oned.console.forms.vm_base import VmForm, disk_name
 from oned.model.vm_states import State
+from oned.resources.images.model import Image
+from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.machine import firmware
+from oned.resources.vms.operations.disk_saveas import copied_disks
 from oned.resources.vms.storage import disks
 from oned.template import types
 
@@ -46,6 +49,10 @@ class Clone(_CopyOfVm):
         hint = "The clone gets new addresses, but a static address inside the guest would collide."
         yield Field("HOLD", "Hold it: do not start it yet", types.BOOLEAN, "NO", hint)
 
+    def notes(self) -> list[str]:
+        note = "The copied disks become persistent images, which stay when the clone is terminated."
+        return [note, *super().notes()] if any(copied_disks(self.vm)) else super().notes()
+
     def call(self) -> ApiCall:
         return ApiCall("one.vm.clone", self.id, self.values["NAME"], self.flag("HOLD"))
 
@@ -54,7 +61,7 @@ class SaveAsTemplate(_CopyOfVm):
     NAME, TITLE = "vm-save", "Save as template"
 
     def fields(self) -> Iterator[Field]:
-        yield name_field(self.vm.name)
+        yield name_field(free_name(self.viewer, VmTemplate.KIND, self.vm.name))
 
     def notes(self) -> list[str]:
         note = "The template's users get all data on the VM's disks, including any secrets."
@@ -68,7 +75,8 @@ class SaveDisk(_Copy):
     NAME, TITLE = "vm-disk-save", "Save as image"
 
     def fields(self) -> Iterator[Field]:
-        yield name_field(f"{self.vm.name}-{self.device('DISK')['TARGET']}")
+        name = f"{self.vm.name}-{self.device('DISK')['TARGET']}"
+        yield name_field(free_name(self.viewer, Image.KIND, name))
 
     def call(self) -> ApiCall:
         name = self.values["NAME"]

@@ -23,6 +23,8 @@ from oned.model.pools.objects import MODELS, Header, Kind, PoolObject
 from oned.model.tables.entry import Reader, Value
 
 _IDS_IN_STATEMENT_MAX = 20_000
+_NEEDED = {ObjectType[it] for it in ("NET", "SECGROUP", "IMAGE", "DATASTORE", "VMGROUP")}
+"""What a template or a VM refers to, so that the caller may never have seen its ID."""
 _VERBS = {
     Right.USE: "use",
     Right.MANAGE: "change",
@@ -112,6 +114,8 @@ def _reason(caller: Caller, check: AccessCheck, rules: Rules) -> str:
     use = replace(check, right=Right.USE, blocked=False, read_only="")
     if isinstance(check.target, PoolObject) and not refusal(caller, use, rules):
         what = f"the {noun} “{check.target.name}”"
+    elif check.right is Right.USE and check.oid >= 0 and check.type in _NEEDED:
+        what = f"one of the {noun}s that this needs"
     forbidden = f"You may not {_VERBS[check.right]} {what}"
     if not (caller.is_admin or _permitted(caller, check, rules)):
         return forbidden

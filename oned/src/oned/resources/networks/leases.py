@@ -58,9 +58,9 @@ def take(
 def _no_lease(network: Network, nic: Mapping[str, str]) -> Failure:
     text = f"Cannot get IP/MAC lease from virtual network {network.oid}."
     if asked := next((key for key in ranges.ADDRESSES if nic.get(key)), ""):
-        reason = f"This address is in use, or not part of network {network.oid}"
+        reason = f"This address is in use, or not part of the network “{network.name}”"
         return internal_error(text, attribute=asked, reason=reason)
-    reason = f"Network {network.oid} has no free address"
+    reason = f"The network “{network.name}” has no free address"
     return internal_error(text, attribute="NETWORK_ID", reason=reason)
 
 

@@ -11,7 +11,7 @@ const idIn = (text) => (/^\d{1,9}$/.test(text) ? Number(text) : null);
 /** The form's answer "a new group" opens the dialog for one, and is then replaced by that group. */
 async function addGroup({ target: select }) {
   if (select.name !== "SECURITY_GROUP" || select.value !== "new") return;
-  const answer = await openForm({ form: "secgroup-create", values: { NAME: "ssh-only", PORTS: "22" } });
+  const answer = await openForm({ form: "secgroup-create-ssh" });
   if (!answer?.ok) return;
   select.append(h("option", { value: answer.id, "data-key": answer.id }));
   select.value = answer.id;
