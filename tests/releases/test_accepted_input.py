@@ -55,6 +55,7 @@ EXCEPTIONS = {
     ),
     "`OVS_FILTERING`": ("vn.*", "(AR/)?OVS_FILTERING", "value"),
     "A misspelt quota limit": ("user.quota", ".*", "misspelt"),
+    "A group's `USER_QUOTA`": ("group.update", "USER_QUOTA|REQUIRE_SECOND_FACTOR", ".*"),
     "`PERSISTENT`": ("image.*", "PERSISTENT", "value|repeated"),
     "`INHERITED_SECURITY_GROUPS`": (".*", r"\w+/INHERITED_SECURITY_GROUPS", "value"),
     "A disk's `NEW_IMAGE_DS`": (".*", "DISK/NEW_IMAGE_DS", "value"),

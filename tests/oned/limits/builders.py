@@ -37,7 +37,7 @@ def listed(zone, noun, session=TENANT):
     zone(method, *[_EVERYTHING[it.name] for it in _PARAMETERS[method]], session=session)
 
 
-def common(zone, noun, oid, session=TENANT, *, deletes=True):
+def common(zone, noun, oid, session=TENANT, *, clones=True, deletes=True):
     """Call the methods that most resources have."""
     listed(zone, noun, session)
     for verb, *arguments in (
@@ -48,7 +48,7 @@ def common(zone, noun, oid, session=TENANT, *, deletes=True):
         ("chown", TENANT_ID, 1),
         ("lock", 3),
         ("unlock",),
-        ("clone", f"copy of {oid}"),
+        *[("clone", f"copy of {oid}")] * clones,
         *[("delete",)] * deletes,
     ):
         if (method := f"{noun}.{verb}") in METHODS:

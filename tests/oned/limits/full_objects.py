@@ -148,7 +148,7 @@ def virtual_machines(zone):
 
     zone.admin("vm.deploy", vm := other, 0)
     zone.running(vm)
-    common(zone, "vm", vm)
+    common(zone, "vm", vm, clones=False)
     zone.view("vms", search="x", sort="address")
     zone("vmpool.infoextended", -2, -1, -1, -2, "VM.USER_TEMPLATE.F001=x")
     zone("vmpool.infoset", "0,1,2", True)
