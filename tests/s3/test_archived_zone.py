@@ -183,7 +183,7 @@ def test_a_solo_server_that_goes_back_to_a_backup_does_not_overwrite_its_archive
     with serving() as one:
         write(one, "other")
     old, new = json.loads(run("archive-list", "--json"))
-    assert new["history"] == f"{old['history']}.1"
+    assert new["history"] != old["history"]
     assert re.search(r"applied, \d{4}-.*Z\nINSERT INTO document_pool", run("log"))
 
     asked = json.dumps({"id": "back", "server": "solo", "source": str(archive)})

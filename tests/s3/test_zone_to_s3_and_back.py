@@ -16,6 +16,10 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 REPORT_BYTES = 3 * 1024
 
 
+def metrics_of(server):
+    return subprocess.check_output(["curl", "-s", f"{server['admin_endpoint']}/metrics"], text=True)
+
+
 def test_a_zone_goes_into_a_bucket_and_comes_back(s3, tmp_path):
     zone = LocalZone(tmp_path / "zone")
     scratch = tmp_path / "scratch"
@@ -52,6 +56,7 @@ def test_a_zone_goes_into_a_bucket_and_comes_back(s3, tmp_path):
             "verified": True,
         }
         assert list(scratch.iterdir()) == []
+        assert f"oned_backup_last_size_bytes {float(size)}" in metrics_of(follower)
 
         folder = location.rpartition("/")[0]
         (listed,) = json.loads(onedb("backup-list", "-j", folder, environment=environment))
@@ -65,12 +70,7 @@ def test_a_zone_goes_into_a_bucket_and_comes_back(s3, tmp_path):
         wrong = environment | {"AWS_SECRET_ACCESS_KEY": "wrong-secret-value"}
         onedb("backup", *options, environment=wrong, code=1)
         assert "wrong-secret-value" not in report.read_text()
-        with_metrics = f"{follower['admin_endpoint']}/metrics"
-        metrics = subprocess.run(
-            ["curl", "-s", with_metrics], capture_output=True, text=True, check=True
-        ).stdout
-        assert 'oned_backups_total{result="success"} 3.0' in metrics
-        assert f"oned_backup_last_size_bytes {float(size)}" in metrics
+        assert 'oned_backups_total{result="success"} 3.0' in metrics_of(follower)
 
         allocate(zone, leader, "too late")
         zone.down()
