@@ -18,10 +18,13 @@ from tests.cloud.contract_hosts import do, send, until
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
 DISK = {"name": "disk.0", "source": None, "format": "raw", "size_mb": 1, "filesystem": ""}
-RESTLESS = bytes.fromhex("fb b80010 8ed8 0f013e0000 a30000 fec4 80fc90 72ef f4 ebe9")
-"""Boot code that writes to each page from 64 to 576 KiB at every tick of the timer.
+RESTLESS = bytes.fromhex(
+    "fb 31c0 8ed8 66b800001000 670f0138 66678900 660500100000 663d00003000 72ea f4 ebe1"
+)
+"""Boot code that writes to each page from 1 to 3 MiB at every tick of the timer.
 
-It drops each page from the TLB first, or the emulator would notice only the first write.
+It drops each page from the TLB first, or the emulator would notice only the first write. At
+1 MiB/s, a pass over them takes longer than the second for which the highest throttle stops a guest.
 """
 
 
