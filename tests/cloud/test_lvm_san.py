@@ -190,7 +190,8 @@ def test_a_guests_raid_is_named_if_the_rule_is_missing(
 
     guest.act("poweroff-hard", State.POWEROFF)
     as_root(second, f"rm {UDEV_FILE}; udevadm control --reload")
-    as_root(second, "udevadm trigger -y 'dm-*'")
+    volume = volumes_of(guest)[disk]  # udev remembers the rule's flags while it is active.
+    as_root(second, f"lvchange -an {volume}; lvchange -K -ay {volume}")
     array = re.search(r"(?m)^md\d+", reactions(second))
     assert array
     guest.call("detach", disk)
