@@ -189,6 +189,15 @@ def test_with_firmware_for_q35_only(cloud: Cloud, host: Host) -> None:
         assert other.domains() == [f"one-{vm}"]
 
 
+def test_without_the_firmware_of_the_other_host(cloud: Cloud, host: Host) -> None:
+    hide = "mkdir -p /etc/qemu/firmware; cd /usr/share/qemu/firmware"
+    hide += "; for it in *x86_64*; do : > /etc/qemu/firmware/$it; done"
+    with broken(host, hide, "rm -r /etc/qemu/firmware"):
+        (finding,) = findings(cloud, host)
+        assert "no UEFI firmware for x86_64, x86_64-secure, so" in finding
+        assert findings(cloud, cloud.lab.hosts[0]) == []
+
+
 def _swtpm(change: str) -> str:
     """A denial of AppArmor, as swtpm meets it. This kernel confines nothing."""
     return shadowed("swtpm", f'{change}\nexec /usr/bin/swtpm "$@"')

@@ -64,6 +64,7 @@ def vxlan(firewall: Firewall, uplink: Uplink) -> list[str]:
     if names != [_FIREWALLD]:
         return [fault]
     add = f"{_CHANGE} {_ZONE.format(quote(phydev))} --add"
+    fault += '. "Add a host" limits its sources, unlike these commands'
     return [f"{fault}. Run on the host: {add}-port {port}/udp && {add}-protocol igmp && {_RELOAD}"]
 
 

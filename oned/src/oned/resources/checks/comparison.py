@@ -65,20 +65,26 @@ def migration(name: str, own: Checked, peers: Peers) -> Iterator[str]:
         yield (
             f"VMs cannot migrate live to it: {', '.join(closed)} cannot connect to {name} at port"
             f" {ports}. Open libvirt's migration ports between the hosts, by default TCP 49152"
-            " to 49215. With firewalld, run on the host: sudo firewall-cmd --permanent --add-port"
-            " 49152-49215/tcp && sudo firewall-cmd --reload"
+            " to 49215. To open them to all sources in firewalld, run on the host: sudo"
+            " firewall-cmd --permanent --add-port 49152-49215/tcp && sudo firewall-cmd --reload"
         )
     for peer, answer in peers.items():
         yield from answer["findings"]
         if "identity" in own and "identity" in answer:
             yield from _compatibility(own["identity"], answer["identity"], peer)
-        yield from _firmware(own.get("firmware", {}), answer.get("firmware", {}), peer)
+        if "firmware" in own:
+            yield from _firmware(own["firmware"], answer.get("firmware", {}), peer)
 
 
 def _firmware(
     own: Mapping[str, list[str]], other: Mapping[str, list[str]], peer: str
 ) -> Iterator[str]:
-    """Firmware is optional, so only one that both have counts."""
+    """A loader's path counts only if both have it: each release of a distribution has others."""
+    if missing := sorted(it for it in other.keys() - own.keys() if not it.startswith("/")):
+        yield (
+            f"It has no UEFI firmware for {', '.join(missing)}, so such VMs cannot move to it from"
+            f" {peer}. Install the same firmware on all hosts, such as the package ovmf"
+        )
     common = (name for name in own.keys() & other.keys() if own[name])
     if lacking := {it for name in common for it in other[name] if it not in own[name]}:
         yield (

@@ -51,8 +51,8 @@ def check(call: Call, vm: Vm, host: Host) -> None:
     """Refuse a host on which the VM cannot boot."""
     if lack := refusals(vm, call)(host):
         raise action_error(
-            f"VM [{vm.oid}] cannot boot on host [{host.oid}]: {lack}. See `onehost check"
-            f" {host.oid}`, and after the fix run: onehost forceupdate {host.oid}",
+            f"VM [{vm.oid}] cannot boot on host [{host.oid}]: {lack}. Install it, or see `onehost"
+            f" check {host.oid}`. After the fix, run: onehost forceupdate {host.oid}",
             attribute="HOST_ID",
         )
 
