@@ -190,7 +190,8 @@ def test_a_guests_raid_is_named_if_the_rule_is_missing(
 
     guest.act("poweroff-hard", State.POWEROFF)
     as_root(second, f"rm {UDEV_FILE}; udevadm control --reload")
-    volume = volumes_of(guest)[disk]  # udev remembers the rule's flags while it is active.
+    volume = volumes_of(guest)[-1]  # udev remembers the rule's flags while it is active.
+    as_root(second, f"dmsetup remove onezone.{volume.replace('-', '_').replace('/', '.')}")
     as_root(second, f"lvchange -an {volume}; lvchange -K -ay {volume}")
     array = re.search(r"(?m)^md\d+", reactions(second))
     assert array
@@ -198,7 +199,7 @@ def test_a_guests_raid_is_named_if_the_rule_is_missing(
     settle(lambda: not cloud.info("vm", guest.vm).findtext(".//ERROR"), SECONDS)
     assert f"in use by /dev/{array[0]} on" in cloud.info("vm", guest.vm).findtext(".//ERROR")
     assert_named(cloud, second, Fault("true", "udev reads what guests write"))
-    as_root(second, f"mdadm --stop /dev/{array[0]}")
+    as_root(second, f"mdadm --stop /dev/{array[0]}; lvremove -y {volume}")
     guest.call("update", "", 0)  # without its ERROR
     terminate(san, guest)
 
