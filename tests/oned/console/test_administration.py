@@ -113,7 +113,7 @@ async def test_a_network_is_created_edited_shared_and_deleted(admin, alice, one)
     await submit(admin, "vn-edit", oid, GATEWAY="10.0.0.1", DNS="", SECURITY_GROUPS=group)
     await submit(admin, "vn-add-range", oid, IP="2001:db8::2", SIZE="5")
     await submit(admin, "vn-remove-range", oid, item=0)
-    await submit(admin, "vn-share", oid, USERS="everybody")
+    await submit(admin, "vn-share", oid, USERS="everybody", ALSO="")
     found = await shown(alice, "network", oid)
     assert (found["gateway"], found["dns"]) == ("10.0.0.1", "")
     assert found["security_groups"] == [{"id": 100, "name": None}]
