@@ -32,7 +32,9 @@ NOT_YET = {
     "oned_floating_address_in_doubt",
     "oned_rejected_total",
     "oned_snapshot_sending_seconds",
+    "onezone_fixture_stalled",
     "onezone_operator_errors_total",
+    "onezone_operator_watch_failing",
     # Without backups.
     "onezone_backup_failures",
     "onezone_backup_last_success_timestamp_seconds",
