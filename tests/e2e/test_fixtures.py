@@ -64,6 +64,21 @@ def test_fixtures_outlive_a_restore_and_block_no_deletion(policed: None, namespa
 
     onezone(zone, "restore", "zone", "--backup", "now", "--confirm", "--no-wait")
 
+    def are_stalled() -> bool:
+        return all(
+            any(it["reason"] == "Restored" for it in each["conditions"])
+            for (_, name), each in statuses(namespace).items()
+            if name == "new"
+        )
+
+    kube.wait_until("fixtures without an object are stalled", are_stalled, timeouts.ZONE_READY)
+    conditions = statuses(namespace)["OneHost", "new"]["conditions"]
+    confirmation = next(it for it in conditions if it["reason"] == "Restored")["message"].split()[
+        -1
+    ]
+    for kind in build_specs("new"):
+        kube.kubectl("-n", namespace, "annotate", kind, "new", confirmation)
+
     def is_back() -> bool:
         return all(
             each.get("history") not in {None, before[key]["history"]}
@@ -78,6 +93,6 @@ def test_fixtures_outlive_a_restore_and_block_no_deletion(policed: None, namespa
     repaired = [
         each["involvedObject"]["name"] for each in events if each["reason"] == "DriftRepaired"
     ]
-    assert repaired == ["new"] * 8
+    assert repaired == ["new"] * len(build_specs("new"))
 
     kube.kubectl("delete", "namespace", namespace, seconds=timeouts.ZONE_READY)
