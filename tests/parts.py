@@ -388,12 +388,13 @@ SLOW = (
         "kind-data",
         _files(
             "tests/e2e",
-            """backup_to_a_volume backup_to_s3 fixtures former_release import operator_upgrade tasks
-            point_in_time restored_copy standby_promoted volumes_grow archive_on_a_volume""",
+            """backup_to_a_volume backup_to_s3 fixtures import tasks point_in_time restored_copy
+            standby_promoted volumes_grow archive_on_a_volume""",
         ),
         "MariaDB",
         "S3 server",
     ),
+    _on_kind("kind-upgrade", _files("tests/e2e", "former_release operator_upgrade")),
     _on_kind("kind-federation", _files("tests/e2e", "federation federation_recovery"), "S3 server"),
     _on_kind("kind-release", ("tests/e2e/test_release.py",), "host lab", "registry"),
     _on_kind(

@@ -292,6 +292,18 @@ def check_audit(zone: onezones.Zone, written: set[int]) -> None:
     assert sorted(recorded) == sorted(written)
 
 
+def allow_skipping(blocked: onezones.Zone, other: onezones.Zone) -> None:
+    """See that a rollout that skips a minor version is blocked, and override that in both zones."""
+    kube.wait_until(
+        "the upgrade is blocked",
+        lambda: blocked.get()["status"]["plan"].get("waitingFor") == "UpgradeBlocked",
+        timeouts.OPERATOR_READY,
+    )
+    assert not image_of(blocked).endswith(TAG)
+    *annotate, _, override = documented("kubectl annotate")
+    kube.run(*annotate, blocked.name, other.name, override, "-n", blocked.namespace)
+
+
 @timeouts.limit(1800)
 def test_from_an_earlier_release(namespace: str, release: str) -> None:
     """One zone follows the chart's image. The other names its own, and is left alone until then.
@@ -321,6 +333,8 @@ def test_from_an_earlier_release(namespace: str, release: str) -> None:
         plain = stack.enter_context(Writer(following))
         kube.step("upgrading the operator")
         upgrade_operator(clusters.CHART)
+        if release != max(LEVELS):
+            allow_skipping(following, pinned)
         # Until the new operator has the Lease, Reconciled is the former one's word.
         kube.wait_until(
             "the rollout has begun",
