@@ -73,11 +73,9 @@ def test_fixtures_outlive_a_restore_and_block_no_deletion(policed: None, namespa
 
     kube.wait_until("fixtures without an object are stalled", are_stalled, timeouts.ZONE_READY)
     conditions = statuses(namespace)["OneHost", "new"]["conditions"]
-    confirmation = next(it for it in conditions if it["reason"] == "Restored")["message"].split()[
-        -1
-    ]
+    advice = next(it["message"] for it in conditions if it["reason"] == "Restored")
     for kind in build_specs("new"):
-        kube.kubectl("-n", namespace, "annotate", kind, "new", confirmation)
+        kube.kubectl("-n", namespace, "annotate", kind, "new", advice.split()[-1])
 
     def is_back() -> bool:
         return all(
