@@ -90,6 +90,14 @@ class Zone:
         wait = ("wait", "--for=condition=Reconciled", f"--timeout={seconds}s")
         kube.kubectl("-n", self.namespace, *wait, f"onezone/{self.name}", seconds=seconds + 10)
 
+    def wait_until_waiting_for(self, reason: str, seconds: float = timeouts.STEP) -> None:
+        """Wait until the operator's plan waits for this reason."""
+        kube.wait_until(
+            f"{self.name} waits for {reason}",
+            lambda: self.get().get("status", {}).get("plan", {}).get("waitingFor") == reason,
+            seconds,
+        )
+
     def wait_until_rolled(self, memory: str, seconds: float) -> None:
         """Wait until every server runs in a pod with this memory request."""
 

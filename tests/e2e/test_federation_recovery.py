@@ -50,11 +50,7 @@ def restore(master: onezones.Zone, slave: onezones.Zone) -> None:
     assert ("later" in users(master), "later" in users(slave)) == (False, True)
 
     # The master's pod is replaced once more, to release the backup's storage.
-    kube.wait_until(
-        "only the master's wait is left",
-        lambda: master.get()["status"]["plan"].get("waitingFor") == "MasterWaiting",
-        timeouts.SERVER_BACK,
-    )
+    master.wait_until_waiting_for("MasterWaiting", timeouts.SERVER_BACK)
     assert "later" in run(master, "onezone", "federation", "resume", "--yes")
     master.wait_until_reconciled()
     wait_until_shared(master, slave, "restored")

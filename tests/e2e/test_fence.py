@@ -24,11 +24,7 @@ def test_leader_is_fenced_and_comes_back(namespace: str) -> None:
         writer.wait_for_writes(20, timeouts.FAILOVER)
         kube.step("a second one is refused")
         zone.patch(fencedServers=[leader, follower])
-        kube.wait_until(
-            "the zone tells why",
-            lambda: zone.get()["status"]["plan"].get("waitingFor") == "FenceRefused",
-            timeouts.STEP,
-        )
+        zone.wait_until_waiting_for("FenceRefused")
         assert zone.server_status(follower)["state"] != "fenced"
         zone.patch(fencedServers=[])
         zone.wait_until_ready(3, timeouts.STEP * 3)

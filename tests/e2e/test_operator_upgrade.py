@@ -294,11 +294,7 @@ def check_audit(zone: onezones.Zone, written: set[int]) -> None:
 
 def allow_skipping(blocked: onezones.Zone, other: onezones.Zone) -> None:
     """See that a rollout that skips a minor version is blocked, and override that in both zones."""
-    kube.wait_until(
-        "the upgrade is blocked",
-        lambda: blocked.get()["status"]["plan"].get("waitingFor") == "UpgradeBlocked",
-        timeouts.OPERATOR_READY,
-    )
+    blocked.wait_until_waiting_for("UpgradeBlocked", timeouts.OPERATOR_READY)
     assert not image_of(blocked).endswith(TAG)
     *annotate, _, override = documented("kubectl annotate")
     kube.run(*annotate, blocked.name, other.name, override, "-n", blocked.namespace)

@@ -31,11 +31,7 @@ def test_a_planned_promotion_waits_for_the_handover_and_loses_nothing(
 
     patch = json.dumps({"spec": {"standby": {"promote": "Planned"}}})
     kube.kubectl("-n", namespace, "patch", "onezone", "second", "--type=merge", "-p", patch)
-    kube.wait_until(
-        "the operator waits for the handover",
-        lambda: standby.get()["status"]["plan"].get("waitingFor") == "HandoverAwaited",
-        timeouts.STEP,
-    )
+    standby.wait_until_waiting_for("HandoverAwaited")
     write(primary, "last")
     kube.kubectl("-n", namespace, "exec", "first-0", "-c", "oned", "--", "onezone", "handover", "0")
     wait_for(standby, "Active")

@@ -112,11 +112,7 @@ def issued_zone(cert_manager: None, namespace: str, root: Pair) -> onezones.Zone
     address = kube.node_address(kube.entry_node())
     manifest["spec"]["tls"] |= {"issuerRef": {"name": ISSUER}, "ipAddresses": [address]}
     zone = onezones.declare(namespace, manifest, 3)
-    kube.wait_until(
-        "the zone waits for its certificate",
-        lambda: zone.get().get("status", {}).get("plan", {}).get("waitingFor") == MISSING,
-        timeouts.STEP,
-    )
+    zone.wait_until_waiting_for(MISSING)
     assert condition(zone, "CertificatesReady")["reason"] == MISSING
     write_issuer_secret(namespace, make_authority("Issuing 1", root), root)
     kube.apply(

@@ -83,11 +83,7 @@ def watch_that_no_other_asks(zone: onezones.Zone, claim: str) -> None:
         assert asking(zone) == [claim]
         kube.run("sleep", "1")
     # A server that answers late is waited for first, for one pass.
-    kube.wait_until(
-        "the zone waits for the driver",
-        lambda: zone.get()["status"]["plan"].get("waitingFor") == "VolumeGrowing",
-        timeouts.STEP,
-    )
+    zone.wait_until_waiting_for("VolumeGrowing")
 
 
 # --- what is declared, and told ------------------------------------------------------------------
