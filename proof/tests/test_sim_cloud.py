@@ -69,6 +69,18 @@ def test_a_resize_holds_if_the_guest_stops_at_any_moment() -> None:
     assert "0 violations" in python("-m", "proof.sim.cloud.sweep", "resize-up/guest-crashes")
 
 
+@pytest.mark.parametrize(
+    "series",
+    [
+        "two-hosts-cancelled:lvm/agent-killed",
+        "two-hosts:lvm-thick/agent-killed",
+        "live-migrate-deleted:lvm/target-fenced",
+    ],
+)
+def test_lvm_recovers_from_a_command_that_lost_its_agent_or_host(series: str) -> None:
+    assert "0 violations" in python("-m", "proof.sim.cloud.sweep", series)
+
+
 def test_the_sweep_prints_a_command_that_repeats_its_violation() -> None:
     output = python("-c", MUTATED_SWEEP, "reboot/agent-killed", "--jobs", "1", code=1)
     found = re.search(r": (no VM reboots more often .*)\nagain: python -m \S+ (.*)", output)

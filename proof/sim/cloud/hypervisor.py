@@ -166,8 +166,8 @@ class Hypervisor:
         for holders in self.locks.values():
             holders.discard(holder)
 
-    async def run_program(self, seconds: float, effect: Callable[[], T], lock: str = "") -> T:
-        """A program that has its effect at the end. It outlives a killed caller, with the lock."""
+    async def run_program(self, seconds: float, effect: Callable[[], T], *locks: str) -> T:
+        """A program that has its effect at the end. It outlives a killed caller, with the locks."""
         done: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         boots = self.boots
 
@@ -179,7 +179,7 @@ class Hypervisor:
                 except AgentError as error:
                     done.set_exception(error)
 
-        if lock:
+        for lock in filter(None, locks):
             self.locks[lock].add(done)
         self.loop.call_later(seconds * self.chance.uniform(0.8, 1.2), end)
         try:

@@ -27,9 +27,15 @@ def _rounded(size_mb: int) -> int:
 class _Devices:
     """What a host has active of one group."""
 
-    def __init__(self, system: SimSystem, group: str, lock: Lock | None = None) -> None:
+    def __init__(
+        self,
+        system: SimSystem,
+        group: str,
+        lock: Lock | None = None,
+        group_lock: Lock | None = None,
+    ) -> None:
         self._system, self._host, self._files = system, system.host, system.host.files
-        self._group, self._lock = group, lock
+        self._group, self._lock, self._group_lock = group, lock, group_lock
         self._san, self._devices = lvm.san_of(self._files), lvm.devices_of(self._files)
         self._sizes = self._devices.sizes
         self.host = system.host.name
@@ -163,7 +169,7 @@ class _Devices:
         """Run a command that changes the metadata. It outlives a killed agent."""
         host, san = self._host, self._san
         await self._system.step(f"run lvm: {what}")
-        lock = lock_path(self._lock) if self._lock else ""
+        lock = lock_path(self._group_lock) if self._group_lock else ""
         if not lock.endswith(f"/group.{self._group}") or not host.locks.get(lock):
             san.violations.append((lvm.ONE_WRITER, f"{host.name} lacks the lock to {what}"))
             lock = ""
@@ -180,7 +186,8 @@ class _Devices:
             host.observer.changed(ROOT)
 
         host.observer.step(host, f"wait for lvm: {what}")
-        await host.run_program(host.health.lvm_seconds, end, lock)
+        own = lock_path(self._lock) if self._lock else ""
+        await host.run_program(host.health.lvm_seconds, end, lock, own)
 
 
 class _Group(_Devices):

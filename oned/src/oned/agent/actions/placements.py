@@ -81,6 +81,8 @@ async def delete(attempt: Attempt, work: Handover) -> Result:
     if await machines.is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be deleted")
     for volume in storage.volumes(attempt, machine) if work.get("with_volumes") else ():
+        if work.get("evicts"):
+            await volume.evict()
         await volume.delete()
     result = await internal_snapshots.purge(attempt, work)
     await storage.of(attempt, machine).delete_all()

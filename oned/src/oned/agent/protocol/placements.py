@@ -9,6 +9,8 @@ from oned.agent.protocol import Disk, Location, Machine
 
 class _HandoverOptions(TypedDict, total=False):
     with_volumes: bool
+    evicts: bool
+    """Another host that had the VM is fenced, so its claims on the volumes are void."""
 
 
 class Handover(_HandoverOptions):

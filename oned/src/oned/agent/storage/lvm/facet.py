@@ -137,7 +137,10 @@ class Group(Protocol):
 
 
 class Groups(Protocol):
-    def __call__(self, group: str, lock: Lock | None = None) -> Group: ...
+    def __call__(
+        self, group: str, lock: Lock | None = None, group_lock: Lock | None = None
+    ) -> Group:
+        """Programs inherit both locks, so neither the order nor the group goes on without them."""
 
 
 LVM = Facet[Groups]("lvm", linux=f"{__package__}.linux")

@@ -80,7 +80,10 @@ class VolumeHandle:
             found = await (self.read() if checks_epoch else self.group.volumes())
             await self.attempt.check()
             try:
-                yield self.attempt.system.facet(LVM)(self.group_name, lock), found
+                yield (
+                    self.attempt.system.facet(LVM)(self.group_name, self.attempt.lock, lock),
+                    found,
+                )
             finally:
                 self._last = {}
 

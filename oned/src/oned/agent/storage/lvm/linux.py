@@ -35,8 +35,10 @@ _BEING_WRITTEN = re.compile(
 
 
 class Group:
-    def __init__(self, group: str, lock: Lock | None = None) -> None:
-        self._group, self._lock = group, lock
+    def __init__(
+        self, group: str, lock: Lock | None = None, group_lock: Lock | None = None
+    ) -> None:
+        self._group, self._lock, self._group_lock = group, lock, group_lock
 
     @property
     def host(self) -> str:
@@ -246,13 +248,14 @@ class Group:
         await self._sudo("lvm", command, "--config=activation/monitoring=0", *arguments)
 
     async def _sudo(self, program: str, *arguments: str, is_query: bool = False) -> str:
-        command, lock = ("sudo", "-n", programs.find(program), *arguments), self._lock
+        command = ("sudo", "-n", programs.find(program), *arguments)
         try:
             if is_query:
                 return await programs.run(*command, seconds=_ANSWER_SECONDS)
-            # sudo closes other descriptors. This way the lock lasts as long as the program.
-            stdin = lock.descriptor if isinstance(lock, FileLock) else None
-            return await programs.run(*command, lock=lock, stdin=stdin, outlives_agent=True)
+            # sudo passes on only the standard descriptors. It keeps the others while it waits.
+            inner = self._group_lock or self._lock
+            stdin = inner.descriptor if isinstance(inner, FileLock) else None
+            return await programs.run(*command, lock=self._lock, stdin=stdin, outlives_agent=True)
         except ProgramFailed as error:
             is_denied = re.search(r"sudo: .*(password|not allowed)|not in the sudoers", str(error))
             advice = f". To allow it, run on the host: {ALLOW_SUDO}" if is_denied else ""

@@ -24,10 +24,12 @@ class Teardown(Operation):
     Attributes:
         role: the placement that the current step is about.
         is_home_fenced: the other host of a migration is being released, to be retired next.
+        evicts: the other host is fenced, and may have left its claim on the volumes.
     """
 
     role: Role = Role.HOME
     is_home_fenced: bool = False
+    evicts: bool = False
 
     def tear_down(self, run: Run) -> Next:
         self.role, self.is_home_fenced = _roles(run)[0], False
@@ -56,7 +58,9 @@ class Teardown(Operation):
         # Level 3 has only one order for both steps.
         work = run.control("delete" if run.call.has(Level.OPERATIONS) else "cleanup", self.role)
         work = records.purging(run.call, run.vm, work)
-        return {**work, "with_volumes": True} if "volumes" in work["machine"] else work
+        if "volumes" not in work["machine"]:
+            return work
+        return {**work, "with_volumes": True, **({"evicts": True} if self.evicts else {})}
 
     @delete.result
     def deleted(self, run: Run, result: Result) -> Next:
@@ -79,6 +83,7 @@ class Teardown(Operation):
             return None
         (other,) = set(_roles(run)) - {Role.HOME}
         if other in fenced:
+            self.evicts = run.call.has(Level.FITNESS)
             return self._retire(run, other, run.control("release", other))
         if not is_portable:
             return None
