@@ -174,7 +174,7 @@ SLOW = (
         (
             "proof/tests/test_sim.py::*[many",
             "proof/tests/test_sim_cloud.py::*if_its_host_reboots",
-            "proof/tests/test_sim_cloud.py::*lvm_recovers",
+            "proof/tests/test_sim_cloud.py::*storage_command_lost",
             "proof/tests/test_sim_cloud.py::*[many]",
             "proof/tests/test_sim_cloud.py::*sample_of_the_sweep",
             "tests/operator/convergence/test_cache_interruption.py",

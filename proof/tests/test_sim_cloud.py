@@ -75,9 +75,10 @@ def test_a_resize_holds_if_the_guest_stops_at_any_moment() -> None:
         "two-hosts-cancelled:lvm/agent-killed",
         "two-hosts:lvm-thick/agent-killed",
         "live-migrate-deleted:lvm/target-fenced",
+        "live-migrate-deleted:ceph/target-fenced",
     ],
 )
-def test_lvm_recovers_from_a_command_that_lost_its_agent_or_host(series: str) -> None:
+def test_an_order_ends_although_a_storage_command_lost_its_agent_or_host(series: str) -> None:
     assert "0 violations" in python("-m", "proof.sim.cloud.sweep", series)
 
 

@@ -79,7 +79,7 @@ class RbdVolume(Volume):
     async def require(self) -> dict[str, str]:
         """Return the metadata; raise ``Failed`` unless the volume is this placement's to use."""
         found = await self._inspect()
-        if found is None or not (self._is_link or self._image.is_owned(found)):
+        if found is None or not self._is_own(found):
             raise Failed(f"{self._name} is missing or belongs to another VM")
         return found
 
@@ -100,13 +100,16 @@ class RbdVolume(Volume):
 
     async def evict(self) -> None:
         """Cut off the clients of a fenced host, whose lock would last for 30 more seconds."""
-        if not self._disk.get("is_cdrom"):
+        if not self._disk.get("is_cdrom") and self._is_own(await self._inspect()):
             # Listed first: a later placement records its epoch before it opens the volume.
             clients = await self._cluster.clients(self._name)
             await self.require()
             for client in clients:
                 await self._attempt.check()
                 await self._cluster.block(client, _EVICTION_SECONDS)
+
+    def _is_own(self, found: dict[str, str] | None) -> bool:
+        return found is not None and (self._is_link or self._image.is_owned(found))
 
     async def _inspect(self) -> dict[str, str] | None:
         """Return the metadata. From now on, the epoch is checked before each effect."""
