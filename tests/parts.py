@@ -183,7 +183,7 @@ SLOW = (
         workers_per_cpu=1,
     ),
     Part("sweep", command="-m proof.sim.cloud.sweep --every 4"),
-    Part("mutants", command="-m proof.mutants"),
+    Part("mutants", command="-m proof.mutants --write-table"),
     Part(
         "faults",
         (
