@@ -166,6 +166,8 @@ async def test_logs_of_one_and_of_all(run, server):
     server.logs = {"zone-0": b"one\ntwo\n", "zone-1": b"three\n", "zone-2": b"half a line"}
     one = await run("logs", "zone", "--server", "0", "--tail", "1")
     assert (one.exit_code, one.stdout) == (0, "two\n")
+    none = await run("logs", "zone", "--server", "0", "--previous")
+    assert "the log of zone-0: 400 previous terminated container not found\n" in none.stderr
     every = await run("logs", "zone", "-f")
     assert set(every.stdout.splitlines()) == {
         "[zone-0] one",

@@ -343,15 +343,17 @@ async def test_fence_and_unfence_change_the_spec_and_nothing_else(run, server):
     before = dict(server.world.objects[(naming.KIND, "zone")]["spec"])
     for words, text, fenced in (
         (("fence", "zone", "2"), "zone-2 is fenced\n", ["zone-2"]),
-        (("fence", "zone", "zone-1"), "zone-1 is fenced\n", ["zone-1", "zone-2"]),
-        (("fence", "zone", "1"), "zone-1 is already fenced\n", ["zone-1", "zone-2"]),
+        (("fence", "zone", "zone-1"), "zone-1 is not fenced yet\n", ["zone-1", "zone-2"]),
+        (("fence", "zone", "1"), "zone-1 is not fenced yet\n", ["zone-1", "zone-2"]),
         (("unfence", "zone", "2"), "zone-2 is no longer fenced\n", ["zone-1"]),
+        (("fence", "zone", "1"), "zone-1 is already fenced\n", ["zone-1"]),
         (("unfence", "zone", "2"), "zone-2 is not fenced\n", ["zone-1"]),
     ):
         answer = await run(*words, works=False)
         assert (answer.exit_code, answer.stdout) == (0, text), answer.output
         spec = server.world.objects[(naming.KIND, "zone")]["spec"]
         assert spec == {**before, "fencedServers": fenced}
+        assert ("of 3 voters 2 must stay" in answer.stderr) == ("yet" in text)
     answer = await run("fence", "zone", "7", works=False)
     assert answer.exit_code == 3
     assert "zone zone has no server zone-7; it has: zone-0, zone-1, zone-2" in answer.stderr

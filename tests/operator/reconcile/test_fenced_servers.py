@@ -8,8 +8,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from onezone_operator import naming
+from onezone_operator.models.observed import Fitness, ReportedFitness
 from onezone_operator.reconcile import build_status, diagnose, plan
 from onezone_operator.reconcile.forecast import forecast
+from onezone_operator.reconcile.reporting.fitness import CONDITION
 from onezone_operator.reconcile.servers.rollout import BROKEN_AFTER
 from onezone_operator.reconcile.steps import FenceServer, RemoveMember, ReplacePod, Wait
 from tests.operator.support.facts import NOW, build_observed, build_pod, build_reports, build_zone
@@ -65,6 +67,20 @@ def test_second_of_three_is_refused():
     assert (step.reason, step.is_trouble) == ("FenceRefused", True)
     assert "of 3 voters 2 must stay" in step.message
     assert plan(insisting(zone), marked(zone, 1), NOW).server == "zone-2"
+
+
+def test_fenced_servers_count_as_neither_answering_nor_fit():
+    zone = insisting(build_zone(fencedServers=["zone-1", "zone-2"]))
+    observed = marked(zone, 1, 2)
+    reports = {
+        name: replace(each, fitness=ReportedFitness(servers={name: Fitness("fit")}))
+        for name, each in observed.reports.items()
+    }
+    reports["zone-0"] = replace(reports["zone-0"], state="candidate", serving=False, leader_id=-1)
+    observed = replace(observed, reports=reports)
+    status = build_status(zone, observed, plan(zone, observed, NOW), NOW)
+    assert status.diagnosis.message.startswith("1 of 3 voters answer (fenced: zone-1, zone-2), 2")
+    assert status.condition(CONDITION).reason == "FitnessUnknown"
 
 
 def test_marked_server_that_still_seems_healthy_is_counted_out():

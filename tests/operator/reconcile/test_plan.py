@@ -101,6 +101,17 @@ def test_kept_volumes_give_the_zone_its_identity():
     assert step_of(zone, observed) == CreateAuthority("kept", bootstrapped=True)
 
 
+@pytest.mark.parametrize(
+    ("name", "is_bound", "has_data"),
+    [("data-zone-0", False, False), ("data-zone-0", True, True), ("data-zone-1", False, True)],
+)
+def test_a_kept_claim_of_the_seed_that_was_never_bound_holds_no_database(name, is_bound, has_data):
+    zone = build_zone(status={"bootstrapped": False, "zoneUUID": None})
+    volumes = (ObservedVolume(name, "kept", is_bound=is_bound),)
+    observed = replace(build_observed(zone), authority=None, volumes=volumes)
+    assert step_of(zone, observed) == CreateAuthority("kept", bootstrapped=has_data)
+
+
 def test_volumes_of_two_zones_are_not_chosen_from():
     zone = build_zone(status={"bootstrapped": False, "zoneUUID": None})
     volumes = (ObservedVolume("data-zone-0", "one"), ObservedVolume("data-zone-1", "two"))

@@ -169,6 +169,10 @@ class KubeServer:
             report["fitness"] = self.world.overview(name)
             return web.json_response({**report, "database": "ok", "certificates": certificates})
         if subresource == ["log"]:
+            if "previous" in request.query and not any(
+                each.get("restartCount") for each in live["status"].get("containerStatuses", ())
+            ):
+                return _failure(400, "previous terminated container not found")
             text = self.logs.get(name, b"")
             tail = int(request.query.get("tailLines", 1000))
             return web.Response(body=b"".join(text.splitlines(keepends=True)[-tail:]))

@@ -297,7 +297,7 @@ class KubeClient:
             raise Unavailable(f"{verb} {path}: {type(error).__name__} {error}".rstrip()) from error
         finally:
             self._note_call(verb, _resource(path), status, time.monotonic() - started)
-        answer = _decode(data)
+        answer = decode(data)
         if not 200 <= response.status <= 299:  # noqa: PLR2004 - HTTP's own classes
             text = answer.get("message") or response.reason
             kind = _ERRORS.get(response.status, Unavailable)
@@ -339,7 +339,7 @@ async def _lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
 
 
 def _event(line: bytes, path: str) -> Manifest:
-    event = _decode(line)
+    event = decode(line)
     if event.get("type") == "ERROR":
         status = event.get("object") or {}
         kind = Gone if status.get("code") == _GONE else Unavailable
@@ -356,7 +356,7 @@ def _resource(path: str) -> str:
     return parts[0] if parts else "unknown"
 
 
-def _decode(data: bytes | None) -> Manifest:
+def decode(data: bytes | None) -> Manifest:
     try:
         answer = json.loads(data or b"{}")
     except ValueError:

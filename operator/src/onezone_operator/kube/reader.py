@@ -18,7 +18,7 @@ from kubernetes.aio.client import Configuration
 
 from onezone_operator import naming
 from onezone_operator.errors import Forbidden, KubeError, NotFound, OperatorError, Unavailable
-from onezone_operator.kube.client import KubeClient
+from onezone_operator.kube.client import KubeClient, decode
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
 
@@ -194,7 +194,7 @@ class KubeReader(KubeClient):
         try:
             response = await client.call_api(*request, _request_timeout=timeout)
             if response.status != 200:  # noqa: PLR2004 - OK
-                text = (await response.read())[:300].decode(errors="replace")  # type: ignore[no-untyped-call]
+                text = decode(await response.read()).get("message") or response.reason  # type: ignore[no-untyped-call]
                 raise KubeError(f"the log of {pod}: {response.status} {text}")
             with contextlib.closing(response.response) as stream:
                 async for chunk in stream.content.iter_chunked(_CHUNK):

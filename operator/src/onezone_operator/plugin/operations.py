@@ -34,6 +34,7 @@ from onezone_operator.plugin.session import (
     rendered,
     run,
 )
+from onezone_operator.reconcile.servers.fencing import foresee_refusal
 from onezone_operator.reconcile.servers.fitness import RELEASED
 
 _direct_option = click.option(
@@ -303,21 +304,28 @@ def _fence(zone: str, server: str, login: Login, *, is_fenced: bool) -> None:
     async def call() -> int:
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
-            known = {each.name for each in gather.parse_zone(raw).status.servers}
+            parsed = gather.parse_zone(raw)
+            known = {each.name for each in parsed.status.servers}
             fenced = raw["spec"].get("fencedServers") or []
             if is_fenced and name not in known:
                 have = ", ".join(sorted(known)) or "none"
                 raise NotFound(f"zone {zone} has no server {name}; it has: {have}")
-            if (name in fenced) == is_fenced:
-                click.echo(f"{name} is {'already' if is_fenced else 'not'} fenced")
-                return 0
-            wanted = [*fenced, name] if is_fenced else [each for each in fenced if each != name]
-            change = {
-                "metadata": {"resourceVersion": raw["metadata"]["resourceVersion"]},
-                "spec": {"fencedServers": sorted(wanted)},
-            }
-            await kube.patch(naming.KIND, namespace, zone, change, manager=MANAGER)
-        click.echo(f"{name} is {'fenced' if is_fenced else 'no longer fenced'}")
+            state = "already fenced" if is_fenced else "not fenced"
+            if (name in fenced) != is_fenced:
+                change = {
+                    "metadata": {"resourceVersion": raw["metadata"]["resourceVersion"]},
+                    "spec": {"fencedServers": sorted({*fenced} ^ {name})},
+                }
+                await kube.patch(naming.KIND, namespace, zone, change, manager=MANAGER)
+                state = "fenced" if is_fenced else "no longer fenced"
+        if is_fenced and (refusal := foresee_refusal(parsed, name)):
+            state = "not fenced yet"
+            click.echo(
+                f"warning: {refusal}. It will be fenced as soon as the quorum allows, unless you "
+                f"run: kubectl onezone unfence {zone} {name}",
+                err=True,
+            )
+        click.echo(f"{name} is {state}")
         return 0
 
     run(call)

@@ -35,19 +35,24 @@ def explain(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Find
 def _sentence(observed: ObservedZone, diagnosis: Diagnosis) -> str:
     voters = len(diagnosis.voters)
     needed = f"{majority(voters)} are needed"
-    answering = sum(each.name in observed.reports for each in diagnosis.voters)
+    fenced = sorted(name for name, each in observed.reports.items() if each.state == "fenced")
+    active = observed.reports.keys() - fenced
+    answering = sum(each.name in active for each in diagnosis.voters)
+    aside = f" (fenced: {', '.join(fenced)})" if fenced else ""
     followers = f"{diagnosis.healthy_voters} of {voters} voters follow the leader, {needed}"
     match diagnosis.health:
         case Health.HEALTHY | Health.PARTIAL:
             away = sorted({each.name for each in diagnosis.members} - diagnosis.healthy)
             return followers if not away else f"{followers}; away or behind: {', '.join(away)}"
         case Health.NO_LEADER:
-            return f"{answering} of {voters} voters answer, but none leads"
+            return f"{answering} of {voters} voters answer{aside}, but none leads"
         case Health.NO_QUORUM:
-            return f"{answering} of {voters} voters answer, {needed}"
+            return f"{answering} of {voters} voters answer{aside}, {needed}"
         case Health.SPLIT:
             return "Two servers claim leadership in the same term, or in different zones"
         case Health.UNCERTAIN:
             return f"No leader is confirmed: {followers}, and {answering} answer"
         case Health.UNKNOWN | Health.NOT_BOOTSTRAPPED | Health.HIBERNATED:
-            return "No server answers"
+            if active:
+                return f"No server that answers has this zone's database{aside}"
+            return f"No server answers{aside}"

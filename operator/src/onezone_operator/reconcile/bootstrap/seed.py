@@ -98,9 +98,12 @@ def _plan_authority(zone: OneZone, observed: ObservedZone) -> Step:
         )
     # Adopt retained volumes without a CA: they are from an earlier OneZone of this name.
     adopted = known is None and bool(kept)
+    # If that zone never got past its seed's unbound PVC, the database is still to be created.
+    seed = f"{naming.DATA_VOLUME}-{naming.server_name(zone.name, 0)}"
+    has_data = any(each.is_bound or each.name != seed for each in observed.volumes)
     return CreateAuthority(
         kept[0] if adopted else known,
-        bootstrapped=adopted or is_bootstrapped(zone, observed),
+        bootstrapped=(adopted and has_data) or is_bootstrapped(zone, observed),
     )
 
 

@@ -45,19 +45,33 @@ def explain_fences(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) 
     return Wait("ServerFenced", f"Fenced (spec.fencedServers): {names}")
 
 
+def foresee_refusal(zone: OneZone, server: str) -> str | None:
+    """Say why a server will not be fenced now, judging by the zone's spec and status alone."""
+    voters = [each for each in zone.status.servers if each.voter]
+    if any(each.name == server and each.role == "fenced" for each in zone.status.servers):
+        return None
+    lost = {server, *zone.spec.fenced_servers}
+    others = sum(each.ready and each.name not in lost for each in voters)
+    return None if others >= majority(len(voters)) else _reason(zone, server, len(voters), others)
+
+
 def _refusal(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, server: str
 ) -> str | None:
-    if zone.metadata.annotations.get(naming.FENCE_ANY_ANNOTATION) == "true":
-        return None
     voters = diagnosis.voters
     # A fenced server may still look healthy, because it only polls its fence file.
     lost = {server, *fenced_servers(observed)}
     others = sum(each.name in diagnosis.healthy - lost for each in voters)
     if diagnosis.is_quorate and others >= majority(len(voters)):
         return None
+    return _reason(zone, server, len(voters), others)
+
+
+def _reason(zone: OneZone, server: str, voters: int, others: int) -> str | None:
+    if zone.metadata.annotations.get(naming.FENCE_ANY_ANNOTATION) == "true":
+        return None
     return (
-        f"Cannot fence {server}: of {len(voters)} voters {majority(len(voters))} must stay, and "
+        f"Cannot fence {server}: of {voters} voters {majority(voters)} must stay, and "
         f"only {others} others are healthy (override: annotation "
         f"{naming.FENCE_ANY_ANNOTATION}=true)"
     )

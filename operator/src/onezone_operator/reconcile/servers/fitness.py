@@ -27,6 +27,8 @@ def read_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> dict[str, Fitn
     found = {}
     for name in sorted(member.name for member in diagnosis.members):
         own = observed.reports.get(name)
+        if own is not None and own.state == "fenced":
+            own = None
         views = (it.fitness.servers for it in (diagnosis.leader, own) if it and it.fitness)
         untold = Fitness("unreachable" if own is None else "unknown")
         told = [view[name] for view in views if name in view] or [untold]
