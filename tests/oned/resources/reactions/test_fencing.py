@@ -205,6 +205,7 @@ def test_a_vm_with_local_disks_waits(zone):
     zone.declare()
     with pytest.raises(Failure, match="Its disks are on host kvm-a"):
         zone.evacuate()
+    assert "".join(zone.call("vm.why", 0).parts()) == "<NOTE>Its disks are on host kvm-a</NOTE>"
 
 
 def test_fencing_ends_a_retired_placement_so_that_the_host_can_be_deleted(zone):

@@ -113,6 +113,12 @@ def explain(call: Call, oid: int, reason: str) -> None:
             transitions.explain(draft, draft.update(vm), "SCHED_MESSAGE", message)
 
 
+def check_can_leave(call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` if the VM's home is fenced, and no other host can take it over."""
+    if has_fenced_home(call, vm):
+        _check_portable(store.load(Draft(call), vm))
+
+
 def _check_portable(run: Run) -> None:
     if reason := policy.obstacle(run):
         raise action_error(reason)

@@ -13,6 +13,7 @@ from oned.model.pools import xml
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
+from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import choice, demands, owners, rescheduling
@@ -74,6 +75,7 @@ class _Survey:
 
     def run(self) -> Sliced[None]:
         call, vm, offers = self._call, self._vm, self._offers
+        evacuation.check_can_leave(call, vm)
         yield from self._load()
         screening = Screening(call, vm, offers)
         yield from screening.slices
