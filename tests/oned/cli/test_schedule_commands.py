@@ -36,6 +36,13 @@ async def test_an_action_is_added_changed_and_deleted(typed, actions, tmp_path):
     assert await actions() == []
 
 
+@pytest.mark.parametrize(("start", "warnings"), [("00:00", 1), ("2020-01-01", 1), ("now", 0)])
+async def test_a_start_in_the_past_is_accepted_with_a_warning(typed, actions, start, warnings):
+    code, _, errors = await typed("onevm", "poweroff", 0, "--schedule", start, "--weekly", 0)
+    assert (code, errors.count("the first run is now")) == (0, warnings)
+    assert await actions("ACTION") == [("poweroff",)]
+
+
 async def test_a_snapshots_arguments_are_kept(typed, actions):
     await typed("onevm", "disk-snapshot-create", 0, 1, "nightly", "--schedule", "+60")
     assert await actions("ACTION", "ARGS") == [("disk-snapshot-create", "1,nightly")]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -41,7 +42,11 @@ def _date(word: str) -> str:
 def _start(word: str) -> str:
     if word.lower() == "now":
         return str(int(time.time()))
-    return word if re.fullmatch(r"\+[0-9]{1,10}", word) else _date(word)
+    if re.fullmatch(r"\+[0-9]{1,10}", word):
+        return word
+    if int(start := _date(word)) < time.time():
+        sys.stderr.write("Warning: The time of --schedule has passed, so the first run is now.\n")
+    return start
 
 
 def _end(word: str) -> tuple[str, str]:
