@@ -35,7 +35,7 @@ class Result(NamedTuple):
     part: str
     commit: str = ""
     date: str = ""
-    result: str = "never run"
+    result: str = "not recorded"
     retries: str = ""
     skips: str = ""
     minutes: str = ""
