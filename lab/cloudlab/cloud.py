@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from base64 import b64encode
 from collections.abc import Callable
@@ -27,6 +28,8 @@ POLL_SECONDS = 0.2
 HOST_MONITORED, IMAGE_READY = "2", "1"
 RECOVER = {"failure": 0, "success": 1, "retry": 2, "delete": 3, "recreate": 4}
 _FILTERS = {"host": (), "datastore": (), "market": (), "vm": (-2, -1, -1, -1)}
+_SIZE_IS_LATE = re.compile("Image SIZE.*(still unknown after|no answer from)")
+"""A busy full host can need a minute to start Python. TIMEOUTS does not raise this limit."""
 
 
 def settle(problem: Callable[[], object], seconds: float = 0) -> None:
@@ -92,7 +95,14 @@ class Cloud:
         if (found := self.find(kind, name)) is not None:
             return found
         first = name if kind == "host" else f'NAME = "{name}"\n{template}'
-        return int(self.call(f"{kind}.allocate", first, *parameters))
+        deadline = time.monotonic() + WAIT_SECONDS
+        while True:
+            try:
+                return int(self.call(f"{kind}.allocate", first, *parameters))
+            except ClientError as error:
+                is_slow = self.lab.settings.full and _SIZE_IS_LATE.search(str(error))
+                if not is_slow or time.monotonic() > deadline:
+                    raise
 
     def register(self) -> None:
         """Create the lab's hosts, a network on their bridge, and a datastore on the first one."""
