@@ -44,6 +44,10 @@ def test_the_first_seeds_break_no_rule() -> None:
     assert len(python(*SEEDS, "4998:5000", "--hashes", "--jobs", "1").splitlines()) == 2
 
 
+def test_an_order_may_wait_for_a_forgotten_guest_to_close_a_ceph_image() -> None:
+    assert "0 violations" in python(*SEEDS, "10023:10025", "--jobs", "1")
+
+
 def test_a_sample_of_seeds_breaks_no_rule_and_repeats_in_another_process() -> None:
     once = python(*SEEDS, "5000:5010", "--hashes", "--jobs", "1").splitlines()
     again = python(*SEEDS, "5008:5010", "--hashes", "--jobs", "1", hash_seed="1").splitlines()

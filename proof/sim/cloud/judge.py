@@ -264,6 +264,15 @@ class Judge(Observer):
 
     # --- what must be true when the faults have ended ------------------------------------
 
+    def has_forgotten_ceph_client(self) -> bool:
+        """Whether a guest that ``recover --delete-db`` left has a Ceph image open."""
+        return any(
+            isinstance(file, ceph.RbdImage)
+            for vm, _, domain in self._evidence.domains()
+            if self.requests[vm.name].is_forgotten
+            for file in domain.disks.values()
+        )
+
     def unfinished(self) -> Findings:
         """What is still to happen."""
         yield from self._check("unfinished")

@@ -21,6 +21,8 @@ from proof.sim.cloud.world import CloudWorld
 from proof.sim.run import Result, run_world
 from proof.sim.trial import CONVERGE_SECONDS, Trial
 
+CEPH_SECONDS = 40.0
+"""An order waits this long for a client to close a Ceph image, and then fails."""
 FINISH_SECONDS = 25.0
 """For a hanging connection, the pause before the next one, and the work. Less than the default
 interval of reports, so that the next report does not hide a change that was missed."""
@@ -69,7 +71,8 @@ class CloudTrial(Trial):
         """All calls and orders finish, and each VM is where it was asked to be."""
         world, end = self.world, self.world.agenda.now + FINISH_SECONDS
         while not (self.is_at_rest() and self._has_committed_all()):
-            if world.agenda.now > end:
+            late = world.agenda.now - end
+            if late > CEPH_SECONDS or (late > 0 and not world.judge.has_forgotten_ceph_client()):
                 world.judge.require(world.judge.unfinished())
                 world.rules.broken("a healed zone comes to rest", self.describe())
             world.run(LOOK_SECONDS)
