@@ -48,6 +48,10 @@ def test_an_order_may_wait_for_a_forgotten_guest_to_close_a_ceph_image() -> None
     assert "0 violations" in python(*SEEDS, "10023:10025", "--jobs", "1")
 
 
+def test_a_backup_may_fail_when_its_datastore_is_full() -> None:
+    assert "0 violations" in python(*SEEDS, "10067:10069", "--jobs", "1")
+
+
 def test_a_sample_of_seeds_breaks_no_rule_and_repeats_in_another_process() -> None:
     once = python(*SEEDS, "5000:5010", "--hashes", "--jobs", "1").splitlines()
     again = python(*SEEDS, "5008:5010", "--hashes", "--jobs", "1", hash_seed="1").splitlines()

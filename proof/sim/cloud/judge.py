@@ -122,7 +122,10 @@ class Judge(Observer):
             if self.tables.step_of(vm).name == "replug":
                 self.requests[vm.name].may_lack_devices = True
         else:
-            self._failed_images.add(self.orders[order["id"]][0])
+            self._failed_images.add(name := self.orders[order["id"]][0])
+            for oid, image in self.tables.backups:
+                if name == f"image-{image}":
+                    self.requests[self.tables.vms[int(str(oid))].name].may_abort = True
 
     # --- what servers and agents say ---------------------------------------------------
 
