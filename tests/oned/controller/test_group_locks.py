@@ -138,6 +138,19 @@ def test_hosts_take_turns_in_the_order_of_their_requests_and_say_whom_they_wait_
     assert (zone.begun, zone.read(holders, GROUP)) == ([A, C, B, A], [])
 
 
+def test_a_long_queue_leaves_the_host_to_the_holder(zone, monkeypatch):
+    zone.change(A, seconds=60)
+    for _ in range(10):
+        zone.change(A)
+    zone.wait(20)
+    tries, try_lock = [], SimSystem.try_lock
+    monkeypatch.setattr(SimSystem, "try_lock", lambda *it: tries.append(it) or try_lock(*it))
+    zone.wait(10)
+    assert 0 < len(tries) <= 120, "each order and the leader look once a second"
+    zone.wait(50)
+    assert zone.begun == [A] * 11
+
+
 def test_groups_do_not_wait_for_each_other(zone):
     zone.change(A, seconds=10)
     zone.change(B, group="vg-one-1")

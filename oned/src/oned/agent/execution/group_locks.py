@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
+from oned.agent.backoff import Backoff
 from oned.agent.errors import Unavailable
 from oned.agent.execution import journal
 from oned.agent.execution.attempt import Attempt, clock
@@ -18,6 +19,9 @@ from oned.agent.protocol.group_locks import Inquiry, Request
 from oned.agent.system import Lock, System
 
 POLL_SECONDS = 0.05
+_FOR_GRANT = Backoff(POLL_SECONDS, 0.25, 1.05)
+_IN_QUEUE = Backoff(POLL_SECONDS, 1.0, 1.1)
+"""Many orders may queue on one host, and their polling takes CPU time from the holder."""
 LEAST_WAIT_SECONDS = 60
 """An order waits this long even after its timeout, so that it can still clean up."""
 
@@ -34,15 +38,16 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
     """
     system, began = attempt.system, clock()
     path, request = _path(system, group), Request(group)
+    in_queue, for_grant = iter(_IN_QUEUE), iter(_FOR_GRANT)
 
-    async def pause() -> None:
+    async def pause(seconds: float) -> None:
         if attempt.is_overdue and clock() > began + LEAST_WAIT_SECONDS:
             raise Unavailable(str(Request(group)))
-        await attempt.pause(POLL_SECONDS)
+        await attempt.pause(seconds)
 
     await attempt.say(str(request))
     while (lock := await system.try_lock(path)) is None:
-        await pause()
+        await pause(next(in_queue))
     try:
         # The time keeps it unique on a host that has lost its journal.
         request = Request(group, f"{attempt.unique_name()}-{system.now():.3f}")
@@ -50,7 +55,7 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
         await system.write(f"{path}.ticket", ticket)
         await attempt.say(str(request))
         while await system.read(f"{path}.granted") != ticket:
-            await pause()
+            await pause(next(for_grant))
         await attempt.say(f"Changing volume group {group}")
         await attempt.check()
         yield lock
