@@ -7,8 +7,9 @@
         .set POWER_BUTTON, 0x100
         .set POWER_OFF, 0x2000
         .set BUFFER, 0x7e00
+        .set ACPI_VECTOR, 4 * 0x71      # of IRQ 9
 
-        xor %ax, %ax
+start:  xor %ax, %ax
         mov %ax, %ds
         mov %ax, %es
         push %dx                        # the boot drive
@@ -26,8 +27,24 @@
         mov $0x301, %ax                 # write it
         int $0x13
 
+        cli
+        mov $0x30, %al                  # stop the timer: its ticks take a tenth of a full host
+        out %al, $0x43
+        out %al, $0x40
+        out %al, $0x40
+        movl $0x7c00 + woken - start, ACPI_VECTOR
+        mov $0xfb, %al                  # mask every interrupt but IRQ 9
+        out %al, $0x21
+        mov $0xfd, %al
+        out %al, $0xa1
+        jmp woken
+
+idle:   mov $0x20, %al                  # end of interrupt
+        out %al, $0xa0
+        out %al, $0x20
         sti
-idle:   hlt                             # until the next tick of the timer
+        hlt
+woken:  mov $BUFFER - 512, %sp          # an interrupt never returns
         mov $PM1_STATUS, %dx
         in %dx, %ax
         test $POWER_BUTTON, %ax
