@@ -8,6 +8,7 @@ import pytest
 
 from oned.agent.protocol import wire
 from oned.agent.serve import Server
+from oned.config.cloud import TimeoutSettings
 from oned.controller.drivers.dummy import INVENTORY
 from oned.controller.drivers.ssh import connection, replies
 from proof.sim.clock import Clock
@@ -31,7 +32,7 @@ def loop():
     made.bury()
 
 
-def connect(written):
+def connect(written, *timeouts):
     """Return a connection, and the output of its agent, which says nothing by itself."""
     process = SimpleNamespace(
         stdin=SimpleNamespace(write=written),
@@ -40,7 +41,7 @@ def connect(written):
         channel=SimpleNamespace(get_write_buffer_size=lambda: 0, abort=lambda: written(None)),
     )
     process.stdout.feed_data(wire.GREETING)
-    return connection.AgentConnection("node", process, None), process.stdout
+    return connection.AgentConnection("node", process, None, *timeouts), process.stdout
 
 
 def test_connections_share_the_times_of_their_pings_and_end_within_ten_seconds(loop):
@@ -68,6 +69,21 @@ def test_an_unanswered_ping_is_reported_long_before_the_connection_ends(loop, an
 
     loop.run(wait(), 5)
     assert quiet == ([] if answers else [pytest.approx(3.6, abs=0.06)])
+
+
+@pytest.mark.parametrize("ssh", [9, 45, 50, 90, 180])
+def test_a_ping_that_is_answered_in_time_is_not_reported(loop, ssh):
+    quiet = []
+
+    async def wait():
+        later = asyncio.get_running_loop().call_later
+        made, output = connect(
+            lambda _: later(0.5, output.feed_data, b'{"id":0}\n'), TimeoutSettings(ssh=ssh)
+        )
+        made.on_quiet = lambda: quiet.append(loop.time())
+
+    loop.run(wait(), 60)
+    assert not quiet
 
 
 def test_a_flood_of_replies_is_throttled_and_a_lone_one_is_not(loop, monkeypatch):

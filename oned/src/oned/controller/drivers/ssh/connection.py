@@ -69,7 +69,7 @@ class AgentConnection:
         self._timeouts = timeouts
         self._ids = itertools.count(1)
         self._calls: dict[int, _Call] = {}
-        self._unanswered = 0
+        self._unanswered = self._replies = 0
         self._failure: Callable[[], Unreachable] | None = None
         self._stderr = asyncio.create_task(last_line(process.stderr))
         self._reader = asyncio.create_task(self._read())
@@ -163,18 +163,18 @@ class AgentConnection:
 
     async def _ping(self) -> None:
         """Ping the agent, not sshd, which also answers while the agent hangs."""
-        factor = self._timeouts.factor("ssh")
+        loop, factor = asyncio.get_running_loop(), self._timeouts.factor("ssh")
         most = round((UNANSWERED_MAX + 1) * factor) - 1
         await _until_next_ping()
         while self._unanswered < most:
             self._unanswered += 1
             self._send(id=0, call="ping")
-            asyncio.get_running_loop().call_later(QUIET_SECONDS * factor, self._notice_quiet)
+            loop.call_later(QUIET_SECONDS * factor, self._notice_quiet, self._replies)
             await _until_next_ping()
         self._lose("no answer")
 
-    def _notice_quiet(self) -> None:
-        if self._unanswered and not self._failure:
+    def _notice_quiet(self, replies_before: int) -> None:
+        if self._replies == replies_before and not self._failure:
             self.on_quiet()
 
     async def _read(self) -> None:
@@ -202,6 +202,7 @@ class AgentConnection:
 
     def _receive(self, reply: wire.Reply) -> None:
         self._unanswered = 0
+        self._replies += 1
         if "fenced" in reply:
             self._fail(lambda: TokenRejected(f"{self._host}: {reply['fenced']}"))
         elif call := self._calls.get(reply.get("id", 0)):
