@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from lab.hostlab import full_hosts
 from lab.hostlab.hosts import Host
 from lab.hostlab.lab import Lab
+from lab.processes import wait_until
 
 STEPS = "lvm.md#Prepare the hosts"
 EARLIER = b"\x5a"
@@ -87,7 +88,13 @@ class San:
         full_hosts.follow(host, STEPS)
         # Open connections lack the new group.
         host.run("sh", "-c", "loginctl terminate-user oneadmin || true", user="root")
-        script = 'udevadm settle; dmsetup remove_all; blockdev --rereadpt "$0"; udevadm settle'
+
+        def are_removed() -> bool:  # dmsetup skips a device that a daemon still has open
+            self.drop_devices(host)
+            return not self.active(host)
+
+        wait_until(are_removed, f"removed: the mapped devices of {host.name}", 300)
+        script = 'blockdev --rereadpt "$0"; udevadm settle'
         host.run("sh", "-ec", script, full_hosts.SAN, user="root")
 
     def _write(self, offset_mb: int, block: bytes, times: int = 1) -> None:
