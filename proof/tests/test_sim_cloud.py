@@ -48,6 +48,10 @@ def test_an_order_may_wait_for_a_forgotten_guest_to_close_a_ceph_image() -> None
     assert "0 violations" in python(*SEEDS, "10023:10025", "--jobs", "1")
 
 
+def test_a_forgotten_guest_may_keep_another_vm_from_its_ceph_image() -> None:
+    assert "0 violations" in python(*SEEDS, "10143:10145", "--jobs", "1")
+
+
 def test_a_backup_may_fail_when_its_datastore_is_full() -> None:
     assert "0 violations" in python(*SEEDS, "10067:10069", "--jobs", "1")
 

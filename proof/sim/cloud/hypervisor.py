@@ -70,7 +70,7 @@ class Observer:
         """A guest gives up a device."""
 
     def locked_out(self, host: Hypervisor, domain: Domain) -> None:
-        """This guest's lock on a disk has made a command fail."""
+        """This guest's lock on a disk is in the way of a command."""
 
     def failed(self) -> None:
         """A fault has made a command fail."""

@@ -45,14 +45,14 @@ class _Cluster:
         self._open(image).metadata.pop(key, None)
 
     async def clients(self, image: str) -> list[str]:
-        opened = self._open(image)
-        found = (
-            f"{peer.name}:0/{peer.events.count(('start', domain.name))}-{domain.name}"
-            for peer in self._host.peers.values()
-            for domain in peer.domains.values()
-            if opened in domain.disks.values()
-        )
-        return [client for client in found if client not in self._blocklist]
+        opened, found = self._open(image), []
+        for peer in self._host.peers.values():
+            for domain in peer.domains.values():
+                client = f"{peer.name}:0/{peer.events.count(('start', domain.name))}-{domain.name}"
+                if opened in domain.disks.values() and client not in self._blocklist:
+                    self._host.observer.locked_out(peer, domain)
+                    found.append(client)
+        return found
 
     async def size_mb(self, image: str) -> int:
         return self._system.disk(path_of(image)).size_mb
