@@ -164,7 +164,8 @@ def temporary(
     packages.require()
     down = (sys.executable, "-m", "lab.hostlab", "--dir", str(folder.resolve()), "down")
     with subprocess.Popen(
-        ["sh", "-c", 'read -r _; exec "$@"', "sh", *down],
+        # An interrupted run sends SIGTERM to everything that it started.
+        ["sh", "-c", 'trap "" TERM; read -r _; exec "$@"', "sh", *down],
         stdin=subprocess.PIPE,
         cwd=SOURCE.parents[1],
         start_new_session=True,

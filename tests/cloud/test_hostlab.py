@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import re
 import socket
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,7 @@ import pytest
 from lab.hostlab import guests, records
 from lab.hostlab.lab import Host, temporary
 from lab.processes import has_ended, wait_until
+from tools import leftovers
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
@@ -21,6 +24,13 @@ DOMAIN = f"""<domain type='qemu'>
   <os><type machine='q35'>hvm</type></os><features><acpi/></features>
   <devices><disk type='file'><source file='{DISK}'/><target dev='vda'/></disk></devices>
 </domain>"""
+USES_A_LAB = """
+import pathlib, sys, time
+from lab.hostlab.lab import temporary
+with temporary(pathlib.Path(sys.argv[1]), 1):
+    print("up", flush=True)
+    time.sleep(180)
+"""
 
 
 def boot(host: Host, image: str) -> None:
@@ -50,3 +60,14 @@ def test_a_domain_that_runs_twice_is_recorded_and_nothing_is_left(tmp_path: Path
     assert has_ended(int(process.name))
     assert socket.if_nameindex() == cards
     assert not [path for path, _, _ in os.walk("/sys/fs/cgroup") if cgroup in path]
+
+
+def test_an_interrupted_run_leaves_no_host(tmp_path: Path) -> None:
+    folder = tmp_path / "lab"
+    with leftovers.stopped_afterwards():
+        run = subprocess.Popen([sys.executable, "-c", USES_A_LAB, folder], stdout=subprocess.PIPE)
+        assert run.stdout.readline() == b"up\n"
+        host = int((folder / "node1.pid").read_text())
+    run.communicate()
+    assert has_ended(host)
+    assert not folder.exists()
