@@ -197,5 +197,6 @@ MUTANTS = (
         "only-known-members-are-heard",
         "A server that was away is caught up by a member that it has never heard of.",
         (Edit(ADMISSION, "proofs = () if link.hello is None else", "proofs = () and"),),
+        scenario="stranger-leads",
     ),
 )

@@ -65,7 +65,8 @@ CASES = {
     ),
     "host-unreachable": _local("create", "host-cut-off 5s resume heal"),
     "libvirt-down": _local("create", "libvirt-down poweroff-hard heal"),
-    "late-report": _local("create late-reports", "poweroff-hard 0.5s resume 1.5s"),
+    # The agent must see the guest run and stop, or it has nothing to report.
+    "late-report": _local("create 1s late-reports", "poweroff-hard 0.5s resume 2s"),
     "late-result": _local("create late-results", "reboot guest-stops"),
     "recover-retry": _case("failing-starts create heal", "recover-retry"),
     "recover-failure": _case("create poweroff-hard", "resume recover-failure"),
