@@ -44,13 +44,24 @@ def _judged(runs: str, seed: int) -> tuple[str, str]:
     return ("", "") if violation is None else (violation.rule, violation.text)
 
 
+class _NoShrinking:
+    """A pytest plugin. Hypothesis can take minutes to simplify a failure that nobody reads."""
+
+    def pytest_configure(self) -> None:
+        from hypothesis import Phase, settings  # noqa: PLC0415 (most trials do without)
+
+        settings.register_profile("mutants", phases=(Phase.explicit, Phase.generate))
+        settings.load_profile("mutants")
+
+
 def _tested(test: str) -> tuple[str, str]:
     """The same for a test, whose name is the rule."""
     import pytest  # noqa: PLC0415 (most trials do without)
 
     with redirect_stdout(sys.stderr):
         # Some mutants make their test wait for ever.
-        code = pytest.main([test, "-p", "no:cacheprovider", "--capture=no", "--timeout=20"])
+        options = ["-p", "no:cacheprovider", "--capture=no", "--timeout=20"]
+        code = pytest.main([test, *options], [_NoShrinking()])
     return (test.partition("::")[2], repr(code)) if code else ("", "")
 
 
