@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from lab.cloudlab import servers
-from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
+from lab.cloudlab.cloud import DATASTORES, HOST_MONITORED, Cloud, settle, vm_template
 from lab.cloudlab.servers import Servers
 from lab.hostlab import full_hosts, guests
 from lab.hostlab.hosts import Host
@@ -138,23 +138,30 @@ def test_nfs(cloud: Cloud, host: Host, created: list[int]) -> None:
         nfs.remove()
 
 
+def wait_for_new_reports(cloud: Cloud, *hosts: Host) -> None:
+    """After oneadmin was logged out, a check would name only the lost connection."""
+    for oid in map(cloud.host_id, hosts):
+        cloud.call("host.status", oid, 0)  # as `onehost forceupdate` does
+        settle(lambda oid=oid: cloud.info("host", oid).findtext("STATE") != HOST_MONITORED, 600)
+
+
 def test_lvm(cloud: Cloud, host: Host, created: list[int]) -> None:
     created.append(oid := cloud.ensure("datastore", "san", "DS_MAD=lvm TM_MAD=lvm", -1))
     created.append(cloud.ensure("datastore", "san-system", "TYPE=SYSTEM_DS TM_MAD=lvm", -1))
     as_root(host, "rm -f /etc/sudoers.d/oneadmin-lvm")
     assert all("oneadmin-lvm" in it for it in findings(cloud, host) or [""])
     (san := San(cloud.lab, group_mb=16)).start()
+    wait_for_new_reports(cloud, *cloud.lab.hosts)
     group = f"vg-one-{oid}"
     assert [f"{group} is not visible" in it for it in findings(cloud, host)] == [True]
     san.add_group(group)
+    as_root(host, "gpasswd -d oneadmin disk; pkill --uid oneadmin sshd")
+    wait_for_new_reports(cloud, host)
     assert_named(
         cloud,
         host,
         Fault(f"lvcreate -an -Zn -L4m -n old {group}", f"Each boot activates old of {group}"),
-        Fault(
-            "gpasswd -d oneadmin disk; loginctl terminate-user oneadmin",
-            "may not open volumes",
-        ),
+        Fault("true", "may not open volumes"),
     )
     hidden = f"dmsetup remove_all; udevadm settle; delpart {full_hosts.SAN} 1"
     local = f"truncate -s 16M /tmp/pv; vgcreate {group} $(losetup -f --show /tmp/pv)"
