@@ -84,6 +84,11 @@ def test_a_federation_does_the_same_whatever_the_order_of_hashes(seeds: str) -> 
     assert sorted(once.stdout.splitlines()) == sorted(again.stdout.splitlines())
 
 
+def test_a_zone_of_two_releases_heals_after_a_clock_has_jumped() -> None:
+    done = run("--seeds", "106:108", "--jobs", "1")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 IMPAIRED = {
     "few": ("--seeds", "0:6"),
     "vms": ("--cloud", "--seeds", "4:5"),
