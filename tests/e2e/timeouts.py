@@ -40,7 +40,7 @@ FAILOVER = 20
 """The longest time without an acknowledged write around the death of a leader's process."""
 
 FLOATING_FAILOVER = 3
-"""Half of the failovers through a floating address (docs/reference/performance.md)."""
+"""Half of the failovers through a floating address."""
 
 DRAIN_GAP = 3
 """The longest time without an acknowledged write when the leader's node is drained, and while all
