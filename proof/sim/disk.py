@@ -10,11 +10,12 @@ from __future__ import annotations
 import errno
 import random
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from oned.storage import tables
 
@@ -225,14 +226,48 @@ class Connection(sqlite3.Connection):
         """Kept open: readers and the writer are this one connection."""
 
 
+class Pinned:
+    """A connection and its cursor, which read one image and return its texts as bytes.
+
+    A new connection must parse the schema, which is slow. So the server's own connection answers
+    while it holds the same bytes.
+    """
+
+    def __init__(self, own: sqlite3.Connection, content: bytes) -> None:
+        self._own = self._source = own
+        self._content = content
+        self._rows: Iterator[Any] = iter(())
+
+    def execute(self, sql: str, parameters: Any = (), /) -> Pinned:
+        if self._source is self._own and self._own.serialize() != self._content:
+            self._source = sqlite3.connect(":memory:")
+            self._source.deserialize(self._content)
+        factory, self._source.text_factory = self._source.text_factory, bytes
+        try:
+            self._rows = iter(self._source.execute(sql, parameters).fetchall())
+        finally:
+            self._source.text_factory = factory
+        return self
+
+    def __iter__(self) -> Iterator[Any]:
+        return self._rows
+
+    def fetchone(self) -> Any:
+        return next(self._rows, None)
+
+    def close(self) -> None:
+        if self._source is not self._own:
+            self._source.close()
+
+
 @lru_cache(maxsize=1)
 def empty_content() -> bytes:
     """A database with all tables and no rows."""
-    connection = sqlite3.connect(":memory:")
-    connection.execute(f"PRAGMA page_size={PAGE_BYTES}")
-    for statement in tables.CREATE:
-        connection.execute(statement)
-    return connection.serialize()
+    with closing(sqlite3.connect(":memory:")) as connection:
+        connection.execute(f"PRAGMA page_size={PAGE_BYTES}")
+        for statement in tables.CREATE:
+            connection.execute(statement)
+        return connection.serialize()
 
 
 class Engine:
@@ -267,10 +302,7 @@ class Engine:
         return self._disk.connection
 
     def read_back(self) -> sqlite3.Connection:
-        connection = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
-        connection.text_factory = bytes
-        connection.deserialize(self._disk.newest.content)
-        return connection
+        return cast("sqlite3.Connection", Pinned(self.connect(), self._disk.newest.content))
 
     def forget_cache(self, *, restart: bool) -> None:
         pass

@@ -28,18 +28,17 @@ def shrink(suite: Suite, result: Result) -> tuple[Result, list[int]]:
     size = max(1, len(kept) // 2)
     while runs < RUNS_MAX:
         smaller = False
-        for start in range(0, len(kept), size):
+        # From the end: late faults seldom matter, and leaving one out moves no earlier part.
+        for start in reversed(range(0, len(kept), size)):
             tried = kept[:start] + kept[start + size :]
             found = suite.simulate(result.seed, keep=tried)
             runs += 1
             if found.violation is not None and found.violation.rule == result.violation.rule:
                 best, kept, smaller = found, tried, True
-                break
             if runs >= RUNS_MAX:
                 break
-        if not smaller:
-            if size == 1:
-                break
-            size = max(1, size // 2)
+        if size == 1 and not smaller:
+            break
+        size = max(1, size // 2)
     told = suite.simulate(result.seed, keep=kept, notes=True)
     return replace(best, notes=told.notes), kept

@@ -6,8 +6,10 @@ import asyncio
 import os
 import random
 import re
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import aiohttp
@@ -15,7 +17,7 @@ import pytest
 
 from proof.sim import faults, liveness
 from proof.sim.clock import Clock
-from proof.sim.disk import NOTHING, Disk, Image
+from proof.sim.disk import NOTHING, Disk, Image, Pinned
 from proof.sim.loop import Agenda, Loop
 from proof.sim.network import Network, Socket
 
@@ -124,16 +126,19 @@ sys.exit(main())
 
 @pytest.mark.timeout(300)
 def test_a_broken_rule_is_told_with_fewer_faults_and_the_command_that_shows_it_again() -> None:
-    done = run("--seeds", "0:40", "--jobs", "1", code=BROKEN)
+    # Seed 26 breaks the rule early and with few faults, so its plan shrinks quickly.
+    done = run("--seeds", "26:66", "--jobs", "1", code=BROKEN)
     assert done.returncode == 1
     assert " 1 violations" in done.stdout
     told = re.search(r"again: python -m proof\.sim (.*)", done.stdout)
     assert told is not None, done.stdout
     again = run(*told.group(1).split(), code=BROKEN)
-    rule = re.search(r"^seed \d+: (.*?) at ", done.stdout, re.MULTILINE)
+    rule = re.search(r"^seed (\d+): (.*?) at ", done.stdout, re.MULTILINE)
     assert rule is not None
     assert again.returncode == 1
-    assert rule.group(1) in again.stdout.splitlines()[-1]
+    assert rule[2] in again.stdout.splitlines()[-1]
+    kept = told[1].partition("--keep=")[2].split(",")
+    assert len(kept) < len(faults.plan(int(rule[1]), 14.0))
 
 
 def test_every_kind_of_fault_is_in_some_plan_and_every_plan_repeats() -> None:
@@ -199,6 +204,16 @@ def test_a_lying_disk_loses_what_it_said_it_had() -> None:
     assert disk.durable is not kept
     disk.crash(power_lost=True, truly=True)
     assert disk.durable is kept
+
+
+def test_a_pinned_reader_does_not_see_later_changes() -> None:
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as own:
+        own.execute("CREATE TABLE words AS SELECT 'old' AS word")
+        with closing(Pinned(own, own.serialize())) as pinned:
+            before = list(pinned.execute("SELECT word FROM words"))
+            own.execute("UPDATE words SET word='new'")
+            assert list(pinned.execute("SELECT word FROM words")) == before == [(b"old",)]
+        assert own.execute("SELECT word FROM words").fetchall() == [("new",)]
 
 
 def test_a_clock_that_runs_fast_wakes_early_and_never_too_early() -> None:
