@@ -36,6 +36,7 @@ from oned.raft.types import (
 )
 from oned.storage import tables
 from oned.storage.bootstrap import bootstrap_change
+from proof.sim.disk import empty_content
 
 ONEADMIN = "oneadmin:opennebula"
 ENDPOINT = "http://localhost:2633/RPC2"
@@ -46,11 +47,7 @@ class Database:
 
     def __init__(self, content: bytes = b"") -> None:
         self.connection = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
-        if content:
-            self.connection.deserialize(content)
-        else:
-            for statement in tables.CREATE:
-                self.connection.execute(statement)
+        self.connection.deserialize(content or empty_content())
         self.versions = Counter()
         self.applied = 0
         self.members = Configuration()

@@ -94,9 +94,7 @@ class World:
     """A zone, and what the attackers know of it."""
 
     def __init__(self, content: bytes | None = None) -> None:
-        self.database = Database() if content else make_database()
-        if content:
-            self.database.connection.deserialize(content)
+        self.database = Database(content) if content else make_database()
         config = Config()
         self.services = Services(
             self.database, config, sources=Sources(wall=lambda: 1_700_000_000.0)

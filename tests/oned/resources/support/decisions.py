@@ -14,8 +14,8 @@ from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.observed import Observed
 from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, all_methods
-from oned.storage import tables
 from oned.storage.bootstrap import bootstrap_change, raised
+from proof.sim.disk import empty_content
 
 METHODS = all_methods()
 ONEADMIN = Caller(0, 0, "oneadmin", "oneadmin", frozenset({0}), umask=0o177)
@@ -70,8 +70,7 @@ class Known:
         self.asked.clear()
 
     def _create(self, level) -> None:
-        for statement in tables.CREATE:
-            self._connection.execute(statement)
+        self._connection.deserialize(empty_content())
         self.write(
             bootstrap_change(
                 oneadmin=("oneadmin", "pw"),
