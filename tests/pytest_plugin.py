@@ -10,6 +10,7 @@ import os
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -65,20 +66,30 @@ def pytest_collection() -> Iterator[None]:
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Do not import the files of other parts."""
     if config.option.part and collection_path.match("test_*.py"):
+        if config.option.part == "processes" and not _names_integration(collection_path):
+            return True
         file = str(collection_path.relative_to(config.rootpath))
         return not parts.may_have(parts.PARTS[config.option.part], file) or None
     return None
+
+
+@cache
+def _names_integration(file: Path) -> bool:
+    return "mark.integration" in file.read_text()
+
+
+def _part_of(item: pytest.Item) -> str:
+    part = parts.part_of(item.nodeid, {mark.name for mark in item.iter_markers()})
+    if part == "processes" and not _names_integration(item.path):
+        raise pytest.UsageError(f"{item.path} must name mark.integration, or no part will run it")
+    return part
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Select the part, keep a file's tests together, and start with the slowest."""
     if part := config.option.part:
-        items[:] = [
-            item
-            for item in items
-            if parts.part_of(item.nodeid, {mark.name for mark in item.iter_markers()}) == part
-        ]
+        items[:] = [item for item in items if _part_of(item) == part]
     for item in items:
         if item.get_closest_marker("alone"):
             item.add_marker(pytest.mark.xdist_group("alone"))
@@ -128,8 +139,10 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Leave the machine's network, which only the tests on a cluster need."""
-    if session.items and not any(item.get_closest_marker("e2e") for item in session.items):
-        isolation.leave_network()
+    is_local = session.items and not any(item.get_closest_marker("e2e") for item in session.items)
+    if is_local and isolation.leave_network():
+        # No public server is in reach now, and loading their CAs slows the start of each process.
+        os.environ["SSL_CERT_FILE"] = os.devnull
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
