@@ -12,14 +12,15 @@ from oned.resources.vms.attributes.interfaces import ALIASES_MAX
 from oned.template.attributes import NAMES_MAX
 from tests.oned.limits.metered_zone import TENANT, TENANT_ID
 
-METHODS = {it.removeprefix("one."): it for it in all_methods().names() if it.startswith("one.")}
+_REGISTRY = all_methods()
+METHODS = {it.removeprefix("one."): it for it in _REGISTRY.names() if it.startswith("one.")}
 REQUEST = 900_000
 """The characters of a template that is as large as a request, and a change, may be."""
 CAPACITY = "CPU=0.01 MEMORY=1"
 
 _EVERYTHING = {"filter": -2, "start": -1, "end": -1, "state": -1, "query": "", "type": 0}
 SHARED = (1, 1, 0, 1, 0, 0, 1, 0, 0)
-_PARAMETERS = {name: all_methods().get(full).parameters for name, full in METHODS.items()}
+_PARAMETERS = {name: _REGISTRY.get(full).parameters for name, full in METHODS.items()}
 
 
 def each(text, numbers):
