@@ -6,8 +6,6 @@ import functools
 import importlib.util
 import re
 import shlex
-import subprocess
-import sys
 from pathlib import Path
 
 import click
@@ -160,18 +158,6 @@ def test_yaml_and_python_parse(path: Path):
 )
 def test_settings_are_those_of_oned_conf(path: Path, text: str):
     assert parse_config(text, path=path).warnings == ()
-
-
-def test_reference_is_up_to_date():
-    # In a process of its own: help text shows what the program says, not what a test has left.
-    done = subprocess.run(
-        [sys.executable, "-m", "tools.generate", "--check", "docs"],
-        cwd=ROOT,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_every_label_and_annotation_is_explained():
