@@ -437,9 +437,9 @@ _PREFIXES = sorted(
 )
 
 
-def may_have(part: Part, file: str) -> bool:
-    """Whether a file can hold tests of a part, whatever their names and markers."""
-    owners = {part_of(f"{file}::", markers) for markers in ((), ("integration",))}
+def may_have(part: Part, file: str, markers: Collection[str] = ()) -> bool:
+    """Whether a file that uses these markers can hold tests of a part, whatever their names."""
+    owners = {part_of(f"{file}::", each) for each in ((), markers)}
     return part.name in owners or any(test.startswith(f"{file}::") for test in part.tests)
 
 

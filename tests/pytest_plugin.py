@@ -7,6 +7,7 @@ and its fixtures. Tests that measure time run alone.
 import fcntl
 import gc
 import os
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -66,22 +67,20 @@ def pytest_collection() -> Iterator[None]:
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Do not import the files of other parts."""
     if config.option.part and collection_path.match("test_*.py"):
-        if config.option.part == "processes" and not _names_integration(collection_path):
-            return True
-        file = str(collection_path.relative_to(config.rootpath))
-        return not parts.may_have(parts.PARTS[config.option.part], file) or None
+        return not _may_have(config.option.part, collection_path, config.rootpath) or None
     return None
 
 
 @cache
-def _names_integration(file: Path) -> bool:
-    return "mark.integration" in file.read_text()
+def _may_have(part: str, file: Path, root: Path) -> bool:
+    markers = re.findall(r"mark\.(\w+)", file.read_text())
+    return parts.may_have(parts.PARTS[part], str(file.relative_to(root)), markers)
 
 
 def _part_of(item: pytest.Item) -> str:
     part = parts.part_of(item.nodeid, {mark.name for mark in item.iter_markers()})
-    if part == "processes" and not _names_integration(item.path):
-        raise pytest.UsageError(f"{item.path} must name mark.integration, or no part will run it")
+    if not _may_have(part, item.path, item.config.rootpath):
+        raise pytest.UsageError(f"{item.path} must name its markers, or {part} will not run it")
     return part
 
 

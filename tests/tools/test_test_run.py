@@ -30,7 +30,7 @@ def test_every_file_is_collected_by_the_part_that_it_belongs_to(markers):
     for file in (file.relative_to(ROOT) for file in files):
         part = parts.PARTS[parts.part_of(f"{file}::test_new", markers)]
         assert any(file.is_relative_to(path) for path in part.paths), file
-        assert parts.may_have(part, str(file))
+        assert parts.may_have(part, str(file), markers)
 
 
 def test_a_part_imports_only_the_files_that_it_may_have_tests_in():
@@ -38,6 +38,7 @@ def test_a_part_imports_only_the_files_that_it_may_have_tests_in():
         it.name for it in parts.PARTS.values() if parts.may_have(it, "proof/tests/test_sim.py")
     }
     assert owners == {"smoke", "samples", "seeds"}
+    assert not parts.may_have(parts.PARTS["processes"], "tests/test_new.py", ["timeout"])
 
 
 def test_make_test_installs_nothing():
