@@ -9,7 +9,13 @@ from pathlib import Path
 from lab.processes import BenchmarkError
 
 ROOT = Path(__file__).resolve().parents[1]
-RELEASES = {"0.1": "451b6f1", "0.2": "e20b589", "0.3": "87c7525e", "0.4": "09bc1d6b"}
+RELEASES = {
+    "0.1": "451b6f1",
+    "0.2": "e20b589",
+    "0.3": "87c7525e",
+    "0.4": "09bc1d6b",
+    "0.5": "b47dec71",
+}
 
 
 class UnknownCommit(BenchmarkError):

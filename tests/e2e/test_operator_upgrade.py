@@ -30,8 +30,8 @@ from tools.envs import clusters
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
-NEWER = "0.5.999"
-LEVELS = {"0.3": 4, "0.4": 5}
+NEWER = "0.6.999"
+LEVELS = {"0.3": 4, "0.4": 5, "0.5": 6}
 """The releases that are upgraded from, with their zone levels."""
 AUDIT_DAYS = 7
 TAG = yaml.safe_load((clusters.CHART / "Chart.yaml").read_text())["appVersion"]

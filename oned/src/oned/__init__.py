@@ -2,6 +2,6 @@
 
 from oned import compat
 
-__version__ = "0.5.0.dev0"
+__version__ = "0.6.0.dev0"
 
 compat.install()

@@ -33,6 +33,8 @@ class Level(IntEnum):
     """The identity of devices, the authors of templates, VMs' UUIDs, federation and standbys."""
     FITNESS = 6
     """A kept leader, a confirmed clock, forgotten guests, revocations, guests' machine types."""
+    SHARED_FAULTS = 7
+    """The facts behind standing problems."""
 
 
 FIRST = min(Level).value
