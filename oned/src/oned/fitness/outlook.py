@@ -1,34 +1,46 @@
-"""What would go wrong in the next failover, as ``onezone check`` and the console tell it."""
+"""Builds the list of standing problems from what the servers report."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from oned.fitness import problems
 from oned.fitness.choice import EVERYTHING
 from oned.fitness.impairments import DATABASE, listed
 from oned.fitness.overview import Overview, Server, State
+from oned.fitness.problems import Concern as Concern  # noqa: PLC0414 (its path in release 0.5)
 
 NOTICE, DEGRADED, CRITICAL = "notice", "degraded", "critical"
 
 _VOTERS_FOR_FAILOVER = 3
 
 
-@dataclass(frozen=True, slots=True)
-class Concern:
-    """A problem, or with the severity ``NOTICE`` something that may well be intended.
+def standing(*views: Overview) -> list[Concern]:
+    """Return the zone's standing problems: those of each server, and then the zone's own.
 
-    Attributes:
-        server: empty if it is about the whole zone.
-        name: an impairment's, or another word that scripts can rely on.
-        text: a sentence without its full stop.
+    One server's view is enough. Further ones add what servers that it lacks say of themselves.
     """
+    zone = combine(views)
+    concerns: list[Concern] = []
+    for server in zone.servers:
+        concerns += [*of_membership(server), *of_fitness(server)]
+        concerns += [concern for concern in server.problems if concern.server]
+    concerns += [*of_leadership(zone, views), *of_quorum(zone), *_of_zone(zone)]
+    return list(dict.fromkeys(concerns))
 
-    server: str
-    name: str
-    severity: str
-    text: str
-    remedy: str
+
+def _of_zone(zone: Overview) -> list[Concern]:
+    """Return each problem of the whole zone once, in the leader's words if it reports it."""
+    reporters: dict[str, str] = {}
+    concerns = [
+        concern
+        for server in sorted(zone.servers, key=lambda server: not server.leads)
+        if server.state is not State.UNREACHABLE  # Its tables may be old.
+        for concern in server.problems
+        if not concern.server and reporters.setdefault(concern.name, server.name) == server.name
+    ]
+    return sorted(concerns, key=lambda concern: concern.name)
 
 
 def combine(views: Sequence[Overview]) -> Overview:
@@ -38,7 +50,7 @@ def combine(views: Sequence[Overview]) -> Overview:
     """
     own = {it.name: it for view in views for it in view.servers if it.name == view.server}
     servers = tuple(
-        replace(it, impairments=own[it.name].impairments)
+        replace(it, impairments=own[it.name].impairments, problems=own[it.name].problems)
         if it.state is State.UNREACHABLE and it.name in own
         else it
         for it in views[0].servers
@@ -50,16 +62,17 @@ def leader_of(zone: Overview) -> Server | None:
     return next((it for it in zone.servers if it.leads and it.state is not State.UNREACHABLE), None)
 
 
-def of_membership(server: Server, *, seen_by: str) -> Iterator[Concern]:
+def of_membership(server: Server, *, seen_by: str = "") -> Iterator[Concern]:
     """Yield why a server could not take over, whatever its fitness."""
     name = server.name
     if server.state is State.UNREACHABLE:
-        text = f"{name} is down, fenced or cut off: {seen_by} has no contact with it"
-        remedy = "Start it, lift its fence, or repair the network. If it is lost, replace it."
-        yield Concern(name, "unreachable", DEGRADED, text, remedy)
+        witness = f": {seen_by} has no contact with it" if seen_by else ""
+        yield problems.UNREACHABLE.concern(
+            f"{name} is down, fenced or cut off{witness}", server=name
+        )
     elif not server.voter:
         text = f"{name} is a learner: it cannot vote or lead until it has caught up"
-        yield Concern(name, "learner", DEGRADED, text, "Wait. If this lasts, read its log.")
+        yield problems.LEARNER.concern(text, server=name)
 
 
 def of_fitness(server: Server) -> Iterator[Concern]:
@@ -68,7 +81,7 @@ def of_fitness(server: Server) -> Iterator[Concern]:
         yield Concern(name, each.name, each.severity, f"{name} {each.detail}", each.remedy)
     if server.state is State.UNKNOWN:
         text = f"{name} runs a release that reports no fitness, and gets no automatic transfer"
-        yield Concern(name, "unknown", NOTICE, text, "Finish the upgrade.")
+        yield problems.UNKNOWN.concern(text, server=name)
 
 
 def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern]:
@@ -77,21 +90,20 @@ def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern
     others = [it for it in zone.servers if it.voter and it is not leader]
     if leader and others and zone.leader_stays and leader.state is State.IMPAIRED:
         text = f"{leader.name} is impaired, but still leads: {zone.leader_stays}"
-        remedy = "Repair it, or choose another leader with 'onezone server-promote'."
-        yield Concern(leader.name, "stays", DEGRADED, text, remedy)
+        yield problems.STAYS.concern(text, server=leader.name)
     if leader and others and not any(it.state in {State.FIT, State.UNKNOWN} for it in others):
         text = f"No fit server could take over from {leader.name}"
         remedy = f"Repair {listed(it.name for it in others)}."
-        yield Concern("", "no_successor", CRITICAL, text, remedy)
+        yield problems.NO_SUCCESSOR.concern(text, remedy=remedy)
     for kept in (it for it in zone.servers if it.despite):
         accepted = "any impairment" if EVERYTHING in kept.despite else ", ".join(kept.despite)
         text = f"An administrator lets {kept.name} lead despite {accepted}"
-        remedy = "When that is no longer needed, run 'onezone server-release'."
-        yield Concern(kept.name, "kept", NOTICE, text, remedy)
-    if len(zone.servers) > 1 and (off := {it.server for it in views if not it.auto_transfer}):
+        yield problems.KEPT.concern(text, server=kept.name)
+    off = {view.server for view in views if not view.auto_transfer}
+    off |= {server.name for server in zone.servers if not server.auto_transfer}
+    if len(zone.servers) > 1 and off:
         text = f"Automatic transfers are turned off on {listed(off)}: an impaired leader stays"
-        remedy = "To turn them on, remove RAFT/AUTO_TRANSFER from oned.conf, and restart."
-        yield Concern("", "transfers_off", NOTICE, text, remedy)
+        yield problems.TRANSFERS_OFF.concern(text)
 
 
 def of_quorum(zone: Overview) -> Iterator[Concern]:
@@ -103,20 +115,19 @@ def of_quorum(zone: Overview) -> Iterator[Concern]:
     remedy = f"Bring back {listed(absent)}."
     if absent and up < needed:
         remedy += " If they are lost, see docs/how-to/recover-from-lost-quorum.md."
-        yield Concern("", "no_quorum", CRITICAL, f"The zone refuses changes: {counted}", remedy)
+        yield problems.NO_QUORUM.concern(f"The zone refuses changes: {counted}", remedy=remedy)
         return
     if leader_of(zone) is None:
-        remedy = "An election takes seconds. If this lasts, read the servers' logs."
-        yield Concern("", "no_leader", CRITICAL, "The zone has no leader", remedy)
+        yield problems.NO_LEADER.concern("The zone has no leader")
     if absent and up == needed:
-        yield Concern("", "quorum", CRITICAL, f"One more failure stops the zone: {counted}", remedy)
+        yield problems.QUORUM.concern(f"One more failure stops the zone: {counted}", remedy=remedy)
     elif 0 < len(voters) < _VOTERS_FOR_FAILOVER:
         text = (
             "The zone has one voter, so there is no failover: it stops when that server does"
             if len(voters) == 1
             else "The zone has two voters, and a quorum needs both: it stops when either does"
         )
-        yield Concern("", "size", NOTICE, text, "For high availability, run three servers.")
+        yield problems.SIZE.concern(text)
 
 
 def _votes(server: Server) -> bool:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from oned.fitness.impairments import Finding, Severity
+from oned.fitness.problems import Concern
 
 
 class State(StrEnum):
@@ -39,6 +40,8 @@ class Server:
         impairments: a fit server may have notices.
         despite: the impairments despite which an administrator keeps it as the leader.
         clock_offset_seconds: how far its clock is ahead of the zone's time, if that is known.
+        problems: what it reports beside its impairments, of itself or of the zone.
+        auto_transfer: false if it is known to have automatic transfers turned off.
     """
 
     id: int
@@ -49,6 +52,8 @@ class Server:
     impairments: tuple[Shown, ...] = ()
     despite: tuple[str, ...] = ()
     clock_offset_seconds: float | None = None
+    problems: tuple[Concern, ...] = ()
+    auto_transfer: bool = True
 
 
 @dataclass(frozen=True, slots=True)

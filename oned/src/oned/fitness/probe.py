@@ -1,4 +1,4 @@
-"""The interface of whatever finds impairments."""
+"""The interface of whatever finds impairments and other standing problems."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Probe(Generic[F]):
         return None
 
     def judge(self, peers: Mapping[str, F]) -> Iterable[Finding]:
-        """Return this server's impairments, given the current facts of its peers by name."""
+        """Return what this server finds, given the current facts of its peers by name."""
         raise NotImplementedError
 
     def hear(self, peer: str, facts: F) -> None:

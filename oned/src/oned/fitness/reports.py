@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from oned.fitness.impairments import Finding
+from oned.fitness.problems import Concern
 
 INTERVAL_SECONDS = 1.0
 FRESH_SECONDS = 3.5
@@ -50,6 +51,8 @@ class FitnessReport:
         hears: the peers from which it has a fresh report.
         facts: MessagePack, by the name of the probe.
         stays: why it still leads although it is impaired; else empty.
+        problems: what it has found beside impairments. Release 0.5 ignores this field.
+        auto_transfer: its ``RAFT/AUTO_TRANSFER``.
     """
 
     timing: Timing
@@ -59,3 +62,5 @@ class FitnessReport:
     facts: dict[str, bytes] = field(default_factory=dict)
     transfers: tuple[PastTransfer, ...] = ()
     stays: str = ""
+    problems: tuple[Concern, ...] = ()
+    auto_transfer: bool = True

@@ -15,6 +15,7 @@ from typing import Any
 import msgspec
 
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, StorageError
+from oned.fitness import outlook
 from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, Reader, encode
 from oned.node.admission import Admission
@@ -440,8 +441,12 @@ class Node:
 
     def report(self) -> dict[str, Any]:
         """Return ``/status``: see docs/reference/admin-api.md."""
-        fitness = msgspec.to_builtins(self.overview())
-        return self._report.of_all() | {"fitness": fitness, "time": int(self.sources.wall())}
+        overview = self.overview()
+        return self._report.of_all() | {
+            "fitness": msgspec.to_builtins(overview),
+            "problems": msgspec.to_builtins(outlook.standing(overview)),
+            "time": int(self.sources.wall()),
+        }
 
     # --- callbacks of the parts ---------------------------------------------------
 

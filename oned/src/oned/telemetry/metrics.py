@@ -22,10 +22,10 @@ from prometheus_client import (
     generate_latest,
 )
 
-from oned.fitness import impairments
+from oned.fitness import impairments, problems
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
 __all__ = ["Metrics"]
 
@@ -193,6 +193,16 @@ class Metrics:
             "name",
             "severity",
         )
+        self._problem = self._gauge(
+            "oned_problem",
+            "1 while the zone has the standing problem, else 0 or absent. Every server exports the"
+            " whole list. The member is empty unless the problem is one server's; failover is true"
+            " or false.",
+            "name",
+            "severity",
+            "failover",
+            "member",
+        )
         self._clock_offset = self._gauge(
             "oned_clock_offset_seconds",
             "How far this server's clock is ahead of the majority's; absent without a majority of"
@@ -247,6 +257,7 @@ class Metrics:
         self._observe_members(status, leads=leads)
         if "fitness" in status:
             self._observe_fitness(status["fitness"])
+        self._observe_problems(status.get("problems", ()))
         self._floating.clear()
         for address, doubt in status["floating_addresses"].items():
             if doubt is not None:
@@ -255,6 +266,15 @@ class Metrics:
         unrouted = self.route_seconds()
         if unrouted is not None:
             self._unrouted.labels(self._server).set(unrouted)
+
+    def _observe_problems(self, listed: Iterable[Mapping[str, Any]]) -> None:
+        self._problem.clear()
+        for declared in problems.ALL.values():
+            failover = str(declared.failover).lower()
+            self._problem.labels(declared.name, declared.severity.name.lower(), failover, "").set(0)
+        for entry in listed:
+            failover = str(entry["failover"]).lower()
+            self._problem.labels(entry["name"], entry["severity"], failover, entry["server"]).set(1)
 
     def _observe_fitness(self, fitness: Mapping[str, Any]) -> None:
         """Export only this server's own findings, so that each has one series in a zone."""

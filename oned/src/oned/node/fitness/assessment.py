@@ -11,13 +11,14 @@ import msgspec
 import structlog
 
 from oned.errors import StorageError
-from oned.fitness import impairments
+from oned.fitness import impairments, problems
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import FACTS_BYTES, Probe
 from oned.fitness.reports import FitnessReport
 
 RESTART_SECONDS = 5.0
 FINDINGS_MAX = 32
+PROBLEMS_MAX = 64
 
 _log = structlog.get_logger()
 
@@ -26,12 +27,14 @@ class Assessment:
     """This server's verdict on itself.
 
     Attributes:
-        findings: the most severe first.
+        findings: its impairments, the most severe first.
+        problems: what else its probes find, which never moves the leader.
         facts: what its probes share, encoded.
     """
 
     def __init__(self) -> None:
         self.findings: tuple[Finding, ...] = ()
+        self.problems: tuple[Finding, ...] = ()
         self.facts: dict[str, bytes] = {}
         self.probes: list[Probe[Any]] = []
         self._since: dict[str, float] = {}
@@ -57,13 +60,30 @@ class Assessment:
                 found += probe.judge(_decoded(probe, peers))
         self._since = {it.name: self._since.get(it.name, now) for it in found}
         lasting = [
-            it
-            for it in found
-            if now - self._since[it.name] >= impairments.ALL[it.name].after_seconds
+            it for it in found if now - self._since[it.name] >= problems.ALL[it.name].after_seconds
         ]
         before = {it.name for it in self.findings}
-        self.findings = tuple(sorted(lasting, key=lambda it: -it.severity)[:FINDINGS_MAX])
+        lasting.sort(key=lambda finding: -finding.severity)
+        own = [finding for finding in lasting if finding.name in impairments.ALL]
+        others = [finding for finding in lasting if finding.name not in impairments.ALL]
+        self.findings = tuple(own[:FINDINGS_MAX])
         self._log_changes(before)
+        self._set_problems(tuple(others[:PROBLEMS_MAX]))
+
+    def _set_problems(self, current: tuple[Finding, ...]) -> None:
+        """Replace the problems, and log those that have begun or ended."""
+        before, self.problems = {finding.name for finding in self.problems}, current
+        for finding in current:
+            if finding.name not in before:
+                log = _log.warning if finding.severity else _log.info
+                log(
+                    "a problem has begun",
+                    problem=finding.name,
+                    detail=finding.detail,
+                    remedy=finding.remedy,
+                )
+        for name in sorted(before - {finding.name for finding in current}):
+            _log.info("a problem has ended", problem=name)
 
     def renew_facts(self, probe: Probe[Any]) -> None:
         with self._guarded(probe):

@@ -17,6 +17,7 @@ from oned.fitness.clocks import ZoneClock
 from oned.fitness.impairments import DATABASE, Finding, cause, impairing
 from oned.fitness.overview import Overview, Server, Shown, State
 from oned.fitness.probe import Probe
+from oned.fitness.problems import Concern, concern_of
 from oned.fitness.reports import INTERVAL_SECONDS, FitnessReport, Timing
 from oned.model.tables import kept_leader
 from oned.node.connections import Connections
@@ -109,9 +110,11 @@ class FitnessWatch:
         members = {self._name: (core.server_id, self._settings.solo)}
         if not self._settings.solo:
             members |= {it.name: (it.server_id, it.voter) for it in core.configuration.members}
+        reports[self._name] = self._report(Timing(self._now(), 0.0))
         servers = []
         for name, (server_id, is_voter) in sorted(members.items(), key=lambda it: it[1]):
-            findings = self._findings_of(name, reports)
+            report = reports.get(name)
+            findings = report.findings if report else None
             offset = self.clock.offset(name)
             servers.append(
                 Server(
@@ -123,6 +126,8 @@ class FitnessWatch:
                     impairments=tuple(map(Shown.of, findings or ())),
                     despite=self._despite(server_id),
                     clock_offset_seconds=None if offset is None else round(offset, 3) or 0.0,
+                    problems=report.problems if report else (),
+                    auto_transfer=report is None or report.auto_transfer,
                 )
             )
         return Overview(
@@ -134,12 +139,8 @@ class FitnessWatch:
             leader_stays=stays,
         )
 
-    def _findings_of(
-        self, name: str, reports: dict[str, FitnessReport]
-    ) -> tuple[Finding, ...] | None:
-        if name == self._name:
-            return self._assessment.findings
-        return reports[name].findings if name in reports else None
+    def _problems(self) -> tuple[Concern, ...]:
+        return tuple(concern_of(finding, self._name) for finding in self._assessment.problems)
 
     def _state(self, name: str, findings: tuple[Finding, ...] | None) -> State:
         if findings is None:
@@ -153,6 +154,8 @@ class FitnessWatch:
             findings=self._assessment.findings,
             facts=self._assessment.facts,
             stays=self._choice.stays,
+            problems=self._problems(),
+            auto_transfer=self._settings.config.raft.auto_transfer,
         )
 
     async def _run(self) -> None:
