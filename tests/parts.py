@@ -81,7 +81,9 @@ class Part:
         """The files and directories from which pytest has to collect."""
         if self.needs_cluster:
             return ["tests/e2e"]
-        return sorted({test.partition("::")[0] for test in self.tests}) or list(SUITES)
+        prefixes = {test.partition("::")[0] for test in self.tests}
+        paths = {path if path.endswith(".py") else path[: path.rfind("/") + 1] for path in prefixes}
+        return sorted(paths) or list(SUITES)
 
 
 def _files(directory: str, names: str) -> tuple[str, ...]:
@@ -217,6 +219,11 @@ SLOW = (
             "tests/oned/processes/test_wrong_clock.py",
             "tests/oned/processes/test_zone_check.py::test_a_zone_is_checked_during_its_upgrade_from_0_4",
         ),
+        needs=("network tools", "MariaDB"),
+    ),
+    Part(
+        "shared-faults",
+        ("tests/oned/processes/test_shared_",),
         needs=("network tools", "MariaDB"),
     ),
     Part(
