@@ -1,0 +1,334 @@
+"""Judges a floating IP by its result: whether the leader has it, and who gets an answer there.
+
+In each round, every server asks on its interface who has the address. The holder's kernel answers.
+The questions are broadcasts, so they also show which servers reach each other, even on interfaces
+without an address. Servers share what they notice as a ``View``, and each judges only itself.
+
+Silence alone proves nothing, because a server may stand in a routed site or in a network without
+ARP. It counts only where there is evidence that an answer is due.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from oned.fitness.impairments import ADDRESS, Finding, listed
+from oned.fitness.probe import Probe
+
+ROUND_SECONDS = 0.6
+SILENT_ROUNDS = 3
+"""Silence counts after this many rounds. A paused server counts none, and so blames nobody."""
+
+HOOK_SECONDS = 8.0
+"""How long a hook may take to add or remove the address."""
+
+LEADER_SECONDS = 0.9
+"""A cut-off leader reports one assessment later than the servers that are cut off with it."""
+
+FOLLOWER_SECONDS = 1.9
+"""How long a follower must be cut off. By then, the last report of a dead peer has expired."""
+
+REMEMBER_SECONDS = 600.0
+"""How long a former leader's failure counts, from when the zone's leaders have stopped failing."""
+
+
+@dataclass(frozen=True, slots=True)
+class Round:
+    """What a server has noticed about one floating IP since the previous round.
+
+    Attributes:
+        mac: that of the configured interface; empty if it has none.
+        other_macs: those of the machine's other interfaces, which may answer for it, as in a bond.
+        holds: the address is on the configured interface.
+        holds_elsewhere: it is on another interface of this machine.
+        is_in_subnet: the interface has an address of its own in the floating IP's subnet.
+        has_asked: False without a link, Ethernet or ``CAP_NET_RAW``.
+        answers: the MAC addresses that have answered.
+        askers: the MAC addresses that have asked the same question.
+    """
+
+    mac: str = ""
+    other_macs: tuple[str, ...] = ()
+    holds: bool = False
+    holds_elsewhere: bool = False
+    is_in_subnet: bool = False
+    has_asked: bool = False
+    answers: frozenset[str] = frozenset()
+    askers: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class View:
+    """What a server tells its peers about one floating IP. See also ``Round``.
+
+    Attributes:
+        holds: its machine has the address.
+        is_asking: it has asked for long enough that silence means something.
+        hears: the servers whose questions or answers arrive.
+        has_met: the servers that it has heard since it started.
+        reaches: the leader, if that answers.
+        misses: the leader, if that has the address but does not answer.
+        has_worked: it has had an answer from a leader, or has given one, since it started.
+        is_failing: it leads, and the address does not work although no cause can be seen.
+    """
+
+    mac: str = ""
+    other_macs: tuple[str, ...] = ()
+    holds: bool = False
+    is_in_subnet: bool = False
+    is_asking: bool = False
+    hears: tuple[str, ...] = ()
+    has_met: tuple[str, ...] = ()
+    reaches: str = ""
+    misses: str = ""
+    has_worked: bool = False
+    is_failing: bool = False
+
+
+class Roles(NamedTuple):
+    """The zone as a server knows it.
+
+    Attributes:
+        leader: empty if there is none. A server names itself only once it serves.
+    """
+
+    leader: str
+    voters: Collection[str]
+
+
+@dataclass(frozen=True, slots=True)
+class Segment:
+    """The floating IP's network, as the views of all servers show it."""
+
+    views: Mapping[str, View]
+    roles: Roles
+
+    def is_majority(self, names: Iterable[str]) -> bool:
+        return 2 * len(set(names).intersection(self.roles.voters)) > len(self.roles.voters)
+
+    def contacts(self, name: str) -> set[str]:
+        """Return a server, and those with which it exchanges frames in both directions."""
+        own = self.views[name]
+        return {name} | {
+            peer
+            for peer, view in self.views.items()
+            if (peer in own.hears and name in view.hears)
+            or own.reaches == peer
+            or view.reaches == name
+        }
+
+    def is_reachable(self, name: str) -> bool:
+        """Whether a server is in contact with a majority, or gets answers from one that is."""
+        anchors = {name, self.views[name].reaches} & self.views.keys()
+        return any(self.is_majority(self.contacts(anchor)) for anchor in anchors)
+
+    def lost_peers(self, name: str) -> set[str]:
+        """Return the servers that a server should have contact with, but has not."""
+        own = self.views[name]
+        return {
+            peer
+            for peer, view in self.views.items()
+            if view.is_asking
+            and (
+                peer in own.has_met
+                or name in view.has_met
+                or (own.is_in_subnet and view.is_in_subnet and self.is_reachable(peer))
+            )
+        } - self.contacts(name)
+
+    def witnesses(self) -> list[str]:
+        """Return the majority that should get an answer from the leader but does not, if any."""
+        leader = self.roles.leader
+        if leader not in self.views:
+            return []
+        lost = self.lost_peers(leader)
+        names = [
+            name
+            for name, view in self.views.items()
+            if view.misses == leader and (view.has_worked or name in lost)
+        ]
+        return names if self.is_majority(names) else []
+
+
+class AddressWatch:
+    """One server's observations of one floating IP, and its verdict on itself.
+
+    Attributes:
+        is_missing: this server leads, and its hook has not added the address in time.
+    """
+
+    def __init__(self, server: str, ip: str, interface: str) -> None:
+        self._server = server
+        self._ip = ip
+        self._interface = interface
+        self._peers: Mapping[str, View] = {}
+        self._round = Round()
+        self._rounds_asked = 0
+        self._silent_rounds: dict[str, int] = {}
+        self._holder = ""
+        self._unanswered_rounds = 0
+        self._has_answered = False
+        self._has_worked = False
+        self._since: dict[str, float] = {}
+        self._failure = ""
+        self._failed_at = 0.0
+        self._is_failing = False
+        self.is_missing = False
+
+    def record(self, observed: Round, leader: str) -> None:
+        """Count a round, during which ``leader`` led."""
+        self._round = observed
+        self._rounds_asked = self._rounds_asked + 1 if observed.has_asked else 0
+        heard = self._owners(observed.answers | observed.askers)
+        self._silent_rounds = {name: count + 1 for name, count in self._silent_rounds.items()}
+        self._silent_rounds |= dict.fromkeys(heard, 0)
+
+        is_due = observed.has_asked and leader in self._peers and self._peers[leader].holds
+        holder = leader if is_due else ""
+        if holder != self._holder:
+            self._holder = holder
+            self._unanswered_rounds = 0
+            self._has_answered = False
+        if holder in self._owners(observed.answers):
+            self._unanswered_rounds = 0
+            self._has_answered = self._has_worked = True
+        else:
+            self._unanswered_rounds += 1
+
+    def _owners(self, macs: frozenset[str]) -> list[str]:
+        """Return the peers that have these MAC addresses. A machine may also answer itself."""
+        macs -= {self._round.mac}
+        foreign = macs.difference(self._round.other_macs)
+        return [
+            name
+            for name, view in self._peers.items()
+            if view.mac in macs or not foreign.isdisjoint(view.other_macs)
+        ]
+
+    def view(self) -> View:
+        is_silent = self._unanswered_rounds >= SILENT_ROUNDS
+        hears = (name for name, count in self._silent_rounds.items() if count < SILENT_ROUNDS)
+        return View(
+            mac=self._round.mac,
+            other_macs=self._round.other_macs,
+            holds=self._round.holds or self._round.holds_elsewhere,
+            is_in_subnet=self._round.is_in_subnet,
+            is_asking=self._rounds_asked > 2 * SILENT_ROUNDS,
+            hears=tuple(hears),
+            has_met=tuple(self._silent_rounds),
+            reaches=self._holder if self._has_answered and not is_silent else "",
+            misses=self._holder if is_silent else "",
+            has_worked=self._has_worked,
+            is_failing=self._is_failing,
+        )
+
+    def forget_failure(self) -> None:
+        """Give the hook a new chance, for example because it was changed."""
+        self._since = {}
+        self._failure = ""
+        self._is_failing = self.is_missing = False
+
+    def judge(self, now: float, peers: Mapping[str, View], roles: Roles) -> str:
+        """Take the peers' views, and return this server's impairment as a phrase, or ""."""
+        self._peers = peers
+        self._has_worked |= any(view.reaches == self._server for view in peers.values())
+        for removed in self._silent_rounds.keys() - {*peers, *roles.voters}:
+            del self._silent_rounds[removed]
+        segment = Segment({**peers, self._server: self.view()}, roles)
+        earlier, self._since = self._since, {}
+
+        def has_lasted(condition: str, seconds: float) -> bool:
+            """Note that a condition holds now, and return whether it has held for this long."""
+            self._since[condition] = earlier.get(condition, now)
+            return now - self._since[condition] >= seconds
+
+        self._is_failing = self.is_missing = False
+        if roles.leader == self._server:
+            verdict = self._judge_leader(segment, has_lasted)
+        else:
+            verdict = self._judge_follower(segment, has_lasted)
+        # If failures expired while the leader fails, too, leadership would go round for ever.
+        if self._is_failing or any(view.is_failing for view in peers.values()):
+            self._failed_at = now
+        elif now - self._failed_at >= REMEMBER_SECONDS:
+            self._failure = ""
+        return verdict or self._failure
+
+    def _judge_leader(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
+        address = f"the floating IP {self._ip} on {self._interface}"
+        if not segment.views[self._server].holds:
+            if not has_lasted("missing", HOOK_SECONDS):
+                return ""
+            self._is_failing = self.is_missing = True
+            self._failure = f"did not get {address} from its leader hook, when it last led"
+            answers = self._round.answers
+            holder = listed(self._owners(answers) or answers) or "nobody"
+            return f"leads, but its leader hook has not added {address}: {holder} answers for it"
+        self._failure = ""
+        witnesses = segment.witnesses()
+        if not witnesses or not has_lasted("cut off", LEADER_SECONDS):
+            return ""
+        if not segment.is_reachable(self._server):
+            return self._cut_off(witnesses)
+        self._is_failing = True
+        self._failure = f"did not answer for {address}, when it last led"
+        return f"has {address}, but does not answer {listed(witnesses)} when they ask for it"
+
+    def _judge_follower(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
+        own = segment.views[self._server]
+        leader = segment.views.get(segment.roles.leader)
+        is_left_over = self._round.holds and leader is not None and leader.mac != own.mac
+        if is_left_over and has_lasted("left over", HOOK_SECONDS):
+            return f"does not lead, but has the floating IP {self._ip} on {self._interface}"
+        if not own.is_asking or segment.is_reachable(self._server):
+            return ""
+        lost = segment.lost_peers(self._server)
+        if lost and has_lasted("cut off", FOLLOWER_SECONDS):
+            return self._cut_off(lost)
+        # The leader is about to hand over, and must not choose this server.
+        strangers = set(segment.witnesses()) - segment.contacts(self._server)
+        return self._cut_off(strangers) if strangers else ""
+
+    def _cut_off(self, peers: Iterable[str]) -> str:
+        return (
+            f"has a link on {self._interface}, but does not reach the network of the floating IP"
+            f" {self._ip}: it has no contact there with {listed(peers)}"
+        )
+
+
+class FloatingIpProbe(Probe[dict[str, View]]):
+    """Shares a view of each floating IP. A subclass calls ``record`` every ``ROUND_SECONDS``.
+
+    Args:
+        interfaces: the configured interface of each floating IP.
+    """
+
+    name = "floating_ip"
+    shares = dict[str, View]
+
+    def __init__(
+        self,
+        server: str,
+        interfaces: Mapping[str, str],
+        roles: Callable[[], Roles],
+        now: Callable[[], float],
+    ) -> None:
+        self._roles = roles
+        self._now = now
+        self.watches = {ip: AddressWatch(server, ip, name) for ip, name in interfaces.items()}
+
+    def record(self, ip: str, observed: Round) -> None:
+        self.watches[ip].record(observed, self._roles().leader)
+
+    def facts(self) -> dict[str, View] | None:
+        return {ip: watch.view() for ip, watch in self.watches.items()} or None
+
+    def judge(self, peers: Mapping[str, dict[str, View]]) -> Iterator[Finding]:
+        verdicts = []
+        for ip, watch in self.watches.items():
+            views = {name: facts[ip] for name, facts in peers.items() if ip in facts}
+            verdicts.append(watch.judge(self._now(), views, self._roles()))
+        if any(verdicts):
+            yield ADDRESS.found("; ".join(filter(None, verdicts)))
