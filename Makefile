@@ -81,6 +81,7 @@ sim: deps # simulate 2,000 seeds without VMs and with them, federations, then th
 	$(RUN) proof.sim --federation --seeds $(or $(SEEDS),0:500)
 	$(RUN) proof.sim --fitness --seeds $(or $(SEEDS),0:500)
 	$(RUN) proof.sim --fitness --cloud --seeds $(or $(SEEDS),0:200)
+	$(RUN) proof.sim --shared --seeds $(or $(SEEDS),0:500)
 	$(RUN) proof.sim.cloud.sweep
 mutants: deps # put each named fault into the source, and check that it is found
 	$(RUN) proof.mutants

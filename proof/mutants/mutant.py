@@ -9,8 +9,8 @@ from functools import lru_cache
 from pathlib import Path
 
 ZONE, CLOUD, SERIES, FEDERATION = "zone", "cloud", "series", "federation"
-FITNESS, CLOUD_FITNESS = "fitness", "cloud-fitness"
-SUITES = ZONE, CLOUD, SERIES, FEDERATION, FITNESS, CLOUD_FITNESS
+FITNESS, CLOUD_FITNESS, SHARED = "fitness", "cloud-fitness", "shared"
+SUITES = ZONE, CLOUD, SERIES, FEDERATION, FITNESS, CLOUD_FITNESS, SHARED
 """Named as in ``proof.sim.suites``."""
 
 SCENARIO = "scenario="
@@ -56,7 +56,7 @@ class Mutant:
 
     @property
     def is_of_vms(self) -> bool:
-        return self.runs not in (ZONE, FEDERATION, FITNESS) and not is_test(self.runs)
+        return self.runs not in (ZONE, FEDERATION, FITNESS, SHARED) and not is_test(self.runs)
 
 
 def is_test(runs: str) -> bool:

@@ -23,6 +23,7 @@ run         one seed, from the first event to the verdict
 cloud       the same with hosts and virtual machines
 federation  the same with three federated zones
 fitness     the same with servers that are alive, but unfit to lead
+shared      the same with faults that hit several servers, or all
 suites      the kinds of seeds
 fork        tries something on a copy of a world
 shrink      finds the smallest plan that still breaks a rule

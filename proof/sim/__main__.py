@@ -11,7 +11,7 @@ import time
 from lab.results import current_commit, save_proof
 from proof.sim.run import Result, in_parallel
 from proof.sim.shrink import shrink
-from proof.sim.suites import CLOUD, CLOUD_FITNESS, FEDERATION, FITNESS, SERIES, ZONE, Suite
+from proof.sim.suites import CLOUD, CLOUD_FITNESS, FEDERATION, FITNESS, SERIES, SHARED, ZONE, Suite
 from proof.sim.table import Totals
 
 PROGRESS_EVERY = 200
@@ -25,6 +25,7 @@ def main() -> int:
     parser.add_argument("--series", action="store_true", help="series of operations on VMs")
     parser.add_argument("--federation", action="store_true", help="three federated zones")
     parser.add_argument("--fitness", action="store_true", help="servers that are unfit to lead")
+    parser.add_argument("--shared", action="store_true", help="faults of several servers, or all")
     parser.add_argument("--seconds", type=float, default=math.inf, help="stop after so long")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
     parser.add_argument("--keep", default=None, help="with one seed: only these faults of its plan")
@@ -35,7 +36,7 @@ def main() -> int:
     parser.add_argument("--write-table", action="store_true", help="into proof/results")
     given = parser.parse_args()
     suite = SERIES if given.series else CLOUD if given.cloud else ZONE
-    suite = FEDERATION if given.federation else suite
+    suite = FEDERATION if given.federation else SHARED if given.shared else suite
     if given.fitness:
         suite = CLOUD_FITNESS if given.cloud else FITNESS
     first, _, end = given.seeds.partition(":")

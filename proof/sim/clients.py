@@ -26,10 +26,10 @@ _NO_CONNECTION = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)
 class SimCaller:
     """Calls to the servers of a world, from outside."""
 
-    def __init__(self, world: World, session: str) -> None:
+    def __init__(self, world: World, session: str, seconds: float = DEADLINE_SECONDS) -> None:
         self._world = world
         self._credentials = session
-        self._http = Session(world.clients, DEADLINE_SECONDS)
+        self._http = Session(world.clients, seconds)
 
     @property
     def endpoints(self) -> list[str]:

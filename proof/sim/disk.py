@@ -23,6 +23,8 @@ PAGE_BYTES = 1024
 SYNC_SECONDS = 0.0005
 """About what a good disk takes for a sync."""
 
+JITTER = 0.5
+
 
 @dataclass(frozen=True, slots=True)
 class Image:
@@ -67,6 +69,8 @@ class Disk:
         lying: syncs succeed without syncing; ``durable`` is the claim, ``kept`` the truth.
         rotten: its content is corrupt.
         sync_seconds: the typical duration of a sync.
+        jitter: the share of that by which a sync may be shorter or longer.
+        stuck: no sync returns.
         lost: what it held, or claimed to, each time that it was wiped or rolled back.
         foreign: its content is not the zone's.
         forgetful: it has lost data that it had acknowledged.
@@ -81,6 +85,8 @@ class Disk:
         self.kept = NOTHING
         self.lost: list[Image] = []
         self.sync_seconds = SYNC_SECONDS
+        self.jitter = JITTER
+        self.stuck = False
         self.connection: Connection | None = None
         self.on_commit: Callable[[Image, Image], None] = lambda _before, _image: None
         self._chance = chance
@@ -89,9 +95,10 @@ class Disk:
     def newest(self) -> Image:
         return self.unsynced[-1] if self.unsynced else self.durable
 
-    def work_seconds(self) -> float:
+    def work_seconds(self, chance: random.Random | None = None) -> float:
         """How long the next piece of work takes."""
-        return self.sync_seconds * (0.5 + self._chance.random())
+        drawn = (chance or self._chance).random()
+        return self.sync_seconds * (1 - self.jitter + 2 * self.jitter * drawn)
 
     def sync(self) -> None:
         """Make all commits durable.
@@ -125,8 +132,9 @@ class Disk:
 
     def mend(self) -> None:
         """The disk works again."""
-        self.full = self.broken = self.lying = False
+        self.full = self.broken = self.lying = self.stuck = False
         self.kept = self.durable
+        self.jitter = JITTER
         self.sync_seconds = SYNC_SECONDS
 
     def wipe(self) -> None:

@@ -8,7 +8,7 @@ omitting one does not change the others' draws.
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from proof.sim.disk import NOTHING
 from proof.sim.machine import Machine
@@ -20,6 +20,9 @@ REMEMBERED_SECONDS = 3.0
 
 DRIFT = 0.05
 """The most that a machine's clock runs fast or slow: two of them stay within CLOCK_DRIFT."""
+
+Strike = Callable[[Trial, Machine, random.Random], Stop | None]
+"""Begins a fault on one server, and returns what ends it."""
 
 
 def plan(seed: int, seconds: float, among: Iterable[str] = (), speed: float = 1) -> list[Fault]:
@@ -56,11 +59,14 @@ def leader_or_any(trial: Trial, chance: random.Random) -> Machine:
     return leader if leader is not None and chance.random() < 0.7 else _any(trial, chance)
 
 
+def on_some_server(strike: Strike) -> Begin:
+    return lambda trial, chance: strike(trial, leader_or_any(trial, chance), chance)
+
+
 # --- processes -----------------------------------------------------------------------------
 
 
-def _crash(trial: Trial, chance: random.Random) -> Stop:
-    victim = leader_or_any(trial, chance)
+def _crash(_trial: Trial, victim: Machine, _chance: random.Random) -> Stop:
     victim.crash(power_lost=True)
     return victim.start
 
@@ -78,20 +84,17 @@ def _power_cut(trial: Trial, chance: random.Random) -> Stop:
     return start
 
 
-def _kill(trial: Trial, chance: random.Random) -> Stop:
-    victim = leader_or_any(trial, chance)
+def _kill(_trial: Trial, victim: Machine, _chance: random.Random) -> Stop:
     victim.crash(power_lost=False)
     return victim.start
 
 
-def _stop(trial: Trial, chance: random.Random) -> Stop:
-    victim = leader_or_any(trial, chance)
+def _stop(_trial: Trial, victim: Machine, _chance: random.Random) -> Stop:
     victim.stop()
     return victim.start
 
 
-def _pause(trial: Trial, chance: random.Random) -> Stop:
-    victim = leader_or_any(trial, chance)
+def _pause(_trial: Trial, victim: Machine, _chance: random.Random) -> Stop:
     victim.pause()
     return victim.resume
 
@@ -119,18 +122,16 @@ def _partition(trial: Trial, chance: random.Random) -> Stop:
     return cut_off(trial, chance, _between(names[:size], names[size:]))
 
 
-def _isolate(trial: Trial, chance: random.Random) -> Stop:
-    victim = leader_or_any(trial, chance).name
-    others = [name for name in sorted(trial.world.machines) if name != victim]
-    return cut_off(trial, chance, _between([victim], others))
+def _isolate(trial: Trial, victim: Machine, chance: random.Random) -> Stop:
+    others = [name for name in sorted(trial.world.machines) if name != victim.name]
+    return cut_off(trial, chance, _between([victim.name], others))
 
 
-def _one_way(trial: Trial, chance: random.Random) -> Stop:
-    victim = leader_or_any(trial, chance).name
-    others = [name for name in sorted(trial.world.machines) if name != victim]
+def _one_way(trial: Trial, victim: Machine, chance: random.Random) -> Stop:
+    others = [name for name in sorted(trial.world.machines) if name != victim.name]
     deaf = chance.random() < 0.5
     some = chance.sample(others, chance.randint(1, len(others)))
-    return cut_off(trial, chance, {(o, victim) if deaf else (victim, o) for o in some})
+    return cut_off(trial, chance, {(o, victim.name) if deaf else (victim.name, o) for o in some})
 
 
 def _bridge(trial: Trial, chance: random.Random) -> Stop:
@@ -140,13 +141,13 @@ def _bridge(trial: Trial, chance: random.Random) -> Stop:
     return cut_off(trial, chance, _between(names[:half], names[half + 1 :]))
 
 
-def _refuse(trial: Trial, chance: random.Random) -> Stop:
+def _refuse(trial: Trial, victim: Machine, chance: random.Random) -> Stop:
     """Close and refuse connections to a live server, and sometimes also those from it."""
-    network, victim = trial.world.network, leader_or_any(trial, chance).name
-    others = [name for name in sorted(trial.world.machines) if name != victim]
+    network = trial.world.network
+    others = [name for name in sorted(trial.world.machines) if name != victim.name]
     some = chance.sample(others, chance.randint(1, len(others)))
-    to = {(other, victim) for other in some}
-    refused = to if chance.random() < 0.5 else _between([victim], some)
+    to = {(other, victim.name) for other in some}
+    refused = to if chance.random() < 0.5 else _between([victim.name], some)
     network.refuse(network.refused | refused)
     return lambda: network.refuse(network.refused - refused)
 
@@ -171,9 +172,9 @@ def _weather(weather: Weather) -> Begin:
 # --- disks and clocks ------------------------------------------------------------------------
 
 
-def _slow_disk(seconds: tuple[float, float]) -> Begin:
-    def begin(trial: Trial, chance: random.Random) -> Stop:
-        disk = leader_or_any(trial, chance).disk
+def _slow_disk(seconds: tuple[float, float]) -> Strike:
+    def begin(_trial: Trial, victim: Machine, chance: random.Random) -> Stop:
+        disk = victim.disk
         before, disk.sync_seconds = disk.sync_seconds, chance.uniform(*seconds)
 
         def mend() -> None:
@@ -184,34 +185,30 @@ def _slow_disk(seconds: tuple[float, float]) -> Begin:
     return begin
 
 
-def _full_disk(trial: Trial, chance: random.Random) -> Stop:
-    machine = leader_or_any(trial, chance)
-    machine.disk.full = True
-    return machine.disk.mend
+def _full_disk(_trial: Trial, victim: Machine, _chance: random.Random) -> Stop:
+    victim.disk.full = True
+    return victim.disk.mend
 
 
-def _broken_disk(trial: Trial, chance: random.Random) -> Stop:
-    machine = leader_or_any(trial, chance)
-    machine.disk.broken = True
-    return machine.disk.mend
+def _broken_disk(_trial: Trial, victim: Machine, _chance: random.Random) -> Stop:
+    victim.disk.broken = True
+    return victim.disk.mend
 
 
-def _lost_disk(trial: Trial, chance: random.Random) -> Stop | None:
+def _lost_disk(trial: Trial, victim: Machine, _chance: random.Random) -> Stop | None:
     """Replace a disk with an empty one, if the zone can tolerate that now."""
-    victim = leader_or_any(trial, chance)
     if not trial.world.can_lose(victim):
         return None
     victim.wipe()
     return victim.start
 
 
-def _rolled_back_disk(trial: Trial, _chance: random.Random) -> Stop | None:
+def _rolled_back_disk(trial: Trial, victim: Machine, _chance: random.Random) -> Stop | None:
     """Restore a machine from a snapshot, if its peers can detect the rollback.
 
     They remember its progress only in memory, so all must be up and reachable. Nor can they know a
     leader's commit in the milliseconds before its next message.
     """
-    victim = _any(trial, _chance)
     if not victim.up or victim.disk.durable is NOTHING:
         return None
     restore = victim.snapshot()
@@ -233,13 +230,12 @@ def _alone_knows(trial: Trial, victim: Machine) -> bool:
     return heard < world.rules.ledger.last_committed
 
 
-def _lying_disk(trial: Trial, chance: random.Random) -> Stop | None:
+def _lying_disk(trial: Trial, victim: Machine, _chance: random.Random) -> Stop | None:
     """Let a disk acknowledge syncs without doing them, and then cut the power.
 
     The durability note next to the database survives, and reveals the loss. Losing both would be
     indistinguishable from a rollback.
     """
-    victim = leader_or_any(trial, chance)
     if any(machine.disk.lying for machine in trial.world.machines.values()):
         return None
     victim.disk.lying = True
@@ -252,9 +248,8 @@ def _lying_disk(trial: Trial, chance: random.Random) -> Stop | None:
     return cut
 
 
-def _rotten_disk(trial: Trial, chance: random.Random) -> Stop | None:
+def _rotten_disk(trial: Trial, victim: Machine, chance: random.Random) -> Stop | None:
     """A bit of a stored log record flips while the server is down."""
-    victim = leader_or_any(trial, chance)
     if not trial.world.can_lose(victim):
         return None
     victim.crash(power_lost=True)
@@ -262,9 +257,8 @@ def _rotten_disk(trial: Trial, chance: random.Random) -> Stop | None:
     return victim.start
 
 
-def _clock_step(trial: Trial, chance: random.Random) -> None:
-    clock = leader_or_any(trial, chance).clock
-    clock.wall_step += chance.choice((-1, 1)) * chance.choice((0.4, 3.0, 3600.0))
+def _clock_step(_trial: Trial, victim: Machine, chance: random.Random) -> None:
+    victim.clock.wall_step += chance.choice((-1, 1)) * chance.choice((0.4, 3.0, 3600.0))
 
 
 # --- what administrators and clients do ------------------------------------------------------
@@ -297,26 +291,19 @@ def _remove_server(trial: Trial, chance: random.Random) -> Stop | None:
     return lambda: trial.add_server(name)
 
 
-def _burst(trial: Trial, chance: random.Random) -> None:
-    """Send many calls at once, usually to the leader."""
-    machine = leader_or_any(trial, chance)
-    trial.burst(machine, chance.randint(10, 40))
+def _burst(trial: Trial, victim: Machine, chance: random.Random) -> None:
+    """Send many calls at once."""
+    trial.burst(victim, chance.randint(10, 40))
 
 
-KINDS: dict[str, Begin] = {
+OF_A_SERVER: dict[str, Strike] = {
     "crash": _crash,
-    "power-cut": _power_cut,
     "kill": _kill,
     "stop": _stop,
     "pause": _pause,
-    "partition": _partition,
     "isolate": _isolate,
     "one-way": _one_way,
-    "bridge": _bridge,
-    "reset": _reset,
     "refuse": _refuse,
-    "slow-network": _weather(Weather(delay=(0.02, 0.4))),
-    "lossy-network": _weather(Weather(loss=0.15, double=0.1, overtake=0.2)),
     "slow-disk": _slow_disk((0.02, 0.6)),
     "stuck-disk": _slow_disk((2.0, 8.0)),
     "full-disk": _full_disk,
@@ -326,8 +313,25 @@ KINDS: dict[str, Begin] = {
     "rolled-back-disk": _rolled_back_disk,
     "rotten-disk": _rotten_disk,
     "clock-step": _clock_step,
+    "burst": _burst,
+}
+"""``proof.sim.shared`` applies each of these in every scope."""
+
+WEATHERS = {
+    "slow-network": Weather(delay=(0.02, 0.4)),
+    "lossy-network": Weather(loss=0.15, double=0.1, overtake=0.2),
+}
+
+KINDS: dict[str, Begin] = {
+    **{name: on_some_server(strike) for name, strike in OF_A_SERVER.items()},
+    **{name: _weather(weather) for name, weather in WEATHERS.items()},
+    # A leader can seldom be rolled back, so it is not preferred.
+    "rolled-back-disk": lambda trial, chance: _rolled_back_disk(trial, _any(trial, chance), chance),
+    "power-cut": _power_cut,
+    "partition": _partition,
+    "bridge": _bridge,
+    "reset": _reset,
     "transfer": _transfer,
     "reset-server": _reset_server,
     "remove-server": _remove_server,
-    "burst": _burst,
 }

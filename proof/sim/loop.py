@@ -24,6 +24,8 @@ from proof.sim.clock import Clock
 
 _CLOSED = inspect.CORO_CLOSED
 
+STUCK_POLL_SECONDS = 0.05
+
 
 class Callback(asyncio.Handle):
     """A handle without asyncio's debugging aids, since a million are created each minute."""
@@ -88,6 +90,7 @@ class Loop(asyncio.AbstractEventLoop):
         agenda: of the world.
         clock: of the machine.
         work_seconds: how long a piece of work in another thread takes, asked for each.
+        is_stuck: whether such work cannot end now.
         failed: told of exceptions that nobody caught.
 
     Attributes:
@@ -100,6 +103,7 @@ class Loop(asyncio.AbstractEventLoop):
         clock: Clock,
         *,
         work_seconds: Callable[[], float] = lambda: 0.0,
+        is_stuck: Callable[[], bool] = lambda: False,
         failed: Callable[[BaseException], None] = lambda _error: None,
     ) -> None:
         self.agenda = agenda
@@ -109,6 +113,7 @@ class Loop(asyncio.AbstractEventLoop):
         self.works_until = 0.0
         self._paused: list[Callback] | None = None
         self._work_seconds = work_seconds
+        self._is_stuck = is_stuck
         self._failed = failed
         self._queues: dict[Executor, deque[Callable[[], None]]] = {}
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -217,6 +222,9 @@ class Loop(asyncio.AbstractEventLoop):
         done = self.create_future()
 
         def work() -> None:
+            if self._is_stuck():
+                self.call_later(STUCK_POLL_SECONDS, work)
+                return
             if executor is not None:
                 self._queues[executor].popleft()
                 self._next_work(executor)

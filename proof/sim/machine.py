@@ -112,6 +112,7 @@ class Host:
             self.world.agenda,
             self.clock,
             work_seconds=self.disk.work_seconds,
+            is_stuck=lambda: self.disk.stuck,
             failed=lambda error: self.world.rules.process_failed(self.name, error),
         )
         loop.owner = self

@@ -45,6 +45,7 @@ class Network:
     """All connections of a world.
 
     Attributes:
+        local_weather: replaces ``weather`` on the links of these machines.
         dead: the machines that neither send nor answer a packet.
         is_proxied: a proxy acknowledges every knock, so only the election timeout reveals a cut.
     """
@@ -53,6 +54,7 @@ class Network:
         self.agenda = agenda
         self.chance = chance
         self.weather = Weather()
+        self.local_weather: dict[str, Weather] = {}
         self.cut: set[tuple[str, str]] = set()
         self.refused: set[tuple[str, str]] = set()
         self.dead: set[str] = set()
@@ -63,8 +65,11 @@ class Network:
         self.on_frame: Callable[[str, str, bytes], None] = lambda _from, _to, _data: None
         self.on_send: Callable[[str, bytes], None] = lambda _from, _data: None
 
-    def delay(self) -> float:
-        low, high = self.weather.delay
+    def weather_between(self, one: str, other: str) -> Weather:
+        return self.local_weather.get(one) or self.local_weather.get(other) or self.weather
+
+    def delay(self, weather: Weather | None = None) -> float:
+        low, high = (weather or self.weather).delay
         return low + (high - low) * self.chance.random()
 
     def passes(self, one: str, other: str) -> bool:
@@ -174,16 +179,16 @@ class Connection:
             if end.held_since is None:
                 end.held_since = network.agenda.now
             return
-        weather, chance = network.weather, network.chance
+        weather, chance = network.weather_between(end.host, to.host), network.chance
         single = data[:1] and data[0] not in GREETING_KINDS
         copies = 1
         if single and (weather.loss or weather.double):
             drawn = chance.random()
             copies = 0 if drawn < weather.loss else 2 if drawn > 1 - weather.double else 1
         for _ in range(copies):
-            when = network.agenda.now + network.delay()
+            when = network.agenda.now + network.delay(weather)
             if single and chance.random() < weather.overtake:
-                when += 20 * network.delay()
+                when += 20 * network.delay(weather)
             else:
                 when = to.arrives_at = max(when, to.arrives_at)
             network.agenda.at(when, to.loop, Callback(self._arrive, (end, data)))
@@ -212,9 +217,10 @@ class Connection:
             end.hear()
             end.is_owed = False
             return
-        if network.drops(end.host, to.host) or network.chance.random() < network.weather.loss:
+        weather = network.weather_between(end.host, to.host)
+        if network.drops(end.host, to.host) or network.chance.random() < weather.loss:
             return
-        seconds = network.delay() + network.delay()
+        seconds = network.delay(weather) + network.delay(weather)
 
         def acknowledge() -> None:
             if not network.drops(to.host, end.host):

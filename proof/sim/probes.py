@@ -13,7 +13,7 @@ from oned.fitness import pace
 from oned.fitness.impairments import ADDRESS, Finding
 from oned.fitness.probe import Probe
 from proof.sim.disk import Disk
-from proof.sim.loop import Loop
+from proof.sim.loop import STUCK_POLL_SECONDS, Loop
 from proof.sim.network import CLIENTS, Network
 
 JITTER_SECONDS = 0.0005
@@ -65,7 +65,9 @@ class _Disk(pace.DiskProbe):
     async def run(self) -> None:
         while True:
             self.begin()
-            await asyncio.sleep(self._disk.sync_seconds * (0.5 + self._chance.random()))
+            await asyncio.sleep(self._disk.work_seconds(self._chance))
+            while self._disk.stuck:  # noqa: ASYNC110 (as the loop polls it)
+                await asyncio.sleep(STUCK_POLL_SECONDS)
             await asyncio.sleep(self.end())
 
 

@@ -1,4 +1,4 @@
-"""The kinds of seeds: a zone alone, with hosts and VMs, series, three zones, impaired servers."""
+"""The kinds of seeds: a zone alone, with VMs, series, three zones, impairments, shared faults."""
 
 from __future__ import annotations
 
@@ -16,6 +16,9 @@ from proof.sim.fitness import cloud as fitness_cloud
 from proof.sim.fitness import faults as fitness_faults
 from proof.sim.fitness import run as fitness_run
 from proof.sim.fitness import scenarios as fitness_scenarios
+from proof.sim.shared import faults as shared_faults
+from proof.sim.shared import run as shared_run
+from proof.sim.shared import scenarios as shared_scenarios
 from proof.sim.trial import Fault
 
 
@@ -71,10 +74,18 @@ CLOUD_FITNESS = Suite(
     {*fitness_cloud.KINDS, *fitness_cloud.SCENARIOS},
     "fitness-vms",
 )
+SHARED = Suite(
+    "python -m proof.sim --shared",
+    shared_run.simulate,
+    shared_run.plan,
+    {*shared_faults.KINDS, *shared_scenarios.SCENARIOS},
+    "shared",
+)
 
 SCENARIOS = {
     **dict.fromkeys(run.SCENARIOS, ZONE),
     **dict.fromkeys(fitness_scenarios.SCENARIOS, FITNESS),
     **dict.fromkeys(fitness_cloud.SCENARIOS, CLOUD_FITNESS),
+    **dict.fromkeys(shared_scenarios.SCENARIOS, SHARED),
 }
 """The suite that can run each scenario alone."""

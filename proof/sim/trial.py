@@ -114,7 +114,7 @@ class Trial:
         """Whether all servers run and hear each other."""
         world = self.world
         return (
-            not (world.network.cut or world.network.refused)
+            not (world.network.cut or world.network.refused or world.network.local_weather)
             and world.network.weather == Weather()
             and all(
                 machine.node is not None
@@ -248,6 +248,7 @@ class Trial:
         world.network.set_cut(set())
         world.network.refuse(set())
         world.network.weather = Weather()
+        world.network.local_weather.clear()
         for machine in world.machines.values():
             machine.disk.mend()
             machine.clock.wall_step = 0.0

@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 
 from proof.sim import faults
+from proof.sim.faults import on_some_server
 from proof.sim.machine import Machine
 from proof.sim.network import CLIENTS
 from proof.sim.situations import others
@@ -67,10 +68,6 @@ OF_ONE_SERVER: dict[str, Impair] = {
     "client-link": cut_clients,
 }
 IMPAIRMENTS = OF_ONE_SERVER | {"one-way-link": cut_one_way, "partial-partition": cut_one_peer}
-
-
-def on_some_server(impair: Impair) -> Begin:
-    return lambda trial, chance: impair(trial, faults.leader_or_any(trial, chance), chance)
 
 
 def _comes_and_goes(trial: Trial, chance: random.Random) -> Stop:

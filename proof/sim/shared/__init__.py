@@ -1,0 +1,7 @@
+"""The simulator with lasting faults that hit one server, several or all.
+
+faults      each fault of a server, in each scope
+watch       applies the rules of ``proof.availability`` to the true state of the world
+scenarios   what a zone must do beyond those rules
+run         one seed: a scenario, or one lasting fault with brief ones beside it
+"""
