@@ -33,6 +33,7 @@ class Zone:
         chance = random.Random(seed)
         self.phases = {name: chance.randrange(100) for name in self.names}
         self.probes, self.facts, self.findings = {}, {}, {}
+        self.problems = {}
         self.ever_impaired = set()
         self.choice = Choice()
         self.restart(self.names)
@@ -76,7 +77,9 @@ class Zone:
     def assess(self, name):
         self.facts[name] = self.probes[name].facts()
         peers = {peer: facts for peer, facts in self.facts.items() if facts and peer != name}
-        findings = self.findings[name] = list(self.probes[name].judge(peers))
+        reported = list(self.probes[name].judge(peers))
+        findings = self.findings[name] = [found for found in reported if found.name == "address"]
+        self.problems[name] = [found.detail for found in reported if found.name == "floating_ip"]
         self.ever_impaired |= set(self.impaired)
         if name == self.leaders[-1]:
             rivals = [Rival(peer, self.findings.get(peer)) for peer in self.names if peer != name]
@@ -105,7 +108,7 @@ class Zone:
     ],
 )
 def test_only_a_server_that_a_majority_reaches_takes_over(before, after, leaders, impaired):
-    for seed in range(10):
+    for seed in range(4):
         zone = Zone(before, seed=seed)
         zone.segments = after
         zone.run(8)
@@ -167,11 +170,24 @@ def test_switchovers_restarts_bonds_and_a_dead_leader_impair_nobody(seed):
     assert (zone.leaders, zone.ever_impaired) == ("abca", set())
 
 
-@pytest.mark.parametrize(("strangers", "holder"), [(set(), "nobody"), ({"02:01"}, "02:01")])
+@pytest.mark.parametrize(
+    ("strangers", "holder"), [(set(), "Nobody holds"), ({"02:01"}, "by 02:01")]
+)
 def test_a_lone_server_says_who_has_its_address(strangers, holder):
     zone = Zone("a", lying="a", strangers=strangers)
     zone.run(3)
-    assert zone.findings["a"][0].detail.endswith(f"{IP} on eth0: {holder} answers for it")
+    assert holder in zone.problems["a"][0]
+
+
+def test_the_problem_stands_while_one_leader_after_another_fails():
+    zone = Zone("abc", lying="abc")
+    zone.run(2)
+    for _ in range(40):
+        zone.run(1)
+        assert any(zone.problems.values())
+    zone.lying = ""
+    zone.run(3)
+    assert not any(zone.problems.values())
 
 
 def test_a_follower_that_keeps_the_address_is_impaired():

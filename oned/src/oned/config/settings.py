@@ -148,6 +148,7 @@ class RaftSettings:
         corruption_check_seconds: shortest time in which all tables are compared with those of
             the other servers; 0 means never.
         auto_transfer: whether an impaired leader hands over to a fitter server.
+        floating_ip_check: whether servers check who answers for the floating IP.
         xmlrpc_timeout_ms: has no effect.
     """
 
@@ -159,6 +160,7 @@ class RaftSettings:
     corruption_check_seconds: int = per_server(single("CORRUPTION_CHECK", types.Integer(0), 60))
     xmlrpc_timeout_ms: int = single("XMLRPC_TIMEOUT_MS", types.Integer(0), 1000)
     auto_transfer: bool = lenient("AUTO_TRANSFER", types.BOOLEAN, True)
+    floating_ip_check: bool = per_server(lenient("FLOATING_IP_CHECK", types.BOOLEAN, True))
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from oned.fitness.impairments import ADDRESS, Finding, listed
 from oned.fitness.probe import Probe
+from oned.fitness.problems import FLOATING_IP
 
 ROUND_SECONDS = 0.6
 SILENT_ROUNDS = 3
@@ -256,6 +257,16 @@ class AddressWatch:
             self._failure = ""
         return verdict or self._failure
 
+    def outage(self, leader: str) -> str:
+        """Say that the leader lacks the address, if hooks are known to fail, or return ""."""
+        successor = self._peers.get(leader)
+        if not self.is_missing and not (self._failure and successor and not successor.holds):
+            return ""
+        if answers := self._round.answers:
+            holders = listed(self._owners(answers) or answers)
+            return f"The floating IP {self._ip} is held by {holders}, and not by the leader"
+        return f"Nobody holds the floating IP {self._ip}"
+
     def _judge_leader(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
         address = f"the floating IP {self._ip} on {self._interface}"
         if not segment.views[self._server].holds:
@@ -263,9 +274,7 @@ class AddressWatch:
                 return ""
             self._is_failing = self.is_missing = True
             self._failure = f"did not get {address} from its leader hook, when it last led"
-            answers = self._round.answers
-            holder = listed(self._owners(answers) or answers) or "nobody"
-            return f"leads, but its leader hook has not added {address}: {holder} answers for it"
+            return f"leads, but its leader hook has not added {address}"
         self._failure = ""
         witnesses = segment.witnesses()
         if not witnesses or not has_lasted("cut off", LEADER_SECONDS):
@@ -332,3 +341,6 @@ class FloatingIpProbe(Probe[dict[str, View]]):
             verdicts.append(watch.judge(self._now(), views, self._roles()))
         if any(verdicts):
             yield ADDRESS.found("; ".join(filter(None, verdicts)))
+        outages = [watch.outage(self._roles().leader) for watch in self.watches.values()]
+        if any(outages):
+            yield FLOATING_IP.found(". ".join(filter(None, outages)))

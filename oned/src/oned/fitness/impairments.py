@@ -60,8 +60,8 @@ class Impairment:
 ADDRESS = Impairment(
     "address",
     Severity.CRITICAL,
-    "It could not hold the floating IP or write the leader's EndpointSlice, or its leader hook"
-    " cannot run",
+    "It could not hold the floating IP or write the leader's EndpointSlice, its leader hook"
+    " cannot run or does not add the address, or a majority cannot reach it on that network",
     "Repair the link, the permission or the hook that the message names.",
 )
 

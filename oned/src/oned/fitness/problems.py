@@ -130,7 +130,7 @@ FLOATING_IP = Problem(
     "floating_ip",
     Severity.CRITICAL,
     Subject.ZONE,
-    "No server answers for the floating IP",
+    "The leader's hook has not added the floating IP after 8 s",
     "Check RAFT_LEADER_HOOK, and read the hook's output in the leader's log.",
     failover=True,
     runbook="OneZoneFloatingIPInDoubt",

@@ -34,6 +34,9 @@ ANNOUNCE_PAUSE_SECONDS = 0.1
 SOONER_SECONDS = 0.05
 """The retry interval while this server is the leader but does not have the address yet."""
 
+SCRIPT_SECONDS = 10.0
+"""How long to look for a script's address at that interval."""
+
 CONFIRMED_SECONDS = 0.25
 """The maximum age of a leadership confirmation when the kernel gets the renewal.
 
@@ -83,12 +86,20 @@ class FloatingAddresses:
     Args:
         leads: whether a majority has just confirmed that this server leads, or it is solo.
         solo: no election decides the owner, so an address that another machine has is refused.
+        reports_others: whether it is a problem if another machine answers beside an elected leader.
 
     Attributes:
         known: each address that this server holds or has a problem with, and that problem.
     """
 
-    def __init__(self, leads: Callable[[], bool] = lambda: True, *, solo: bool = False) -> None:
+    def __init__(
+        self,
+        leads: Callable[[], bool] = lambda: True,
+        *,
+        solo: bool = False,
+        reports_others: bool = True,
+    ) -> None:
+        self._reports_others = reports_others
         self._leads = leads
         self._solo = solo
         self._interfaces = Interfaces()
@@ -186,6 +197,8 @@ class FloatingAddresses:
                 yield f"{_TROUBLES[doubt]} {floating.address.ip}"
 
     async def _renew(self, floating: Floating, held: asyncio.Event, *, wanted: bool) -> None:
+        # Until its first renewal, a script's IPv6 address can become the source of connections.
+        expected_until = time.monotonic() + SCRIPT_SECONDS
         while True:
             pace = self._interfaces.pace
             try:
@@ -203,7 +216,8 @@ class FloatingAddresses:
                 self._announce_until[floating] = time.monotonic() + ANNOUNCE_SECONDS
                 _log.info("floating address held", address=str(floating.address))
             wanted = wanted or has
-            await asyncio.sleep(pace.renewal if has or not wanted else SOONER_SECONDS)
+            is_expected = not has and (wanted or time.monotonic() < expected_until)
+            await asyncio.sleep(SOONER_SECONDS if is_expected else pace.renewal)
 
     async def _announce_and_probe(self, floating: Floating, held: asyncio.Event) -> None:
         """Announce an address while another machine may still have it, and probe for conflicts."""
@@ -222,7 +236,8 @@ class FloatingAddresses:
                 self._clear_doubt(floating, Doubt.ELSEWHERE)
             elif self._leads():
                 self._announce_until[floating] = time.monotonic() + ANNOUNCE_SECONDS
-                self._set_doubt(floating, Doubt.ELSEWHERE, f"{', '.join(others)} has it, too")
+                if self._reports_others or self._solo:
+                    self._set_doubt(floating, Doubt.ELSEWHERE, f"{', '.join(others)} has it, too")
                 if self._solo:
                     await self._remove(floating)
                     raise HookError(_IN_USE.format(floating.address.ip, ", ".join(others)))

@@ -16,9 +16,14 @@ REMEMBER_SECONDS = 600.0
 
 
 class HookHealth:
-    """The recent failures of one server's leader hook. Verdicts are phrases about that server."""
+    """The recent failures of one server's leader hook. Verdicts are phrases about that server.
+
+    Attributes:
+        repairs: how often a visible cause has gone, or the hook's file has changed.
+    """
 
     def __init__(self) -> None:
+        self.repairs = 0
         self._failures, self._error = 0, ""
         self._works_at = math.inf
         self._verdict, self._judged_at = "", 0.0
@@ -46,6 +51,7 @@ class HookHealth:
         before, self._circumstances = self._circumstances, (cause, changed_ns)
         if cause or before in (None, self._circumstances):
             return False
+        self.repairs += 1
         was_failing = self._failures > 0
         self._failures, self._verdict = 0, ""
         return was_failing
@@ -59,6 +65,11 @@ class HookHealth:
         if self._failures >= FAILURES:
             self._verdict = f"has a leader hook that keeps failing: {self._error}"
         return self._verdict
+
+    def prolong(self) -> None:
+        """Remember a recent failure for another ``REMEMBER_SECONDS``."""
+        if self.judge_follower():
+            self._judged_at = time.monotonic()
 
     def judge_follower(self) -> str:
         """Recall a recent failure as leader, or a former leader would look fit at once."""

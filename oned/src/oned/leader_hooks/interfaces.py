@@ -120,9 +120,11 @@ class Interfaces:
             except PermissionError:
                 self.pace = SUDO
         seconds = "forever" if permanent else str(self.pace.lifetime)
-        options = ["valid_lft", seconds, "preferred_lft", seconds]
+        options = ["valid_lft", seconds]
         if put.address.version == 6:  # noqa: PLR2004
-            options.append("nodad")
+            options += ["preferred_lft", "0", "nodad"]  # see netlink.put
+        else:
+            options += ["preferred_lft", seconds]
         if not put.route:
             options.append("noprefixroute")
         await _sudo_ip("replace", str(put.address), "dev", interface, *options)

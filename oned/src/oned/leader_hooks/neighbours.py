@@ -14,8 +14,9 @@ from __future__ import annotations
 import contextlib
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from ipaddress import IPv4Address, IPv6Address
+from typing import NamedTuple
 
 from oned.leader_hooks.netlink import hardware_address
 
@@ -33,9 +34,22 @@ _ICMPV6_FILTER = 1
 _SOLICITATION = 135
 _ADVERTISEMENT = 136
 _OVERRIDE = 1 << 29
+_SOLICITED = 1 << 30
+_DISCOVERY = struct.Struct("!6x6s8xB33xB3xI16s")  # sender, next header, type, flags, target
 _ARP = struct.Struct("!14xHHBBH6s4s6s4s")
 _FRAMES_MAX = 1000
 """The most frames to read for one probe, so that a flood cannot block the server."""
+
+ETHERTYPES = {4: _ETHERTYPE_ARP, 6: _ETHERTYPE_IPV6}
+ADDRESS_OFFSETS = {4: (28, 38), 6: (62,)}
+"""Where the frame of a question or an answer names the address, by IP version."""
+
+
+class Message(NamedTuple):
+    """A question or an answer, with the MAC address that sent it."""
+
+    sender: bytes
+    is_answer: bool
 
 
 def announcements(hardware: bytes, address: IPv4Address | IPv6Address) -> list[bytes]:
@@ -56,10 +70,54 @@ def announcements(hardware: bytes, address: IPv4Address | IPv6Address) -> list[b
 def probe(hardware: bytes, address: IPv4Address | IPv6Address) -> bytes:
     """Return the Ethernet frame that asks who has ``address``, from the unspecified address."""
     if isinstance(address, IPv6Address):
-        to = IPv6Address(int(_SOLICITED_NODE) | int(address) & 0xFFFFFF)
+        to = solicited_node(address)
         body = bytes(4) + address.packed
         return _icmpv6(hardware, IPv6Address(0), to, _SOLICITATION, body)
     return _arp(hardware, _REQUEST, IPv4Address(0), bytes(6), address)
+
+
+def request(
+    hardware: bytes,
+    address: IPv4Address | IPv6Address,
+    own_addresses: Iterable[IPv4Address | IPv6Address],
+) -> bytes:
+    """Return a frame that asks who has ``address``, and that is safe to send at any time.
+
+    An IPv6 probe is not: it would fail the duplicate address detection of a leader whose script has
+    just added the address. So this asks from a link-local address: one of ``own_addresses``, or
+    else the one that belongs to ``hardware`` (RFC 4291, appendix A).
+    """
+    if isinstance(address, IPv4Address):
+        return probe(hardware, address)
+    identifier = bytes([hardware[0] ^ 2]) + hardware[1:3] + b"\xff\xfe" + hardware[3:]
+    link_local = (
+        own
+        for own in own_addresses
+        if isinstance(own, IPv6Address) and own.is_link_local and own != address
+    )
+    sender = next(link_local, IPv6Address(b"\xfe\x80" + bytes(6) + identifier))
+    body = bytes(4) + address.packed + struct.pack("!BB", 1, 1) + hardware
+    return _icmpv6(hardware, sender, solicited_node(address), _SOLICITATION, body)
+
+
+def solicited_node(address: IPv6Address) -> IPv6Address:
+    """Return the multicast group in which neighbours ask for ``address``."""
+    return IPv6Address(int(_SOLICITED_NODE) | int(address) & 0xFFFFFF)
+
+
+def parse(frame: bytes, address: IPv4Address | IPv6Address) -> Message | None:
+    """Read a question for ``address``, or an answer to one. An announcement is neither."""
+    if isinstance(address, IPv4Address) and len(frame) >= _ARP.size:
+        *_, operation, hardware, sender, _, target = _ARP.unpack_from(frame)
+        subject = {_REQUEST: target, _REPLY: sender}.get(operation)
+        if subject == address.packed and sender != target:
+            return Message(hardware, operation == _REPLY)
+    if isinstance(address, IPv6Address) and len(frame) >= _DISCOVERY.size:
+        hardware, protocol, kind, flags, target = _DISCOVERY.unpack_from(frame)
+        is_answer = kind == _ADVERTISEMENT and bool(flags & _SOLICITED)
+        if (protocol, target) == (_ICMPV6, address.packed) and (is_answer or kind == _SOLICITATION):
+            return Message(hardware, is_answer)
+    return None
 
 
 def send(interface: str, frames: list[bytes]) -> None:

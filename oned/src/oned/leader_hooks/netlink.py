@@ -15,7 +15,7 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
-from ipaddress import ip_interface
+from ipaddress import IPv4Address, IPv6Address, ip_interface
 
 from oned.leader_hooks.addresses import Interface, Present
 
@@ -36,6 +36,7 @@ _SOL_NETLINK, _STRICT_CHECK = 270, 12
 _SIOCGIFFLAGS, _SIOCGIFHWADDR = 0x8913, 0x8927
 _UP, _RUNNING = 0x1, 0x40
 _ETHERNET = 1
+_ALL_INTERFACES = 0
 _INFINITY = 0xFFFFFFFF
 _RECEIVE_BYTES = 64 * 1024
 _ANSWER_SECONDS = 5.0
@@ -47,11 +48,20 @@ def list_addresses(interface: str) -> list[Present] | None:
         index = socket.if_nametoindex(interface)
     except OSError:
         return None
+    return _addresses(index)
+
+
+def is_assigned(ip: IPv4Address | IPv6Address) -> bool:
+    """Return whether any interface of this machine has an address."""
+    return any(present.address.ip == ip for present in _addresses(_ALL_INTERFACES))
+
+
+def _addresses(index: int) -> list[Present]:
     request = _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, index)
     found = []
     for payload in _ask(_GET_ADDRESS, _DUMP, request):
         family, prefix, flags, _, where = _ADDRESS.unpack_from(payload)
-        if where != index or family not in (socket.AF_INET, socket.AF_INET6):
+        if index not in (where, _ALL_INTERFACES) or family not in (socket.AF_INET, socket.AF_INET6):
             continue
         attributes = dict(_attributes(payload[_ADDRESS.size :]))
         packed = attributes.get(_IFA_LOCAL) or attributes[_IFA_ADDRESS]
@@ -74,15 +84,19 @@ def put(interface: str, address: Interface, seconds: int | None, *, route: bool 
     to its subnet. When an IPv6 address with that route expires, the subnet's other addresses lose
     the route, too.
 
+    An IPv6 address is deprecated from the start. It accepts connections, but the kernel does not
+    choose it as the source of this machine's own, which would break when it moves.
+
     Raises:
         PermissionError: it needs CAP_NET_ADMIN.
         OSError: the kernel refuses.
     """
-    lifetime = _INFINITY if seconds is None else seconds
+    preferred = lifetime = _INFINITY if seconds is None else seconds
     flags = 0 if route else _NO_PREFIX_ROUTE
     if address.version == 6:  # noqa: PLR2004
         flags |= _NO_DAD  # duplicate address detection would keep it unusable for a second
-    attributes = _attribute(_IFA_CACHEINFO, _CACHE_INFO.pack(lifetime, lifetime, 0, 0))
+        preferred = 0
+    attributes = _attribute(_IFA_CACHEINFO, _CACHE_INFO.pack(preferred, lifetime, 0, 0))
     attributes += _attribute(_IFA_FLAGS, _FLAGS.pack(flags))
     _change(_NEW_ADDRESS, _CREATE | _REPLACE, interface, address, attributes)
 

@@ -10,6 +10,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
+import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
@@ -25,6 +27,7 @@ from oned.leader_hooks.kubernetes import KubernetesHook
 from oned.leader_hooks.process import execute, why_not_executable
 from oned.leader_hooks.rehearsal import Rehearses
 from oned.leader_hooks.resident import Occasion, Resident, Side
+from oned.leader_hooks.sudo_script import SudoScript
 from oned.leader_hooks.vip import Vip
 
 if TYPE_CHECKING:
@@ -49,8 +52,11 @@ RESIDENT_SECONDS = 5.0
 CLOSE_SECONDS = 10.0
 """How long shutdown waits for the follower hook, which releases the floating IP."""
 
+RERUN_SECONDS = 30.0
+"""The pause before a leader hook runs again that has ended well, but has not added its address."""
+
 ALIASES = {"raft/vip.sh": "vip"}
-"""OpenNebula's scripts that a resident hook replaces if the file is not installed."""
+"""OpenNebula's scripts that a resident hook stands in for, if they are missing or lack sudo."""
 
 _log = structlog.get_logger()
 
@@ -94,10 +100,14 @@ class _Executable:
     patience: float
     floating: FloatingAddresses
     changed_ns: int | None = None
+    stand_in: _StandIn | None = None
 
     async def rehearse(self, *, afresh: bool) -> str:  # noqa: ARG002
+        before = self.changed_ns
         if trouble := await asyncio.to_thread(self._file_trouble):
             return f"cannot run its leader hook: {self.path} {trouble}"
+        if self.stand_in is not None:
+            await self.stand_in.script.is_refused(afresh=before != self.changed_ns)
         return await self.floating.obstacle(self.addresses())
 
     def _file_trouble(self) -> str:
@@ -112,6 +122,9 @@ class _Executable:
     async def run(self, occasion: Occasion) -> None:
         if occasion.side is Side.LEADER:
             await self.floating.check_unused(self.addresses())
+        await self.run_program(occasion)
+
+    async def run_program(self, occasion: Occasion) -> None:
         result = await execute(str(self.path), *self.arguments, environment=occasion.environment())
         log = _log.bind(
             hook=str(self.path), role=occasion.side.value, term=occasion.term, code=result.code
@@ -120,6 +133,29 @@ class _Executable:
             log.warning("hook ended", output=result.output)
             raise HookError(f"{self.path} ended with code {result.code}")
         log.info("hook ended", output=result.output)
+
+
+@dataclass(slots=True, kw_only=True)
+class _StandIn(_ResidentHook):
+    """The resident hook beside a script that cannot move the address.
+
+    The script still runs, for whatever a user has added to it, but its outcome does not count.
+    """
+
+    script: SudoScript
+    run_script: Callable[[Occasion], Awaitable[None]]
+
+    async def run(self, occasion: Occasion) -> None:
+        script = asyncio.create_task(self._run_script(occasion), name="hook script")
+        try:
+            await self.resident.run(self.arguments, occasion)
+            await script
+        finally:
+            await _cancel(script)
+
+    async def _run_script(self, occasion: Occasion) -> None:
+        with contextlib.suppress(HookError):
+            await self.run_script(occasion)
 
 
 class HookRunner:
@@ -163,6 +199,7 @@ class HookRunner:
         if residents is None:
             residents = {"vip": Vip(self._floating), "kubernetes": KubernetesHook(environment)}
         self._residents = residents
+        self._scripts: dict[Path, SudoScript] = {}
         self._hooks: dict[Side, _Runnable] = {}
         for side, settings in ((Side.LEADER, leader), (Side.FOLLOWER, follower)):
             hook = self._configured(side, settings)
@@ -174,6 +211,8 @@ class HookRunner:
         self._closing = asyncio.Event()
         self._worker: asyncio.Task[None] | None = None
         self._health = HookHealth()
+        self._is_address_missing = False
+        self._rerun_at = math.inf
 
     @property
     def addresses(self) -> tuple[Floating, ...] | None:
@@ -191,6 +230,21 @@ class HookRunner:
         """Whether the leader hook would not run now, even if this server led."""
         return self._closing.is_set() or (self._is_held and not self.writes_route)
 
+    @property
+    def repairs(self) -> int:
+        """A count that rises whenever the leader hook may have been repaired."""
+        return self._health.repairs
+
+    def note_result(self, *, is_missing: bool) -> None:
+        """Note whether this leader lacks a floating IP, and if so, rerun its hook now and then."""
+        self._is_address_missing = is_missing
+        if is_missing and time.monotonic() >= self._rerun_at and not self._closing.is_set():
+            self._newer.set()
+
+    def prolong_failure(self) -> None:
+        """Keep remembering how the hook failed when this server last led."""
+        self._health.prolong()
+
     async def obstacle(self, *, afresh: bool = False) -> str:
         """Say why the leader hook fails or would fail, as a phrase about this server, or ""."""
         hook = self._hooks.get(Side.LEADER)
@@ -199,7 +253,10 @@ class HookRunner:
         cause = await hook.rehearse(afresh=afresh)
         leads = self._latest is not None and self._latest.side is Side.LEADER
         changed_ns = hook.changed_ns if isinstance(hook, _Executable) else None
-        if self._health.note_rehearsal(cause, changed_ns) and leads and not self._closing.is_set():
+        repairs = self.repairs
+        is_worth_retrying = self._health.note_rehearsal(cause, changed_ns)
+        is_worth_retrying |= self._is_address_missing and self.repairs > repairs
+        if is_worth_retrying and leads and not self._closing.is_set():
             self._newer.set()
         if cause:
             return cause
@@ -264,12 +321,22 @@ class HookRunner:
         if resident is None:
             if not path.exists():
                 log.warning("hook does not exist, tried again at each change", path=str(path))
-            return _Executable(path, arguments, self._patience, self._floating)
+            return self._executable(path, arguments)
         try:
             resident.check(arguments)
         except ConfigError as error:
             raise ConfigError(f"RAFT_{side.name}_HOOK: {error}") from error
         return _ResidentHook(resident, arguments)
+
+    def _executable(self, path: Path, arguments: list[str]) -> _Executable:
+        hook = _Executable(path, arguments, self._patience, self._floating)
+        for script_name, name in ALIASES.items():
+            if path.match(script_name) and name in self._residents and hook.addresses():
+                script = self._scripts.setdefault(path, SudoScript(path))
+                hook.stand_in = _StandIn(
+                    self._residents[name], arguments, script=script, run_script=hook.run_program
+                )
+        return hook
 
     def _request(self, side: Side, term: int) -> None:
         occasion = Occasion(side, term, self._server_id(), self._environment.server_name)
@@ -286,14 +353,19 @@ class HookRunner:
             if not self._newer.is_set():
                 return
             self._newer.clear()
+            self._rerun_at = math.inf
             assert self._latest is not None
             occasion, hook = self._latest, self._hooks.get(self._latest.side)
             if self._is_held and not _is_own_route(hook):
                 hook = None
+            stand_in = hook.stand_in if isinstance(hook, _Executable) else None
+            if stand_in is not None and await stand_in.script.is_refused():
+                hook = stand_in
             async with self._renewing(occasion, hook):
                 if hook is not None:
                     await self._retry_until_done(hook, occasion)
                 if occasion.side is Side.LEADER:
+                    self._rerun_at = time.monotonic() + RERUN_SECONDS
                     await _first(self._newer.wait(), self._closing.wait())
 
     @contextlib.asynccontextmanager

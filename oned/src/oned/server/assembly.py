@@ -126,7 +126,11 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     metrics = telemetry.Metrics(environment.server_name)
     kubernetes = KubernetesHook(environment)
     metrics.route_seconds = kubernetes.unconfirmed_seconds
-    floating = FloatingAddresses(lambda: _is_confirmed(node), solo=config.federation.solo)
+    floating = FloatingAddresses(
+        lambda: _is_confirmed(node),
+        solo=config.federation.solo,
+        reports_others=config.raft.floating_ip_check,
+    )
     hooks = HookRunner(
         residents={"vip": Vip(floating), "kubernetes": kubernetes},
         floating=floating,

@@ -5,7 +5,6 @@ import pytest
 from oned.fitness.choice import is_fitter
 from oned.fitness.impairments import HOOK_SCRIPT
 from oned.server.probes.address import WITNESS_SECONDS, Address
-from oned.server.probes.network import View, witnesses
 from oned.server.probes.repeated import LINGER_SECONDS, Repeated
 
 
@@ -30,6 +29,9 @@ class Route:
 
     def __init__(self, leads):
         self.leads, self.is_down, self.seen = leads, False, False
+
+    def prolong_failure(self):
+        pass
 
     async def obstacle(self, *, afresh):
         if self.leads or afresh or self.seen:
@@ -114,24 +116,3 @@ async def test_a_leader_that_alone_fails_reports_it_when_its_peers_have_tried(ro
     hooks, zone = routes
     hooks[0].is_down = hooks[1].is_down = True
     assert await zone.run(3) == [[], [], [2]]
-
-
-@pytest.mark.parametrize(
-    ("own", "first", "second", "leads", "is_cut_off"),
-    [
-        (("", True), ("c", False), ("b", False), False, True),
-        (("", False), ("c", True), ("b", True), True, True),
-        (("bc", True), ("c", False), ("b", False), False, True),  # it cannot send
-        (("", False), ("c", False), ("b", False), False, False),  # only beacons are filtered
-        (("", False), ("c", True), ("b", False), True, False),
-        (("", True), ("", True), ("", True), False, False),  # the network is dead for all
-        (("b", True), ("ac", True), ("b", True), False, False),
-    ],
-)
-def test_who_is_cut_off_from_the_floating_ips_network(own, first, second, leads, is_cut_off):
-    a, b, c = (
-        View(name.encode(), tuple(it.encode() for it in hears), is_unanswered)
-        for name, (hears, is_unanswered) in zip("abc", (own, first, second), strict=True)
-    )
-    assert witnesses(a, {"b": b, "c": c}, leads=leads) == (["b", "c"] if is_cut_off else [])
-    assert witnesses(a, {"b": b}, leads=leads) == []

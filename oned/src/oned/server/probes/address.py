@@ -29,6 +29,7 @@ class Facts:
     failing: tuple[str, ...] = ()
     doubt: str = ""
     passed: tuple[str, ...] = ()
+    leads: bool = False
 
 
 class Address(Repeated[Facts]):
@@ -70,12 +71,15 @@ class Address(Repeated[Facts]):
     def facts(self) -> Facts:
         addresses = self._hooks.addresses
         ips = None if addresses is None else tuple(str(it.address.ip) for it in addresses)
-        return Facts(ips, self.failing, self._doubt, tuple(self._passed))
+        return Facts(ips, self.failing, self._doubt, tuple(self._passed), self.leads())
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
         self._asked = {it.doubt for it in peers.values() if it.doubt}
         if not self._asked <= self._passed and not self.failing:
             self.hurry()
+        if any(peer.leads and peer.failing for peer in peers.values()):
+            # Or else a hook that fails everywhere would move the leader every ten minutes.
+            self._hooks.prolong_failure()
         if self._hooks.is_suspended or self._awaits(peers):
             return
         if lack := _lack(self.facts(), peers):
