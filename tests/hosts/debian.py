@@ -17,7 +17,10 @@ from tools.artifacts import packages
 
 CACHE = Path(os.environ.get("ONEZONE_CACHE", Path.home() / ".cache" / "onezone")) / "debian"
 RELEASE, SUITE = "12", "bookworm"
-PACKAGES = ("systemd", "systemd-sysv", "iproute2", "python3", "passwd", "openssh-server")
+PACKAGES = (
+    *("systemd", "systemd-sysv", "iproute2", "python3", "passwd"),
+    *("openssh-server", "mariadb-server"),
+)
 UNREAD = ("doc", "info", "locale", "man")
 
 
@@ -55,6 +58,8 @@ def main() -> None:
             ["mmdebstrap", "--quiet", "--variant=minbase", *unread, include, SUITE, made],
             check=True,
         )
+        # Only the tests that use MariaDB start it.
+        (made / "etc/systemd/system/multi-user.target.wants/mariadb.service").unlink()
         made.rename(path)
     packages.fetch(RELEASE)
 

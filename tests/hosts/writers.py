@@ -18,36 +18,46 @@ session = sys.stdin.readline().strip()
 
 class Transport(xmlrpc.client.Transport):
     def make_connection(self, host):
-        return http.client.HTTPConnection(host, timeout=0.5)
+        return http.client.HTTPConnection(host, timeout=float(sys.argv[1]))
 
 for number in itertools.count():
     name = f"user-{os.getpid()}-{number}"
     server = xmlrpc.client.ServerProxy("http://10.3.3.2:2633/RPC2", Transport())
     try:
-        done = server.one.user.allocate(session, name, "secret", "core")[0]
-    except (OSError, http.client.HTTPException, xmlrpc.client.Error):
-        continue
-    if done:
-        print(name, flush=True)
+        done, answer, *_ = server.one.user.allocate(session, name, "secret", "core")
+    except (OSError, http.client.HTTPException, xmlrpc.client.Error) as error:
+        done, answer = False, error
+    print(name if done else f"failed: {answer!r}", flush=True)
     time.sleep(0.02)
 """
 
 
 class Writer:
-    """The client's program, and when which of its writes was acknowledged."""
+    """The client's program, which creates users. It repeats no call.
 
-    def __init__(self, lab: Lab, session: str = "oneadmin:secret") -> None:
-        self._process = lab.hosts["client"].start(sys.executable, "-c", WRITE)
+    Attributes:
+        done: when each write was acknowledged, and the user's name.
+        failures: the error of each other call.
+    """
+
+    def __init__(
+        self, lab: Lab, session: str = "oneadmin:secret", *, timeout_seconds: float = 0.5
+    ) -> None:
+        self._process = lab.hosts["client"].start(sys.executable, "-c", WRITE, timeout_seconds)
         assert self._process.stdin is not None
         print(session, file=self._process.stdin)
         self.done: list[tuple[float, str]] = []
+        self.failures: list[str] = []
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
     def _read(self) -> None:
         assert self._process.stdout is not None
         for line in self._process.stdout:
-            self.done.append((time.monotonic(), line.strip()))
+            if line.startswith("failed: "):
+                self.failures.append(line.strip())
+            else:
+                self.done.append((time.monotonic(), line.strip()))
 
     def writes_since(self, moment: float) -> bool:
         """Whether a write was acknowledged after then."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 _STATE = ("one.db*", "snapshots/*")
@@ -40,6 +40,29 @@ def give_back(database: Path) -> None:
     for path in database.parent.glob(f"{database.name}*"):
         if path.lstat().st_uid == 0:
             os.chown(path, owner.st_uid, owner.st_gid, follow_symlinks=False)
+
+
+def give_back_credentials(var: Path) -> None:
+    """Give a ``.one`` that root has copied or created, and its credentials, to the server's user.
+
+    That user controls ``var``, so links are not followed. Errors are ignored, because the
+    directory may be read-only, and the server reports a file that it cannot read.
+    """
+    with suppress(OSError), ExitStack() as stack:
+        owner = var.stat()
+        if os.geteuid() != 0 or owner.st_uid == 0:
+            return
+        directory = os.open(var / ".one", os.O_DIRECTORY | os.O_NOFOLLOW)
+        stack.callback(os.close, directory)
+        copy = os.fstat(directory)
+        # Only root may be able to change its entries while they are examined.
+        if copy.st_uid or copy.st_gid or copy.st_mode & stat.S_IWOTH:
+            return
+        for name in os.listdir(directory):  # noqa: PTH208 (a descriptor)
+            file = os.lstat(name, dir_fd=directory)
+            if name.endswith(("_auth", "_key")) and file.st_nlink == 1:
+                os.chown(name, owner.st_uid, owner.st_gid, dir_fd=directory, follow_symlinks=False)
+        os.fchown(directory, owner.st_uid, owner.st_gid)
 
 
 def release() -> None:

@@ -87,6 +87,19 @@ async def test_a_server_begins_with_the_items_of_opennebulas_schema(one, databas
     assert tags == ["ENDPOINT", "ID", "NAME", "ENDPOINT_GRPC", "ENDPOINT_PEER"]
 
 
+async def test_only_a_lone_server_registers_again(one, database):
+    (former,) = database.members.members
+    await one("zone.addserver", 0, server(7, SELF="YES"))
+    (member,) = database.members.members
+    assert (member.name, member.peer_endpoint) == ("zone-7", "zone-7:2635")
+    assert (member.server_id, member.voter, member.disk) == (0, True, former.disk)
+    await one("zone.addserver", 0, server(1))
+    with pytest.raises(pyone.OneActionException, match="SELF needs a zone of one server"):
+        await one("zone.addserver", 0, server(8, SELF="YES"))
+    servers = (await one("zone.info", 0)).SERVER_POOL.SERVER
+    assert [(item.ID, item.NAME) for item in servers] == [(0, "zone-7"), (1, "zone-1")]
+
+
 async def test_server_ids_are_not_reused(one, database):
     await one("zone.addserver", 0, server(1))
     await one("zone.delserver", 0, 1)
@@ -107,6 +120,8 @@ async def test_server_ids_are_not_reused(one, database):
             server(9, ENDPOINT="http://zone-0:2633/RPC2"),
             "ENDPOINT http://zone-0:2633/RPC2 is already taken by server 0",
         ),
+        (server(0, SELF="YES", NAME="../x"), "NAME must be letters"),
+        (server(0, SELF="YES", ENDPOINT="x:1"), "ENDPOINT x:1 must be a URL such as"),
         ("SERVER=[", "Parse error"),
     ],
 )

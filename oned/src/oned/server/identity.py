@@ -46,6 +46,12 @@ class Owner(NamedTuple):
     def of(cls, store: Store) -> Self:
         return cls(store.path, store.state, store.configurations()[-1][1])
 
+    @property
+    def name(self) -> str:
+        """The server's name in its zone; empty if it is not a member."""
+        member = self.configuration.get(self.state.server_id)
+        return "" if member is None else member.name
+
 
 def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None) -> ServerId:
     """Return the ID with which this server may start on a database that holds a zone.
@@ -66,7 +72,7 @@ def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None
     if state.zone_uuid not in ("", zone_uuid):
         raise ForeignDatabase(
             f"the database is of zone {state.zone_uuid}, the certificate of zone {zone_uuid}: "
-            f"give this server the right volume, or an empty one"
+            f"give this server the right volume, or an empty one.\n{pki.JOIN_ADVICE}"
         )
     if wanted == "AUTO":
         if state.server_id < 0 and not state.zone_uuid:
@@ -78,7 +84,8 @@ def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None
     is_granted = member is not None and member.disk == state.disk
     if state.zone_uuid and is_granted and state.server_id != wanted:
         raise ForeignDatabase(
-            f"the database is of server {state.server_id}, oned.conf says {wanted}"
+            f"the database is of server {state.server_id}, oned.conf says {wanted}.\n"
+            f"{pki.JOIN_ADVICE}"
         )
     return ServerId(wanted)
 

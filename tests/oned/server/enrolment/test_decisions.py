@@ -74,6 +74,8 @@ def test_invitation_ends_with_its_time_or_the_next_one(tmp_path):
         # OpenNebula's way: alone at first, then SERVER_ID is set.
         ({"server_id": 0, "credentials": True, "database": Database.ALONE}, (Step.CERTIFICATE,)),
         ({"server_id": 0, "certificate": True, "database": Database.ALONE}, ()),
+        ({"certificate": True, "database": Database.RENAMED}, (Step.NAME,)),
+        ({"managed": True, "database": Database.RENAMED}, ()),
     ],
 )
 def test_only_a_first_server_is_given_what_it_lacks(changes, steps):

@@ -260,6 +260,40 @@ def test_server_that_was_alone_becomes_the_first_of_a_zone(tmp_path):
         machine.stop()
 
 
+def test_a_first_server_adds_itself_at_another_of_its_addresses(tmp_path):
+    """It has registered under its host name, and SERVER_ID stays AUTO."""
+    machine = Machine(tmp_path / "machine")
+    api, peer, admin = free_ports(3)
+    url = f"http://127.0.0.1:{api}/RPC2"
+    machine.environment |= {"ONED_SERVER_NAME": "", "ONED_SERVER_ENDPOINT": url, "ONE_XMLRPC": url}
+    (machine.etc / "oned.conf").write_text(
+        f'PORT = {api}\nFEDERATION = [ SERVER_ID = "AUTO" ]\n'
+        f"PEER = [ PORT = {peer} ]\nADMIN = [ PORT = {admin} ]\n"
+    )
+
+    def start() -> None:
+        assert machine.run("oned", "setup")[0] == 0
+        machine.serve("serve")
+        wait_until_ready(admin)
+
+    def add(name: str, place: str) -> str:
+        return machine.run("onezone", "server-add", "0", "-n", name, "-r", f"http://{place}/RPC2")[
+            1
+        ]
+
+    try:
+        start()
+        assert "takes the name server-0 (SERVER_ID = 0)" in add("server-0", f"127.0.0.2:{api}")
+        assert "No server was added" in add("server-1", "127.0.0.9:1")
+        machine.stop()
+        start()
+        assert "(server name: server-0)" in machine.run("oned", "check")[1]
+        assert "that is this server, server-0" in add("server-1", f"127.0.0.3:{api}")
+        assert "| oned join 127.0.0.2" in add("server-1", "127.0.0.9:1")
+    finally:
+        machine.stop()
+
+
 def test_a_server_does_not_become_another_one_by_mistake(zone):
     """Who types the command where it was printed would take the leader out of its zone."""
     token = zone.invite("server-1")

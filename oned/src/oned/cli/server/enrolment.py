@@ -14,7 +14,9 @@ from pathlib import Path
 
 import click
 
+from oned import private
 from oned.cli.server.draining import show_command
+from oned.cli.settings import settings
 from oned.cli.terminal import echo, read_stdin_line
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import Config, Environment
@@ -86,7 +88,8 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
 
 
 def setup(config: Config, environment: Environment, authority: Path) -> None:
-    """Create what the first server of a zone lacks. Does nothing on any other machine."""
+    """Create what the first server of a zone lacks, and let any server read a copied ``.one``."""
+    private.give_back_credentials(environment.var)
     if not environment.is_located:
         environment = located(environment, config)
         if "ONED_ZONE_ENDPOINT" not in os.environ:
@@ -96,10 +99,13 @@ def setup(config: Config, environment: Environment, authority: Path) -> None:
     made = {
         Step.CREDENTIALS: f"oneadmin's credentials: {environment.auth_file}",
         Step.CERTIFICATE: f"certificate, issued by the CA in {authority}",
+        Step.NAME: "certificate for this server's name in the zone",
         Step.DATABASE: f"database of a new zone, with this server: {environment.server_name}",
     }
     for step in steps:
         echo(f"Created {made[step]}")
+    if Step.NAME in steps:
+        config, environment = settings(config.path)
     tls = config.api_tls
     if tls and not tls.certificate.exists() and (authority / AUTHORITY_KEY).exists():
         renew(config, environment, authority, None)

@@ -34,6 +34,7 @@ from oned.net.pki.peer import PeerIdentity, identity, is_issuer, verify
 from oned.net.pki.requests import create_key, create_request, key_fingerprint, requested_key
 from oned.net.pki.rotation import Stage, rotate
 from oned.net.pki.validation import (
+    JOIN_ADVICE,
     clock_advice,
     date_trouble,
     fingerprint,
@@ -47,6 +48,7 @@ __all__ = [
     "API_KEY",
     "AUTHORITY_CERTIFICATE",
     "AUTHORITY_KEY",
+    "JOIN_ADVICE",
     "Authority",
     "PeerIdentity",
     "Stage",

@@ -14,6 +14,12 @@ from oned.errors import PeerError
 from oned.net.pki.files import load_certificate, load_certificates, load_key
 from oned.net.pki.peer import PeerIdentity, identity
 
+JOIN_ADVICE = (
+    "A server that was added to a zone needs its certificate: as root, run the 'oned join' command"
+    " that 'onezone server-add' printed. On the zone's first server, 'onezone server-invite ZONE_ID"
+    " SERVER_ID' prints a new one."
+)
+
 _DATE_CODES = (9, 10)
 """OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""
 
@@ -40,10 +46,9 @@ def read_server(
     for path in (certificate_path, key_path, authority_path):
         if not path.exists():
             raise PeerError(
-                f"{path} is missing: this machine is in no zone yet.\n"
+                f"{path} is missing: this server has no certificate yet.\n"
                 "First server of a zone: type 'oned setup', or start the service opennebula.\n"
-                "Further server: on the first one, 'onezone server-add' prints what to type here"
-                f" ('onezone server-invite' if 'onezone show' lists {name} already).\n"
+                f"{JOIN_ADVICE}\n"
                 f"By hand, where the CA is: oned pki server {name} --out {path.parent}"
             )
     authorities = load_certificates(authority_path)

@@ -6,9 +6,11 @@ row and the member set change in one log entry.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 
+from oned.constants import SERVER_NAME
 from oned.errors import TemplateError
 from oned.model import zones
 from oned.model.access.permissions import Right
@@ -157,6 +159,10 @@ def _add_server(call: Call, oid: int, given: TemplateArgument) -> int:
         raise action_error("SERVER not found in template")
     # The command line sends every attribute, those that were not given as empty ones.
     attributes = {name: value for name, value in vector.items() if value and name != "ID"}
+    if attributes.get("SELF", "").upper() == "YES":
+        del attributes["SELF"]
+        _register_again(call, zone, attributes)
+        return oid
     fault = zones.server_fault(attributes, zone)
     if fault:
         raise action_error(fault)
@@ -168,6 +174,22 @@ def _add_server(call: Call, oid: int, given: TemplateArgument) -> int:
     member = zones.member(server_id, attributes, voter=first)
     call.configuration = configuration.with_member(member)
     return oid
+
+
+def _register_again(call: Call, zone: Zone, attributes: Mapping[str, str]) -> None:
+    """Replace the name and endpoints of a zone's only server. It keeps its ID, disk and vote."""
+    members = call.servers.configuration().members
+    if len(members) != 1:
+        raise action_error(f"SELF needs a zone of one server, and this one has {len(members)}")
+    if fault := zones.server_fault(attributes, replace(zone, servers={})):
+        raise action_error(fault)
+    if not re.fullmatch(SERVER_NAME, attributes["NAME"]):  # Its certificate will have this name.
+        raise action_error('NAME must be letters, digits, ".", "_" and "-", at most 128')
+    (former,) = members
+    with Draft(call) as draft:
+        draft.update(zone).add_server(former.server_id, attributes)
+    member = zones.member(former.server_id, attributes, voter=former.voter)
+    call.configuration = Configuration((replace(member, disk=former.disk),))
 
 
 def set_schemes(call: Call, schemes: Mapping[str, str]) -> None:

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import os
 import secrets
+import socket
 import subprocess
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from pathlib import Path
 from typing import Literal
@@ -24,6 +25,7 @@ from oned.net import pki
 from oned.net.pki.files import PRIVATE, write
 from oned.raft.types import ServerId
 from oned.server import forced_bootstrap, identity
+from oned.server.enrolment.joining import retire_certificates
 from oned.storage import durability_note
 
 BEGUN = ".first-server"
@@ -38,6 +40,8 @@ class Database(Enum):
     NONE = auto()
     ALONE = auto()
     """A solo server's database, which SERVER_ID now turns into the first of a zone."""
+    RENAMED = auto()
+    """A member's database. No certificate has the member's name, and its zone's CA is here."""
     OTHER = auto()
     """A zone's database, a lost one, or another server's."""
 
@@ -48,6 +52,8 @@ class Step(Enum):
     CREDENTIALS = auto()
     CERTIFICATE = auto()
     DATABASE = auto()
+    NAME = auto()
+    """A certificate for the server's name in the zone, in place of the former one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +83,8 @@ def decide(found: Found) -> tuple[Step, ...]:
     if found.server_id == SOLO:
         is_new = found.database is Database.NONE
         return (Step.CREDENTIALS,) if is_new and not found.credentials else ()
+    if found.database is Database.RENAMED:
+        return (Step.NAME,)
     if found.database is Database.ALONE:
         return () if found.certificate else (Step.CERTIFICATE,)
     if found.server_id not in (AUTO, 0) or (found.certificate and not found.begun):
@@ -97,6 +105,8 @@ def look(
         known = wanted != AUTO and owner.configuration.get(ServerId(wanted)) is not None
         is_alone = not owner.state.zone_uuid and known
         database = Database.ALONE if is_alone else Database.OTHER
+        if _is_renamed(owner, config, authority, environ):
+            database = Database.RENAMED
     return Found(
         server_id=wanted,
         managed=bool(environ.get("ONED_BOOTSTRAP") or forced_bootstrap.requested(environ)),
@@ -105,6 +115,19 @@ def look(
         or any(config.peer.directory.glob("*.crt")),
         begun=config.path.with_name(BEGUN).exists(),
         database=database,
+    )
+
+
+def _is_renamed(
+    owner: identity.Owner, config: Config, authority: Path, environ: Mapping[str, str]
+) -> bool:
+    name = owner.name
+    return (
+        bool(name)
+        and environ.get("ONED_SERVER_NAME", "") in ("", name, socket.gethostname())
+        and not (config.peer.directory / f"{name}.crt").exists()
+        and (authority / pki.AUTHORITY_KEY).exists()
+        and pki.load_authority(authority).zone_uuid == owner.state.zone_uuid
     )
 
 
@@ -129,6 +152,11 @@ def make(
         write(environment.auth_file, f"oneadmin:{password}\n".encode(), PRIVATE)
     if Step.CERTIFICATE in steps:
         _certify(config, environment, authority)
+    if Step.NAME in steps:
+        owner = identity.read(environment.var / "one.db")
+        assert owner is not None
+        retire_certificates(config.peer.directory, keep=owner.name, suffix=".before-rename")
+        _certify(config, replace(environment, server_name=owner.name), authority)
     if Step.DATABASE in steps:
         _create_database(config, environment, environ)
         begun.unlink()

@@ -7,6 +7,7 @@ interrupted join can be repeated with the same token.
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -14,11 +15,12 @@ from pathlib import Path
 
 from cryptography.hazmat.primitives import serialization
 
+from oned import private
 from oned.config import Config, Environment, load_environment, parse_config
 from oned.errors import JoinError
 from oned.net import pki
 from oned.net.pki import ssh
-from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_key, write
+from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificate, load_key, write
 from oned.server import identity
 from oned.server.enrolment import calls, hook_scripts, messages
 from oned.server.enrolment.calls import Address
@@ -65,6 +67,8 @@ def join(
     Raises:
         OnedError: the join failed. Nothing was changed, or it can be repeated.
     """
+    if path.parent.exists() and not os.access(path.parent, os.W_OK):
+        raise JoinError(f"{path.parent} cannot be written: run 'oned join' as root")
     authority = calls.find_authority(address, token.authority)
     database = load_environment(Config(), environ).var / "one.db"
     has_other = _has_other_zone(database, pki.zone_of(authority))
@@ -95,9 +99,7 @@ def join(
         )
     config = parse_config(joined.settings, path=path, environ=environ)
     kept = [_put_database_aside(database)] if has_other else []
-    own_authority = path.with_name("ca")
-    if has_other and own_authority.exists():
-        kept.append(_move_aside(own_authority))
+    kept += _retire_other_authority(config, pki.zone_of(authority))
     _forget_lost_database(database)
     kept += _install(joined, config, load_environment(config, environ), pending)
     environment = identity.named(config, load_environment(config, environ))
@@ -118,8 +120,37 @@ def _has_other_zone(database: Path, zone_uuid: str) -> bool:
 def _own_name(database: Path) -> str:
     """Return this server's name according to its database, or ""."""
     owner = identity.read(database)
-    member = None if owner is None else owner.configuration.get(owner.state.server_id)
-    return "" if member is None else member.name
+    return "" if owner is None else owner.name
+
+
+def _retire_other_authority(config: Config, zone_uuid: str) -> list[Path]:
+    """Move aside the CA of a zone that this machine had, and the API's files that came from it.
+
+    A restored backup may have replaced that zone's database already. Returns the new paths.
+    """
+    directory = config.path.with_name("ca")
+    if not (directory / pki.AUTHORITY_CERTIFICATE).exists():
+        return []
+    former = load_certificate(directory / pki.AUTHORITY_CERTIFICATE)
+    if pki.zone_of(former) == zone_uuid:
+        return []
+    api_files = (config.api_tls.certificate, config.api_tls.authority) if config.api_tls else ()
+    issued = [
+        path
+        for path in api_files
+        if path and path.exists() and pki.has_issued(former, load_certificate(path))
+    ]
+    return [_move_aside(path) for path in dict.fromkeys((*issued, directory))]
+
+
+def retire_certificates(directory: Path, *, keep: str, suffix: str = BEFORE) -> list[Path]:
+    """Move aside the peer certificates of all names but ``keep``, and return their new paths.
+
+    A server derives its name from the only certificate that it has.
+    """
+    needed = (pki.AUTHORITY_CERTIFICATE, f"{keep}.crt")
+    others = [path for path in sorted(directory.glob("*.crt")) if path.name not in needed]
+    return [_move_aside(path, suffix) for path in others]
 
 
 def _put_database_aside(database: Path) -> Path:
@@ -139,9 +170,7 @@ def _install(
 ) -> list[Path]:
     """Install all files. oned.conf comes last, because nothing refers to the others before."""
     peers = config.peer.directory
-    needed = (pki.AUTHORITY_CERTIFICATE, f"{joined.server}.crt")
-    # Keep only one certificate, because the server derives its name from it.
-    kept = [_move_aside(other) for other in sorted(peers.glob("*.crt")) if other.name not in needed]
+    kept = retire_certificates(peers, keep=joined.server)
     write(peers / pki.AUTHORITY_CERTIFICATE, joined.authorities.encode(), PUBLIC)
     write(peers / f"{joined.server}.key", pending.read_bytes(), PRIVATE)
     write(peers / f"{joined.server}.crt", joined.certificate.encode(), PUBLIC)
@@ -150,6 +179,7 @@ def _install(
         if name != "one_auth":
             place = environment.auth_file.with_name(os.path.basename(name))  # noqa: PTH119
         write(place, text.encode(), PRIVATE)
+    private.give_back_credentials(environment.var)
     kept += ssh.install(environment.ssh_directory, joined.ssh, backup_suffix=BEFORE)
     if joined.scripts:
         kept += hook_scripts.install(environment.var, joined.scripts, backup_suffix=BEFORE)[1]
@@ -161,6 +191,8 @@ def _install(
     return kept
 
 
-def _move_aside(path: Path) -> Path:
-    aside = path.with_name(path.name + BEFORE)
+def _move_aside(path: Path, suffix: str = BEFORE) -> Path:
+    aside = path.with_name(path.name + suffix)
+    if aside.is_dir():  # the CA of a still earlier zone
+        aside = aside.with_name(f"{aside.name}-{int(time.time())}")
     return path.replace(aside)

@@ -178,7 +178,8 @@ def server_add(
 ) -> None:
     """Add an OpenNebula server to this zone.
 
-    It copies the leader's data first, and votes automatically once it has caught up.
+    It copies the leader's data first, and votes automatically once it has caught up. The only
+    server of a zone may add itself, on its own machine, to choose its name and endpoint.
     valid options: name, rpc, grpc-endpoint, peer
     """
     if not name or not (rpc or grpc_endpoint):
@@ -188,7 +189,8 @@ def server_add(
             "\t-r, --rpc: Zone server RPC endpoint\n"
             "\t-g, --grpc-endpoint: Zone server gRPC endpoint"
         )
-    from oned.config import kinds  # noqa: PLC0415 (slow to load, and of use here alone)
+    from oned.cli.programs.onezone import first_server, invitations  # noqa: PLC0415 (slow to load)
+    from oned.config import kinds  # noqa: PLC0415
 
     server = {"NAME": name, "ENDPOINT": rpc or ""}
     if rpc:
@@ -198,9 +200,11 @@ def server_add(
     if peer:
         _check("--peer", peer, kinds.HostPort())
         server["ENDPOINT_PEER"] = peer
+    zone = session.identify(ZONE, zoneid)
+    if first_server.add_itself(session, zone, server):
+        return
     template = Template()
     template.set("SERVER", Vector(server))
-    zone = session.identify(ZONE, zoneid)
     session.act(
         ZONE,
         zone,
@@ -211,8 +215,6 @@ def server_add(
     add_status(session.client, servers)
     for warning in zone_advice.after_adding(servers, name):
         echo(warning, err=True)
-    from oned.cli.programs.onezone import invitations  # noqa: PLC0415
-
     invitations.offer(lambda: session.document("one.zone.info", zone), name)
 
 
