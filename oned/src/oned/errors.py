@@ -25,6 +25,11 @@ OnedError
 """
 
 
+def describe(error: BaseException) -> str:
+    """Return an error's text, or its kind if it has none, as asyncio's timeouts do."""
+    return str(error) or ("timed out" if isinstance(error, TimeoutError) else type(error).__name__)
+
+
 class OnedError(Exception):
     """The base class of all expected errors."""
 

@@ -10,7 +10,7 @@ import asyncio
 import re
 import ssl
 import xmlrpc.client
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager
 from typing import Any, cast
 from weakref import WeakValueDictionary
@@ -24,6 +24,7 @@ from oned.api.clients import CLIENT_HEADER
 from oned.model.calls import replies
 from oned.model.calls.failures import Code, Failure, FailureKind, lost, transient
 from oned.model.calls.values import with_warnings
+from oned.net.resolver import ServerResolver
 from oned.template import warnings
 
 HOPS_HEADER = "X-One-Hops"
@@ -87,6 +88,9 @@ class Forwarder:
     Args:
         timeout_seconds: for the whole exchange.
         context: verifies HTTPS endpoints; None uses the system's CAs.
+
+    Attributes:
+        confirmed: returns the addresses of a name that may get a session while DNS fails.
     """
 
     def __init__(
@@ -95,6 +99,7 @@ class Forwarder:
         timeout_seconds: float = TIMEOUT_SECONDS,
         context: ssl.SSLContext | None = None,
     ) -> None:
+        self.confirmed: Callable[[str], Collection[str]] = lambda _host: ()
         self._context = context
         self._timeout = aiohttp.ClientTimeout(
             total=timeout_seconds, connect=min(CONNECT_TIMEOUT_SECONDS, timeout_seconds)
@@ -115,6 +120,8 @@ class Forwarder:
                     limit_per_host=CONNECTIONS_MAX,
                     keepalive_timeout=IDLE_SECONDS,
                     ssl=self._context or system_context(),
+                    resolver=ServerResolver(self.confirmed, max_age=1.0),
+                    use_dns_cache=False,
                 ),
                 timeout=self._timeout,
                 cookie_jar=aiohttp.DummyCookieJar(),

@@ -15,7 +15,7 @@ from aiohttp import web
 
 from oned.api import ldap_logins, oidc_logins, simple_http
 from oned.api.bodies import SMALL
-from oned.api.channels import backups, tunnels, uploads
+from oned.api.channels import addresses, backups, tunnels, uploads
 from oned.api.channels.onegate import routes
 from oned.api.channels.onegate.server import OneGate
 from oned.api.dispatcher import Dispatcher
@@ -111,6 +111,7 @@ class ApiServer:
         self._routes: dict[str, _Route] = {
             uploads.PATH: uploading.answer,
             backups.PATH: backups.Backups(services).answer,
+            addresses.PATH: partial(addresses.answer, services, self._forwarder),
             tunnels.PATH: self._tunnels.answer,
             routes.PATH: self._onegate.answer_follower,
         }

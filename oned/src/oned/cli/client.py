@@ -18,7 +18,7 @@ import time
 import xmlrpc.client
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -130,19 +130,24 @@ class Client:
         session: ``user:password``; never printed.
         timeout_seconds: the timeout of connecting, and of each read.
         context: TLS settings for https, or None for the system's.
+        origin: the client that this one was made from. Its server is asked if DNS fails.
+        address: connect to this IP address instead of the endpoint's host.
     """
 
     endpoint: str
     session: str
     timeout_seconds: float = DEFAULT_TIMEOUT_SECONDS
     context: ssl.SSLContext | None = None
+    origin: Client | None = field(default=None, compare=False)
+    address: str = ""
 
     def __repr__(self) -> str:
         return f"Client({self.endpoint!r})"
 
     def at(self, endpoint: str, *, timeout_seconds: float) -> Client:
         """Return a client for the same user at another endpoint."""
-        return Client(endpoint, self.session, timeout_seconds, self.context)
+        origin = self.origin if endpoint == self.endpoint else self
+        return Client(endpoint, self.session, timeout_seconds, self.context, origin)
 
     def call(self, method: str, *parameters: str | int | bool) -> Any:
         """Call ``method`` with the session before ``parameters``; returns the success value.
@@ -261,6 +266,8 @@ class Client:
             NoAnswerError: the request may have arrived.
         """
         connection, own_path = self._connection()
+        # TLS still verifies the endpoint's name.
+        connection._create_connection = self._open  # type: ignore[attr-defined]  # noqa: SLF001
         with contextlib.closing(connection):
             try:
                 connection.connect()
@@ -285,6 +292,19 @@ class Client:
                     f"{self.endpoint} did not answer in HTTP: {type(error).__name__}",
                     kind=FailureKind.UNKNOWN,
                 ) from error
+
+    def _open(self, place: tuple[str, int], *options: Any) -> socket.socket:
+        """Connect like ``socket.create_connection``, but honour ``address`` and ``origin``."""
+        host, port = place
+        if self.address or self.origin is None:
+            return socket.create_connection((self.address or host, port), *options)
+        from oned.cli import siblings  # noqa: PLC0415 (rarely needed)
+
+        *others, last = siblings.locate(self, self.origin, host)
+        for address in others:
+            with contextlib.suppress(OSError):
+                return socket.create_connection((address, port), *options)
+        return socket.create_connection((last, port), *options)
 
     def _connection(self) -> tuple[http.client.HTTPConnection, str]:
         try:

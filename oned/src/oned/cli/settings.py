@@ -6,7 +6,8 @@ import os
 from pathlib import Path
 
 from oned.cli.credentials import config_path
-from oned.config import Config, Environment, load_config, load_environment
+from oned.cli.terminal import echo
+from oned.config import Config, Environment, environment_file, load_config, load_environment
 from oned.config.environment import DEFAULT_VAR
 
 
@@ -21,10 +22,39 @@ def key_directory() -> Path:
     return (Path(location) / "var" if location else DEFAULT_VAR) / ".one"
 
 
+def server_variables(path: Path) -> dict[str, str]:
+    """Return this process's variables, completed by the oned.env beside the oned.conf ``path``."""
+    return environment_file.merged(_read_variables(path)[0], os.environ)
+
+
+def adopt_server_variables(path: Path) -> None:
+    """Give this process ``server_variables``, and warn of what cannot be read."""
+    variables, warning = _read_variables(path)
+    os.environ.update(environment_file.merged(variables, os.environ))
+    if warning:
+        echo(f"Warning: {warning}", err=True)
+
+
+def _read_variables(path: Path) -> tuple[dict[str, str], str]:
+    """Return the variables in oned.env, and a warning or ""."""
+    file = path.parent / environment_file.NAME
+    try:
+        variables, invalid = environment_file.parse(file.read_text(encoding="utf-8"))
+    except (FileNotFoundError, NotADirectoryError):
+        return {}, ""
+    except UnicodeDecodeError:
+        return {}, f"{file} is ignored: it is not UTF-8"
+    except OSError as error:
+        is_service = "INVOCATION_ID" in os.environ  # systemd has read the file as root
+        return {}, "" if is_service else f"{file} is ignored: {error.strerror}"
+    return variables, f"{file}:{invalid[0]} is ignored: it must be NAME=VALUE" if invalid else ""
+
+
 def settings(path: Path) -> tuple[Config, Environment]:
-    """oned.conf and the environment."""
-    config = load_config(path.absolute(), os.environ)
-    environment = load_environment(config)
+    """Load oned.conf, and the server's environment with oned.env."""
+    variables = server_variables(path)
+    config = load_config(path.absolute(), variables)
+    environment = load_environment(config, variables)
     if config.federation.solo:
         return config, environment
     # Imported late: it loads the database's package.

@@ -236,8 +236,19 @@ PEER_NAMES = Problem(
     "peer_names",
     Severity.DEGRADED,
     Subject.SERVER,
-    "It cannot resolve the name of a peer",
-    "Repair DNS, or add the names to /etc/hosts.",
+    "It cannot resolve the name of a peer, unless that is a stopped peer's name which is gone."
+    " A notice if DNS fails only for hosts or other zones",
+    "Repair DNS, or add the names to /etc/hosts. Meanwhile, the last known addresses are used.",
+    failover=True,
+)
+
+SERVER_ENDPOINT = Problem(
+    "server_endpoint",
+    Severity.NOTICE,
+    Subject.SERVER,
+    "Its ONED_SERVER_ENDPOINT or ONED_SERVER_PEER is not the address that the zone has for it",
+    "Correct the variable and restart it, or change its address with 'oned move': see"
+    " docs/how-to/change-addresses.md.",
 )
 
 DESCRIPTORS = Problem(

@@ -53,6 +53,7 @@ def is_own(host: str) -> bool:
         for family, kind, _, _, address in found:
             with socket.socket(family, kind) as probe:
                 probe.bind(address)
+                probe.connect(probe.getsockname())  # With ip_nonlocal_bind, only this fails.
     except OSError:
         return False
     return bool(found)

@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
 from oned import controller
 from oned.api import auditor
@@ -19,6 +20,7 @@ from oned.controller import Controller
 from oned.controller.sample_relay import SampleRelay
 from oned.federation.metrics import Metrics as FederationMetrics
 from oned.federation.port.service import FOLLOWED, Port
+from oned.fitness.probe import Probe
 from oned.leader_hooks.floating import FloatingAddresses
 from oned.leader_hooks.kubernetes import KubernetesHook
 from oned.leader_hooks.metrics import Metrics as HookMetrics
@@ -28,7 +30,7 @@ from oned.model.accounts import services
 from oned.model.activation import Phase
 from oned.model.tables import attributes
 from oned.model.tables.row_changes import RowChange
-from oned.net import tls
+from oned.net import resolver, tls
 from oned.node import Metrics, Node, Observers, Settings
 from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
@@ -45,6 +47,7 @@ from oned.server import (
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.server.probes import catalogue as probes
+from oned.server.probes.names import Names
 from oned.storage.sample_file import SampleFile
 from oned.storage.store import Store
 from oned.telemetry import logs
@@ -237,7 +240,10 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     observers.changed = feed.applied
     sample_file = SampleFile(environment.var / "monitoring.db")
     samples = SampleRelay(api.changes.services, node.samples, sample_file)
-    node.fitness.add(*probes.build(node, api, hooks, config, environment))
+    node.fitness.add(
+        *_build_address_probes(api, node, peers, config, environment),
+        *probes.build(node, api, hooks, config, environment),
+    )
     node.samples.deliver = samples.received
     return Parts(
         store,
@@ -255,6 +261,18 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         follower,
         _build_auditor(api),
     )
+
+
+def _build_address_probes(
+    api: ApiServer, node: Node, peers: Peers | None, config: Config, environment: Environment
+) -> list[Probe[Any]]:
+    """Load the addresses that this server knows, and create the probes that maintain them."""
+    resolver.SERVERS.keep_in(environment.var / "server-addresses.json")
+    resolver.HOSTS.keep_in(environment.var / "host-addresses.json")
+    dialled = peers.dialled if peers else lambda _name: []
+    names = Names(environment, config.listen_address, node.configuration, dialled)
+    api.internals.forwarder.confirmed = names.confirmed
+    return [names]
 
 
 def _build_auditor(api: ApiServer) -> auditor.Auditor:

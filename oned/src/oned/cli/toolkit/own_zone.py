@@ -16,7 +16,7 @@ from typing import Any
 from oned.agent.trust import client_context
 from oned.cli.client import Client, ClientError
 from oned.cli.credentials import DEFAULT_ENDPOINT, pod_endpoint
-from oned.cli.settings import default_path, settings
+from oned.cli.settings import default_path, server_variables, settings
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.zones import ANSWER_SECONDS
@@ -70,7 +70,7 @@ def client_for(usual: Client, config_path: Path) -> Client:
 def with_tls(usual: Client) -> Client:
     """Replace the client of the default URL, if the server on that port needs HTTPS."""
     try:
-        config = load_config(default_path().absolute(), os.environ)
+        config = load_config(default_path().absolute(), server_variables(default_path()))
         return _local(usual, config) if config.api_tls and config.port == RPC_PORT else usual
     except (OnedError, OSError):
         return usual  # The server's answer says what is wrong.

@@ -35,6 +35,7 @@ from oned.model.federation.messages import (
     Untrusted,
 )
 from oned.model.federation.successions import Successions
+from oned.net.resolver import ServerResolver
 from oned.printable import printable
 
 T = TypeVar("T")
@@ -63,7 +64,11 @@ def open_session() -> aiohttp.ClientSession:
     """Create a pool of connections. It uses no proxy, and sets no deadline for a reply."""
     return aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(
-            limit=0, limit_per_host=CONNECTIONS_BY_ZONE, keepalive_timeout=IDLE_SECONDS
+            limit=0,
+            limit_per_host=CONNECTIONS_BY_ZONE,
+            keepalive_timeout=IDLE_SECONDS,
+            resolver=ServerResolver(max_age=1.0),
+            use_dns_cache=False,
         ),
         timeout=aiohttp.ClientTimeout(connect=CONNECT_SECONDS),
         auto_decompress=False,

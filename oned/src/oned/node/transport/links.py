@@ -54,6 +54,18 @@ class Link:
     def queued_bytes(self) -> int:
         return self._queued_bytes
 
+    @property
+    def dialled_address(self) -> str:
+        """The peer's IP address if this server has opened the connection, else ""."""
+        is_dialled = isinstance(self._socket, aiohttp.ClientWebSocketResponse)
+        place = self._socket.get_extra_info("peername") if is_dialled else None
+        return str(place[0]) if place else ""
+
+    @property
+    def run(self) -> str:
+        """The ID of the peer's run (see ``Holdings``), or "" before its handshake."""
+        return self.hello.holds.run if self.hello and self.hello.holds else ""
+
     def supports(self, name: str) -> bool:
         """Whether the peer has announced this feature: see ``codec.SUPPORTS``."""
         return self.hello is not None and name in self.hello.supports

@@ -12,6 +12,7 @@ import errno
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Protocol
+from urllib.parse import urlsplit
 
 import aiohttp
 import structlog
@@ -19,9 +20,10 @@ from aiohttp import web
 
 from oned.agent.backoff import Backoff
 from oned.clock_and_rng import SYSTEM, Sources
-from oned.errors import PeerError
+from oned.errors import PeerError, describe
 from oned.net import pki, tls
 from oned.net.listener import Listener
+from oned.net.resolver import SERVERS, is_address
 from oned.node.transport import codec, silence, snapshot_streams
 from oned.node.transport.codec import Frame, Hello, Remembered
 from oned.node.transport.links import Link
@@ -48,6 +50,8 @@ CONNECTIONS_BY_ADDRESS = 128
 REFUSALS_KNOWN = 100
 REFUSED_AGAIN_SECONDS = 600.0
 """The interval before a refusal is logged again. ``REFUSALS_KNOWN`` peers are tracked."""
+
+_SILENT = "timed out: its machine is down, or a firewall or a wrong MTU drops packets"
 
 _log = structlog.get_logger()
 
@@ -204,6 +208,12 @@ class Peers:
                 return link
         return None
 
+    def dialled(self, name: str) -> list[str]:
+        """Return the addresses at which this server is connected to a peer's current process."""
+        newest = self.link(name)
+        links = [link for link in self._links.get(name, ()) if newest and link.run == newest.run]
+        return [link.dialled_address for link in links if link.dialled_address]
+
     def greeted(self) -> list[Link]:
         """Return all connections on which the peer has sent its handshake."""
         return [link for links in self._links.values() for link in links if link.hello is not None]
@@ -253,8 +263,8 @@ class Peers:
                 if await self._connect(name, address):
                     pause, said = backoff.first, ""
             except (aiohttp.ClientError, OSError, TimeoutError, PeerError) as error:
-                if str(error) != said:
-                    said = str(error)
+                if describe(error) != said:
+                    said = describe(error)
                     log = _log.warning if isinstance(error, PeerError) else _log.info
                     if dates := pki.date_trouble(error):
                         log = _log.warning
@@ -274,14 +284,34 @@ class Peers:
         Return whether the handshake succeeded.
         """
         remembered = self._events.remembers(name)
+        host = urlsplit(f"//{address}").hostname or ""
         async with self._session(name) as session:
-            async with asyncio.timeout(CONNECT_SECONDS):
-                socket = await session.ws_connect(
-                    f"https://{address}/raft",
-                    max_msg_size=codec.FRAME_BYTES,
-                    heartbeat=IDLE_SECONDS,
-                )
+            try:
+                async with asyncio.timeout(CONNECT_SECONDS) as limit:
+                    watch = asyncio.create_task(self._redial_if_moved(name, host, limit))
+                    try:
+                        socket = await session.ws_connect(
+                            f"https://{address}/raft",
+                            max_msg_size=codec.FRAME_BYTES,
+                            heartbeat=IDLE_SECONDS,
+                        )
+                    finally:
+                        watch.cancel()
+            except TimeoutError:
+                is_resolved = is_address(host) or SERVERS.remembered(host)
+                raise TimeoutError(_SILENT if is_resolved else "DNS does not answer") from None
             return await self._serve_link(Link(name, socket, remembered))
+
+    async def _redial_if_moved(self, name: str, host: str, limit: asyncio.Timeout) -> None:
+        """End an attempt to connect to a remembered address as soon as another one is known."""
+        with contextlib.suppress(OSError):
+            tried, is_remembered = await SERVERS.resolve(host)
+            while is_remembered and set(SERVERS.remembered(host)) == set(tried):
+                SERVERS.refresh(host, max_age=REDIAL_SECONDS[-1] / 2)
+                await asyncio.sleep(REDIAL_SECONDS[0])
+            if is_remembered and not limit.expired():
+                self._lost[name].set()
+                limit.reschedule(0)
 
     def _session(self, name: str) -> aiohttp.ClientSession:
         """Create a session that connects only to this peer."""

@@ -11,6 +11,7 @@ from aiohttp import web
 
 from oned.errors import PeerError
 from oned.net import pki, tls
+from oned.net.resolver import ServerResolver
 
 
 def authenticate(
@@ -39,7 +40,9 @@ class PeerConnector(aiohttp.TCPConnector):
     """
 
     def __init__(self, name: str, zone_uuid: str, certificates: tls.Certificates) -> None:
-        super().__init__(ssl=certificates.client, limit=0)
+        super().__init__(
+            ssl=certificates.client, limit=0, resolver=ServerResolver(), use_dns_cache=False
+        )
         self._expected = certificates, zone_uuid, name
 
     async def connect(self, *request: Any, **options: Any) -> aiohttp.connector.Connection:

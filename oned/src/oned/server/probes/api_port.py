@@ -9,15 +9,18 @@ import asyncio
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from socket import SOCK_STREAM
 from urllib.parse import urlsplit
 
 from oned.fitness.impairments import API_PORT, Finding, listed
 from oned.fitness.probe import Probe
+from oned.net.resolver import SERVERS
 from oned.raft.types import Configuration, Member
 
 INTERVAL_SECONDS = 1.0
 """Between attempts, and the timeout of each."""
+
+RESOLVED_SECONDS = 10.0
+"""How long an address is used without a lookup, while its port is open."""
 
 FAILURES = 3
 """This many attempts in a row must fail."""
@@ -34,7 +37,7 @@ class Facts:
 def witnesses(name: str, peers: Mapping[str, Facts]) -> list[str]:
     """Return the peers that show a server's port to be blocked: all that can reach any port.
 
-    One that reaches none, for example because DNS is down, proves nothing.
+    One that reaches none, for example because of its own firewall, proves nothing.
     """
     able = [peer for peer, facts in peers.items() if facts.open]
     return able if all(name in peers[each].blocked for each in able) else []
@@ -50,7 +53,6 @@ class ApiPort(Probe[Facts]):
         self._server, self._configuration = server, configuration
         self._peers: set[str] = set()
         self._failures: dict[str, int] = {}
-        self._addresses: dict[str, str] = {}
 
     def facts(self) -> Facts:
         return Facts(
@@ -75,17 +77,17 @@ class ApiPort(Probe[Facts]):
             }
 
     async def _is_open(self, member: Member) -> bool:
-        """Look the name up only after a failure. A lookup has no timeout, or they would pile up."""
-        loop, known = asyncio.get_running_loop(), self._addresses.pop(member.endpoint, None)
+        loop = asyncio.get_running_loop()
+        max_age = 0.0 if self._failures.get(member.name) else RESOLVED_SECONDS
         with suppress(OSError, ValueError):
             url = urlsplit(member.endpoint)
             port = url.port or (443 if url.scheme == "https" else 80)
-            found = [] if known else await loop.getaddrinfo(url.hostname, port, type=SOCK_STREAM)
-            for address in [known] if known else [str(each[4][0]) for each in found]:
+            async with asyncio.timeout(INTERVAL_SECONDS):
+                resolved = await SERVERS.resolve(url.hostname or "", max_age=max_age)
+            for address in resolved.addresses:
                 with suppress(OSError):
                     async with asyncio.timeout(INTERVAL_SECONDS):
                         transport, _ = await loop.create_connection(asyncio.Protocol, address, port)
                     transport.close()
-                    self._addresses[member.endpoint] = address
                     return True
         return False

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from lxml import etree
 
-from oned.cli.settings import default_path
+from oned.cli.settings import default_path, server_variables
 from oned.cli.terminal import echo
 from oned.cli.toolkit import own_zone
 from oned.cli.toolkit.resource import CommandError
@@ -39,7 +39,7 @@ def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
     if not path.exists():
         return
     zone = read_zone()
-    if _is_foreign(zone, config := load_config(path, os.environ)):
+    if _is_foreign(zone, config := load_config(path, server_variables(path))):
         return
     if config.federation.solo:
         number = _servers(zone)[server].findtext("ID")
@@ -63,13 +63,13 @@ def invite(zone: etree._Element, server: str) -> str:
     key = path.with_name("ca") / pki.AUTHORITY_KEY
     if not os.access(key, os.R_OK):
         raise CommandError(f"{key} cannot be read: run this as root on the server that has it")
-    config = load_config(path, os.environ)
+    config = load_config(path, server_variables(path))
     if _is_foreign(zone, config):
         raise CommandError(
             f"This machine's server is not in zone {zone.findtext('ID')}: run this on the server"
             " that has that zone's CA"
         )
-    environment = identity.named(config, load_environment(config))
+    environment = identity.named(config, load_environment(config, server_variables(config.path)))
     authority = pki.load_authority(key.parent)
     if config.federation.solo:
         raise CommandError(
@@ -96,7 +96,7 @@ def invite(zone: etree._Element, server: str) -> str:
 
 def _is_foreign(zone: etree._Element, config: Config) -> bool:
     """Whether this machine belongs to another zone, whose servers may have the same names."""
-    own = own_zone.stored_zone(load_environment(config))
+    own = own_zone.stored_zone(load_environment(config, server_variables(config.path)))
     return own is not None and str(own) != zone.findtext("ID")
 
 

@@ -88,9 +88,10 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
     Hook scripts in /var/lib/one/remotes/hooks are copied with their modes and folders. Replaced
     ones are kept as NAME.backup-TIME.
     """
-    from oned.cli.settings import default_path  # noqa: PLC0415 (loads what no other command needs)
+    from oned.cli.settings import adopt_server_variables, default_path  # noqa: PLC0415 (slow)
     from oned.config import parse_config  # noqa: PLC0415
 
+    adopt_server_variables(default_path())
     directory = default_path().parent
     if not os.access(directory, os.W_OK):
         raise CommandError(f"{directory} cannot be written: run this as root")

@@ -13,16 +13,20 @@ import click
 from oned import private
 from oned.cli.command import ResourceGroup
 from oned.cli.server.mysql import refuse_dump
-from oned.cli.settings import settings
+from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.storage import locations
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 
 @click.group(cls=ResourceGroup, name="onedb")
-def onedb() -> None:
+@click.pass_context
+def onedb(context: click.Context) -> None:
     """Manage the OpenNebula database."""
     private.begin()
+    command = onedb.get_command(context, context.invoked_subcommand or "")
+    if command and all(option.name != "config_path" for option in command.params):
+        adopt_server_variables(default_path())  # For the others, --config does this.
 
 
 onedb.later = ("change-history", "show-history", "update-history")

@@ -9,7 +9,6 @@ import socket
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
-from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -22,11 +21,11 @@ from oned.controller.drivers.ssh.known_hosts import KnownHosts
 from oned.controller.drivers.ssh.replies import one_line
 from oned.controller.pace import Pace
 from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
+from oned.net.resolver import HOSTS, Resolved
 
 LOGIN_SECONDS = 9.0
 SPACING_SECONDS = 0.005
 """The time between the starts of two handshakes, which keeps the event loop responsive."""
-_RESOLVERS = 8
 _READERS = 4
 """Threads that read the settings. On a busy server, one would mostly wait for the GIL."""
 _HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
@@ -51,28 +50,35 @@ class _Settings(NamedTuple):
 
 
 class _Dialer:
-    """Opens TCP connections for the library, in the role of its tunnel.
+    """Opens TCP connections for the library, in the role of its tunnel."""
 
-    It resolves names in its own threads, so that slow DNS for hosts cannot delay lookups of peers.
-    """
-
-    def __init__(self, resolvers: ThreadPoolExecutor, seconds: float) -> None:
-        self._resolvers, self._seconds = resolvers, seconds
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
+        self._host = ""
+        self._resolved: Resolved | None = None
 
     async def create_connection(self, factory: Any, host: str, port: int) -> Any:
         loop = asyncio.get_running_loop()
-        resolve = partial(socket.getaddrinfo, host, port, type=socket.SOCK_STREAM)
-        try:
-            found = resolve(flags=socket.AI_NUMERICHOST)
-        except socket.gaierror:
-            found = await loop.run_in_executor(self._resolvers, resolve)
-        *others, last = (str(address[0]) for *_, address in found)
+        self._host = host
+        self._resolved = await HOSTS.resolve(host)
+        *others, last = self._resolved.addresses
         for address in others:
             with suppress(OSError):
-                async with asyncio.timeout(self._seconds / len(found)):
+                async with asyncio.timeout(self._seconds / (len(others) + 1)):
                     return await loop.create_connection(factory, address, port)
         async with asyncio.timeout(self._seconds):
             return await loop.create_connection(factory, last, port)
+
+    async def is_address_in_doubt(self) -> bool:
+        """Whether DNS fails to confirm the address that was tried."""
+        if self._resolved is None:
+            return bool(self._host)
+        if not self._resolved.is_remembered:
+            return False
+        with suppress(OSError):
+            async with asyncio.timeout(LOGIN_SECONDS):
+                return set(await HOSTS.look_up(self._host)) != set(self._resolved.addresses)
+        return True
 
 
 class Login:
@@ -81,7 +87,6 @@ class Login:
         self._pace = Pace(SPACING_SECONDS)
         self._reader = ThreadPoolExecutor(_READERS, "ssh-settings")
         self._known_hosts = KnownHosts(b"")
-        self._resolvers = ThreadPoolExecutor(_RESOLVERS, "resolve-host")
 
     async def connect(self, host: str, connect_seconds: float = 0) -> asyncssh.SSHClientConnection:
         """Log in to a host whose key is known, or raise ``Unreachable``.
@@ -91,13 +96,27 @@ class Login:
         if not _HOST.fullmatch(host):
             raise NotAttempted(f"{host!r} is neither a host name nor an IP address.")
         await self._pace.wait()
-        options, advice, is_known = await asyncio.get_running_loop().run_in_executor(
+        settings = await asyncio.get_running_loop().run_in_executor(
             self._reader, self._read_settings, host
         )
+        dialer = _Dialer(connect_seconds or self._seconds)
+        try:
+            return await self._log_in(host, settings, dialer)
+        except (LoginRefused, NotAttempted):
+            raise
+        except Unreachable:
+            # Silence or a foreign key at an outdated address says nothing about the host.
+            if await dialer.is_address_in_doubt():
+                raise NotAttempted(settings.advice.not_resolved()) from None
+            raise
+
+    async def _log_in(
+        self, host: str, settings: _Settings, dialer: _Dialer
+    ) -> asyncssh.SSHClientConnection:
+        options, advice, is_known = settings
         try:
             async with asyncio.timeout(self._seconds):
                 is_direct = not (options.tunnel or options.proxy_command)
-                dialer = _Dialer(self._resolvers, connect_seconds or self._seconds)
                 tunnel: Any = dialer if is_direct else ()
                 return await asyncssh.connect(host, tunnel=tunnel, config=None, options=options)
         except (socket.gaierror, UnicodeError):

@@ -20,7 +20,7 @@ from oned.cli.programs.onezone.companions.programs import (
 )
 from oned.cli.programs.onezone.shared_files import SERVICE_KEYS, Change, File
 from oned.cli.programs.onezone.shared_files import services as services_of
-from oned.cli.settings import default_path, key_directory
+from oned.cli.settings import default_path, key_directory, server_variables
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
@@ -73,7 +73,7 @@ def configure(
 
 
 def _observe_zone(session: Session, config: Path, etc: Path, keys: Mapping[str, bytes]) -> Zone:
-    settings = load_config(config.absolute(), os.environ)
+    settings = load_config(config.absolute(), server_variables(config))
     zone_id = session.zone_id()
     zone = session.document("one.zone.info", zone_id)
     paths = {it.stem: etc / f"{it.stem}.conf" for it in PROGRAMS.values()}

@@ -1,0 +1,24 @@
+"""``GET /addresses?host=NAME``: tells a client without DNS where a server of the zone is."""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from oned.api.channels.http_access import Refusal, authenticate, session_of
+from oned.api.forwarding import Forwarder
+from oned.api.services import Services
+
+PATH = "/addresses"
+
+
+async def answer(
+    services: Services, forwarder: Forwarder, request: web.BaseRequest
+) -> web.Response:
+    """Return the addresses to which this server itself would forward a call, as a JSON list."""
+    if request.method != "GET":
+        return Refusal(405, "Addresses are asked for with GET", {"Allow": "GET"}).response
+    try:
+        await authenticate(services, session_of(request), services.clients.address(request))
+    except Refusal as refusal:
+        return refusal.response
+    return web.json_response(list(forwarder.confirmed(request.query.get("host", ""))))

@@ -1,0 +1,50 @@
+"""Reads oned.env as systemd reads an ``EnvironmentFile``, for commands that run without systemd."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+NAME = "oned.env"
+
+_QUOTED = r"""'(?P<single>[^']*)(?:'|\Z)|"(?P<double>(?:\\.|[^"\\])*)\\?(?:"|\Z)"""
+_LINE = re.compile(
+    rf"""[#;][^\n]*
+    | (?P<name>[^\s=][^\n=]*)
+      (?:=[ \t]*(?P<quoted>(?:(?:{_QUOTED})[ \t]*)*)(?P<bare>(?:\\.|[^\n\\])*))?
+    | =[^\n]*""",
+    re.VERBOSE | re.DOTALL,
+)
+_VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_S3_LOGINS = ("AWS_ACCESS_KEY_ID", "AWS_WEB_IDENTITY_TOKEN_FILE")
+
+
+def parse(text: str) -> tuple[dict[str, str], list[int]]:
+    """Return the variables, and the numbers of the lines that systemd ignores as invalid.
+
+    Nothing is expanded. Quotes count only at the start of a value, and "#" only at that of a line.
+    """
+    text = re.sub(r"\r\n?", "\n", text)
+    variables, invalid = {}, []
+    for line in _LINE.finditer(text):
+        name = (line["name"] or "").rstrip()
+        if line["bare"] is not None and _VARIABLE.fullmatch(name) and "\0" not in line[0]:
+            quoted = "".join(map(_unquoted, re.finditer(_QUOTED, line["quoted"], re.DOTALL)))
+            variables[name] = quoted + re.sub(r"\\\n|\\(.)|(?<![ \t])[ \t]+\Z", r"\1", line["bare"])
+        elif line[0][0] not in "#;":
+            invalid.append(text.count("\n", 0, line.start()) + 1)
+    return variables, invalid
+
+
+def _unquoted(part: re.Match[str]) -> str:
+    return part["single"] or re.sub(r'\\\n|\\(["\\`$])', r"\1", part["double"] or "")
+
+
+def merged(variables: Mapping[str, str], environ: Mapping[str, str]) -> dict[str, str]:
+    """Return the file's variables, overridden by those of the process.
+
+    A process with its own login for S3 gets no AWS_* variable, which may name another store.
+    """
+    if any(map(environ.get, _S3_LOGINS)):
+        variables = {name: text for name, text in variables.items() if not name.startswith("AWS_")}
+    return {**variables, **environ}
