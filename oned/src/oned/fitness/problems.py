@@ -260,6 +260,44 @@ DESCRIPTORS = Problem(
     failover=True,
 )
 
+TROUBLE = Problem(
+    "trouble",
+    Severity.CRITICAL,
+    Subject.SERVER,
+    "It takes no part in the zone, refuses a peer's data, finds that the databases differ, or"
+    " has a floating IP in doubt",
+    "Read its log, and docs/how-to/troubleshooting.md.",
+    failover=True,
+    runbook="OneZoneDatabaseTrouble",
+)
+
+CERTIFICATE = Problem(
+    "certificate",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "Its peer or API certificate has less than 30 days and a quarter of its lifetime left."
+    " Critical below 7 days and a twelfth",
+    "Run 'oned pki renew' there, or install a new certificate: see docs/how-to/tls.md.",
+    runbook="OneZoneCertificateExpiring",
+)
+
+IDENTITY_PROVIDER = Problem(
+    "identity_provider",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "Twice in a row, it gets no answer from the OpenID Connect provider, or from any server of"
+    " an LDAP directory",
+    "Repair the provider, or this server's route to it. Local passwords and tokens still work.",
+)
+
+AUDIT_OFF = Problem(
+    "audit_off",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "Its audit trail is turned off",
+    "Remove AUDIT/ENABLED from its oned.conf, and restart it.",
+)
+
 # --- the zone ---------------------------------------------------------------------------------
 
 DISKS_SLOW = Problem(
@@ -286,6 +324,220 @@ BACKUP = Problem(
     "A scheduled backup of the zone has failed or is overdue",
     "Read the log of the job that takes the backup, repair the cause, and run it again.",
     runbook="OneZoneBackupStale",
+)
+
+ARCHIVE = Problem(
+    "archive",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "The archive of the log cannot be written, or is more than a minute behind",
+    "Repair ARCHIVE/LOCATION. The leader's log has the error.",
+    runbook="OneZoneArchiveFailing",
+    after_seconds=10.0,
+)
+
+AUTHORITY = Problem(
+    "authority",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "The CA of a peer or API certificate has less than 90 days and a quarter of its lifetime"
+    " left. Critical below 7 days and a twelfth",
+    "Rotate the CA, since no certificate outlasts it: see docs/how-to/tls.md.",
+)
+
+ZONE_DISABLED = Problem(
+    "zone_disabled",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "The zone is disabled",
+    "When the maintenance is over, run 'onezone enable'.",
+)
+
+INACTIVE = Problem(
+    "inactive",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "A restored or imported zone is not activated. A notice in a standby, and while it"
+    " activates",
+    "Stop the old front-ends, and run 'onezone activate'.",
+    runbook="OneZoneInactive",
+)
+
+TAKEOVER = Problem(
+    "takeover",
+    Severity.CRITICAL,
+    Subject.ZONE,
+    "A host reports that another zone has taken over",
+    "Find out which zone is in use, and stop the other: see docs/how-to/standby.md.",
+    runbook="OneZoneTakeoverReported",
+)
+
+STANDBY = Problem(
+    "standby",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "A standby cannot follow its primary, or is more than five minutes behind",
+    "Check the primary's archive and STANDBY/LOCATION. 'onezone show' has the error.",
+    runbook="OneZoneStandbyNotFollowing",
+    after_seconds=10.0,
+)
+
+FEDERATION = Problem(
+    "federation",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "The federation's master has been silent for a minute, or is more than 1,000 changes ahead",
+    "Check the master, and the route to its federation port.",
+    runbook="OneZoneFederationLagging",
+)
+
+FEDERATION_WAITING = Problem(
+    "federation_waiting",
+    Severity.CRITICAL,
+    Subject.ZONE,
+    "A restored master changes no shared object yet",
+    "Run 'onezone federation resume'. It first shows what will change.",
+    runbook="OneZoneFederationWaiting",
+)
+
+LAGGING = Problem(
+    "lagging",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "A voter that answers is more than 1,000 entries behind the leader",
+    "Check its disk, and its network to the leader.",
+    runbook="OneZoneFollowerLagging",
+    after_seconds=10.0,
+)
+
+FLAPPING = Problem(
+    "flapping",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "The leader has changed more than three times in 15 minutes",
+    "Unless that was maintenance, read the servers' logs.",
+    runbook="OneZoneLeaderFlapping",
+)
+
+ENDPOINT = Problem(
+    "endpoint",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "The zone's ENDPOINT names HTTP, but its servers serve only HTTPS",
+    "Change it with 'onezone update'.",
+    failover=True,
+)
+
+# --- objects ----------------------------------------------------------------------------------
+
+VM_BACKUPS = Problem(
+    "vm_backups",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "A VM's scheduled backup is refused, or the last one failed; or two backups in a row"
+    " failed, and the VM still shows the error",
+    "Repair the cause in the VM's log, and back it up again, or delete its schedule. Replace a"
+    " schedule whose author is disabled.",
+)
+
+BACKUP_JOBS = Problem(
+    "backup_jobs",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "The last run of a scheduled backup job failed for a VM, or has not ended when the next is"
+    " due",
+    "Repair the cause in 'onebackupjob show', and run 'onebackupjob retry'.",
+)
+
+NETWORK_FULL = Problem(
+    "network_full",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "A virtual network has no free address. A notice for a reservation",
+    "Add or enlarge an address range, or release addresses.",
+)
+
+DATASTORE_FULL = Problem(
+    "datastore_full",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "A datastore has 10 % or less of its space or its LIMIT_MB left",
+    "Delete images or backups, or enlarge the storage.",
+    runbook="OneZoneDatastoreFilling",
+)
+
+DATASTORE_ERROR = Problem(
+    "datastore_error",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "A datastore has an ERROR",
+    "Repair the cause in 'onedatastore show'.",
+)
+
+HOST_DOWN = Problem(
+    "host_down",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "A host is in the state ERROR",
+    "Repair the cause in 'onehost show', or set the host offline.",
+    runbook="OneZoneHostDown",
+)
+
+HOST_DISK_FULL = Problem(
+    "host_disk_full",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "A host that keeps VMs on its own disk has 10 % or less of it left",
+    "Move VMs to other hosts, or enlarge the disk.",
+    runbook="OneZoneDatastoreFilling",
+)
+
+HOST_OFFLINE = Problem(
+    "host_offline",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "An offline host has VMs",
+    "Enable the host, or recover its VMs.",
+)
+
+HOSTS_BOOKED = Problem(
+    "hosts_booked",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "90 % of the CPU or memory of all hosts in service is booked",
+    "Add a host, or undeploy VMs.",
+)
+
+VM_FAILED = Problem(
+    "vm_failed",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "A VM is in a failure state, or UNKNOWN",
+    "Repair the cause in the VM's log, and recover it.",
+)
+
+VM_UNPLACED = Problem(
+    "vm_unplaced",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "The scheduler finds no place for a pending VM",
+    "Free capacity, or change what the VM asks for.",
+)
+
+VM_SCHEDULES = Problem(
+    "vm_schedules",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "A VM's scheduled action, other than a backup, is refused",
+    "Repair the cause in the VM's log, or delete the action.",
+)
+
+IMAGE_ERROR = Problem(
+    "image_error",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "An image is in the state ERROR",
+    "Delete the image, and create it again.",
 )
 
 ALL: dict[str, Problem] = {
