@@ -146,7 +146,9 @@ def new_call(known, caller, method="") -> Call:
         method=method,
         caller=caller,
         facts=known,
-        servers=SimpleNamespace(lagging=lambda _level: ()),
+        servers=SimpleNamespace(
+            lagging=lambda _level: (), status=lambda: SimpleNamespace(server_id=2)
+        ),
         config=known.config,
         now=known.now,
         fresh="f" * 64,

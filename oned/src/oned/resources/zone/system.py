@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 
 from oned.config import driver_defaults
+from oned.config.kinds import AUTO
+from oned.config.published import fit_to_schema
 from oned.constants import OPENNEBULA_VERSION
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
@@ -36,16 +38,19 @@ def _version(_call: Call) -> str:
 
 
 def _config(call: Call) -> str:
-    template = call.config.to_template()
+    template = fit_to_schema(call.config.to_template())
     for attribute in driver_defaults():
         if attribute.name not in call.config.attributes:
             template.add(attribute.name, attribute.value)
+    federation = dict(template.vector("FEDERATION") or {})
+    if call.config.federation.server_id == AUTO:
+        federation["SERVER_ID"] = str(call.servers.status().server_id)
     if (own := call.membership).epoch or own.zone_id:
         # Clients take the zone's ID and role from here, whatever oned.conf says.
-        stored = {"MODE": own.role.upper(), "ZONE_ID": str(own.zone_id)}
+        federation |= {"MODE": own.role.upper(), "ZONE_ID": str(own.zone_id)}
         if own.epoch and own.is_slave and (master := call.peek(Zone, own.epoch.master.zone_id)):
-            stored["MASTER_ONED"] = master.template.get("ENDPOINT")
-        template.set("FEDERATION", Vector({**(template.vector("FEDERATION") or {}), **stored}))
+            federation["MASTER_ONED"] = master.template.get("ENDPOINT")
+    template.set("FEDERATION", Vector(federation))
     if call.caller.gid != ONEADMIN:
         template = Template.stored(Attribute(name, _masked(name, it)) for name, it, _ in template)
     return template.to_xml("OPENNEBULA_CONFIGURATION")
