@@ -1,4 +1,4 @@
-"""Release 0.4 beside this one: in one zone, in a federation, and as the primary of a standby."""
+"""Releases 0.4 and 0.5 beside this one: in one zone, in a federation, and with a standby."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import pytest
 
 from lab import history
-from oned.model.tables.levels import LATEST, Level
+from oned.model.tables.levels import LATEST
 from tests.oned.processes import federated
 from tests.oned.processes import full_zone as full
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone, written_to
@@ -17,18 +17,25 @@ from tests.oned.processes.sites import Sites
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
-LAST, LAST_LEVEL = history.RELEASES["0.4"], Level.SAFEGUARDS
+LEVELS = {"0.4": 5, "0.5": 6}
+ONLY_0_4 = pytest.mark.parametrize("release", ["0.4"])
+"""For the tests of something that 0.4 lacks."""
 TRANSFER_SECONDS = 10
 """An impaired leader hands over within this time, if it has a successor."""
 
 
+@pytest.fixture(params=LEVELS)
+def release(request):
+    return request.param
+
+
 @pytest.fixture
-def former(source_of):
-    return source_of(LAST)
+def former(source_of, release):
+    return source_of(history.RELEASES[release])
 
 
-def test_upgrade_with_a_rollback_and_restores(tmp_path, former):
-    zone, backup, archive = full.Zone(tmp_path / "zone"), tmp_path / "0.4.bck", tmp_path / "archive"
+def test_upgrade_with_a_rollback_and_restores(tmp_path, former, release):
+    zone, backup, archive = full.Zone(tmp_path / "zone"), tmp_path / "old.bck", tmp_path / "archive"
     archive.mkdir()
     zone.start_missing(former)
     with written_to(zone):
@@ -41,7 +48,7 @@ def test_upgrade_with_a_rollback_and_restores(tmp_path, former):
         vm, objects = zone.start(), zone.names()
         zone.type(former, f"onedb backup {backup} -s {zone.database(third)}")
         full.archive_until_now(zone, third)
-        shutil.copytree(archive, tmp_path / "archive-of-0.4")
+        shutil.copytree(archive, tmp_path / "former-archive")
 
         zone.one("zone.holdlevel", 0, True)
         zone.replace(first, PRESENT)
@@ -50,23 +57,25 @@ def test_upgrade_with_a_rollback_and_restores(tmp_path, former):
             vm = full.everyday_work(zone, vm, leader)
         for name in (second, third):
             zone.replace(name, PRESENT)
-        assert zone.one("zone.level") == LAST_LEVEL
+        assert zone.one("zone.level") == LEVELS[release]
         zone.replace(first, former)
         zone.one("zone.holdlevel", 0, False)
         zone.check(former)
-        assert zone.one("zone.level") == LAST_LEVEL
+        assert zone.one("zone.level") == LEVELS[release]
         zone.replace(first, PRESENT)
         zone.wait_until_migrated()
         full.everyday_work(zone, vm, "upgraded")
         zone.check(PRESENT)
     full.assert_equal_tables(zone)
 
-    for source, *options in ((backup,), (tmp_path / "archive-of-0.4", "--latest")):
+    for source, *options in ((backup,), (tmp_path / "former-archive", "--latest")):
         restored = full.Zone(tmp_path / f"from-{source.name}", servers=1)
         full.check_restored(restored, zone, source, objects, *options)
 
 
-def test_an_impaired_leader_hands_over_only_to_an_upgraded_server(tmp_path, former):
+def test_an_impaired_leader_hands_over_only_to_a_server_that_reports_fitness(
+    tmp_path, former, release
+):
     zone = MixedZone(tmp_path / "zone")
     zone.start_missing(former)
     with written_to(zone):
@@ -86,6 +95,12 @@ def test_an_impaired_leader_hands_over_only_to_an_upgraded_server(tmp_path, form
         zone.replace(first, PRESENT)
         zone.promote(first)
         zone.call("one.hook.allocate", "NAME=h TYPE=api CALL=one.vdc.allocate COMMAND=register.sh")
+        if release != "0.4":
+            zone.until(lambda: zone.leader()["name"] != first, "it hands over")
+            expected = {first: "impaired", second: "fit", third: "fit"}
+            zone.until(lambda: states() == expected, "it knows the fitness of the others")
+            assert fitness()["transfers_made"] == 1
+            return
         expected = {first: "impaired", second: "unknown", third: "unknown"}
         zone.until(lambda: states() == expected and fitness()["leader_stays"], "it stays")
         time.sleep(TRANSFER_SECONDS)
@@ -103,7 +118,7 @@ def restart(zone, source):
 
 
 @pytest.mark.parametrize("upgraded", ["master", "slave"])
-def test_zones_of_both_releases_federate(tmp_path, former, upgraded):
+def test_zones_of_both_releases_federate(tmp_path, former, release, upgraded):
     zones = {role: federated.Zone(tmp_path / role, 1) for role in ("master", "slave")}
     master, slave = zones.values()
 
@@ -122,7 +137,7 @@ def test_zones_of_both_releases_federate(tmp_path, former, upgraded):
         slave.run("onezone", "federation", "join", token, "--master-auth", auth)
         share_users("mixed")
         levels = {role: zone.call("zone.level") for role, zone in zones.items()}
-        assert levels == dict.fromkeys(zones, LAST_LEVEL) | {upgraded: LATEST}
+        assert levels == dict.fromkeys(zones, LEVELS[release]) | {upgraded: LATEST}
 
         (other,) = (zone for role, zone in zones.items() if role != upgraded)
         restart(other, PRESENT)
@@ -130,7 +145,8 @@ def test_zones_of_both_releases_federate(tmp_path, former, upgraded):
         share_users("upgraded")
 
 
-def test_a_zone_that_left_under_the_last_release_comes_back(tmp_path, former):
+@ONLY_0_4
+def test_a_zone_that_left_under_a_former_release_comes_back(tmp_path, former):
     master, slave = (federated.Zone(tmp_path / role, 1) for role in ("master", "slave"))
 
     def join(*options, code=0):
@@ -166,7 +182,7 @@ def test_a_zone_that_left_under_the_last_release_comes_back(tmp_path, former):
 
 
 def test_a_standby_of_this_release_follows_its_primary_through_the_upgrade(
-    tmp_path, former, monkeypatch
+    tmp_path, former, release, monkeypatch
 ):
     def follows(name):
         primary.one.document.allocate(f"NAME={name}", 7)
@@ -179,12 +195,13 @@ def test_a_standby_of_this_release_follows_its_primary_through_the_upgrade(
             primary = sites.primary()
         standby = sites.standby()
         follows("before")
-        assert standby.report()["level"]["zone"] == LAST_LEVEL
+        assert standby.report()["level"]["zone"] == LEVELS[release]
         restart(primary, PRESENT)
         federated.until(lambda: standby.report()["level"]["zone"] == LATEST)
         follows("after")
 
 
+@ONLY_0_4
 def test_a_standby_that_stopped_at_a_federation_continues_once_upgraded(
     tmp_path, former, monkeypatch
 ):

@@ -136,6 +136,20 @@ def test_a_rollback_is_blocked_once_the_level_has_risen(tag):
     assert "the zone has level 4" in blocked(ReportedLevel(4, 4))
 
 
+@pytest.mark.parametrize(("old", "new", "level"), [("0.4.0", "0.5.0", 5), ("0.5.0", "0.6.0", 6)])
+def test_a_release_is_upgraded_and_rolled_back_while_its_level_is_held(old, new, level):
+    def blocked(running, wanted, reported):
+        zone, observed = asked(f"example.org/other:{wanted}", versions=(running,) * 3)
+        reports = {
+            name: replace(report, level=reported) for name, report in observed.reports.items()
+        }
+        return upgrade.find_blocked(zone, replace(observed, reports=reports))
+
+    assert blocked(old, new, ReportedLevel(level, level)) is None
+    assert blocked(new, old, ReportedLevel(level, level + 1)) is None
+    assert f"has level {level + 1}" in blocked(new, old, ReportedLevel(level + 1, level + 1))
+
+
 def test_blocked_image_is_not_written():
     zone, observed = asked(REFUSED)
     step = plan(zone, observed, NOW)
