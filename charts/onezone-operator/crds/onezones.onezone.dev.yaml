@@ -3878,6 +3878,37 @@ spec:
                   message:
                     description: Why, in a sentence.
                     type: string
+              problems:
+                description: The zone's standing problems, the most severe first; fifty at most.
+                type: array
+                x-kubernetes-list-type: atomic
+                items:
+                  description: A standing problem, as onezone check lists it.
+                  required:
+                  - name
+                  - severity
+                  - text
+                  - remedy
+                  type: object
+                  properties:
+                    name:
+                      description: The kind of problem.
+                      type: string
+                    severity:
+                      description: critical, degraded or notice.
+                      type: string
+                    server:
+                      description: The server that has it; empty if it is the whole zone's.
+                      type: string
+                    text:
+                      description: What is wrong. Its figures are from the last change of the list.
+                      type: string
+                    remedy:
+                      description: What to do.
+                      type: string
+                    failover:
+                      description: Whether it concerns a failover.
+                      type: boolean
               plan:
                 description: What the operator does next.
                 type: object

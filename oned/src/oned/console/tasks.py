@@ -122,6 +122,7 @@ _METHODS = {
     "zone.handover": "Hand over to a standby",
     "zone.holdlevel": "Hold or release the level",
     "zone.releaseleader": "Release the leader",
+    "zone.reportbackup": "Report the state of backups",
     "zone.resetserver": "Reset server",
     "zone.restartserver": "Restart server",
     "zone.setbody": "Edit a stored object",

@@ -31,7 +31,7 @@ ALLOWED = frozenset(
         *("one.zone.addserver", "one.zone.delserver", "one.zone.resetserver"),
         *("one.zone.restartserver", "one.zone.transferleader", "one.zone.holdlevel"),
         *("one.zone.enable", "one.zone.activate", "one.zone.handover", "one.zone.promote"),
-        *("one.zone.releaseleader", "one.zone.acceptclock"),
+        *("one.zone.releaseleader", "one.zone.acceptclock", "one.zone.reportbackup"),
         *("apply_archived", "set_schemes"),
     }
 )

@@ -85,6 +85,7 @@ from onezone_operator.reconcile.steps import (
     ReportTask,
     Rest,
     RetireAuthority,
+    SendBackupReport,
     SetCredentialsOwner,
     SetReplicas,
     SetZoneEndpoint,
@@ -405,6 +406,11 @@ class Executor:
     async def _release_leader(self, step: ReleaseLeader) -> None:
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.release_leader(address, session)
+
+    @_do.register
+    async def _send_backup_report(self, step: SendBackupReport) -> None:
+        address, session, _ = await self._confirm_leader(step.leader)
+        await self.zone_api.report_backup(address, session, report=step.report)
 
     @_do.register
     async def _hold_level(self, step: HoldLevel) -> None:

@@ -15,6 +15,7 @@ from onezone_operator.config import Allowed
 from onezone_operator.models.companions import ObservedCompanions
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.models.status import ProblemStatus
 from onezone_operator.models.tls import Protocols
 
 Manifest = dict[str, Any]
@@ -161,6 +162,15 @@ class ReportedFitness:
 
 
 @dataclass(frozen=True, slots=True)
+class BackupReport:
+    """What a zone is told about its scheduled backups. The default stands for no schedule."""
+
+    deadline: datetime | None = None
+    """When the next one is overdue."""
+    has_failed: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class ServerReport:
     """A server's ``/status``."""
 
@@ -203,6 +213,10 @@ class ServerReport:
     """The zone's time; None if the server does not report it."""
     takeover: str = field(default="", kw_only=True)
     """A host's unconfirmed report that another zone has taken over, and what to do."""
+    problems: tuple[ProblemStatus, ...] | None = field(default=None, kw_only=True)
+    """The whole zone's standing problems; None from 0.5 and earlier."""
+    backup: BackupReport | None = field(default=None, kw_only=True)
+    """None from 0.5 and earlier, and from a server that does not serve."""
 
 
 @dataclass(frozen=True, slots=True)

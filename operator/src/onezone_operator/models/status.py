@@ -14,6 +14,8 @@ from onezone_operator.models.federation import FederationStatus
 from onezone_operator.models.standby import StandbyStatus
 from onezone_operator.models.tls import TlsStatus
 
+PROBLEMS_MAX = 50
+
 
 class Condition(Model):
     """A Kubernetes status condition."""
@@ -64,6 +66,23 @@ class DiagnosisStatus(Model):
     NotBootstrapped (no database yet)."""
     message: str = ""
     """Why, in a sentence."""
+
+
+class ProblemStatus(Model):
+    """A standing problem, as onezone check lists it."""
+
+    name: str
+    """The kind of problem."""
+    severity: str
+    """critical, degraded or notice."""
+    server: str = ""
+    """The server that has it; empty if it is the whole zone's."""
+    text: str
+    """What is wrong. Its figures are from the last change of the list."""
+    remedy: str
+    """What to do."""
+    failover: bool = False
+    """Whether it concerns a failover."""
 
 
 class PlanStatus(Model):
@@ -160,6 +179,10 @@ class OneZoneStatus(Model):
     """Present from before the first object of FireEdge or OneFlow until the last is deleted."""
     diagnosis: DiagnosisStatus = Field(default_factory=DiagnosisStatus)
     """The zone's health, and the reason."""
+    problems: Annotated[list[ProblemStatus], Field(json_schema_extra=ATOMIC)] = Field(
+        default_factory=list
+    )
+    """The zone's standing problems, the most severe first; fifty at most."""
     plan: PlanStatus = Field(default_factory=PlanStatus)
     """What the operator does next."""
     history: Annotated[list[PastStep], Field(json_schema_extra=ATOMIC)] = Field(

@@ -16,6 +16,7 @@ from onezone_operator.reconcile import Health, Step, build_status, diagnose, pla
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
 from onezone_operator.reconcile.reporting.fitness import explain_fitness
+from onezone_operator.reconcile.reporting.problems import list_problems
 from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
 from onezone_operator.reconcile.servers.fitness import read_fitness
 from onezone_operator.reconcile.steps import Nothing, Wait
@@ -67,6 +68,7 @@ class ZoneView:
         planned_by: ``plugin`` if the step was just planned, ``operator`` if it is from the status.
         fitness: the reason of the condition AllServersFit.
         findings: the lines of its message, with the present figures.
+        problems: as in ``status.problems``, but all of them, with the present figures.
     """
 
     namespace: str
@@ -89,6 +91,7 @@ class ZoneView:
     fitness: str | None = None
     findings: tuple[str, ...] = ()
     fixtures: FixturesView | None = None
+    problems: tuple[dict[str, Any], ...] = ()
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
@@ -148,6 +151,9 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         fitness=verdict.reason if verdict else None,
         findings=tuple(verdict.message.splitlines()) if verdict else (),
         fixtures=fixtures.build_view(facts.fixtures),
+        problems=tuple(
+            problem.model_dump() for problem in list_problems(zone, observed, diagnosis, now)
+        ),
     )
 
 
@@ -250,6 +256,9 @@ def render_table(view: ZoneView) -> str:
     if view.fitness is not None:
         findings = f"\n{'':<10}".join(view.findings)
         head.append(("Fitness", f"{view.fitness}: {findings}"))
+    if view.problems:
+        entries = map("{severity}: {text} [{name}]. {remedy}".format_map, view.problems)
+        head.append(("Problems", f"\n{'':<10}".join(entries)))
     rows = [
         (
             server.name,

@@ -49,6 +49,7 @@ from onezone_operator.reconcile.steps import (
     RemoveMember,
     RepairRoute,
     ReplacePod,
+    SendBackupReport,
     SetCredentialsOwner,
     SetReplicas,
     Step,
@@ -214,6 +215,12 @@ def _(step: ExpandVolume, world: _World) -> ObservedZone:
 @_after.register
 def _(step: HandOver, world: _World) -> ObservedZone:
     return _handed_over(world.observed, step.leader, to=step.server)
+
+
+@_after.register
+def _(step: SendBackupReport, world: _World) -> ObservedZone:
+    told = replace(world.observed.reports[step.leader], backup=step.report)
+    return replace(world.observed, reports={**world.observed.reports, step.leader: told})
 
 
 @_after.register

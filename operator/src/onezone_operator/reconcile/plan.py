@@ -14,6 +14,7 @@ from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.activation import advice, is_inactive
 from onezone_operator.reconcile.allowlist import plan_not_allowed
+from onezone_operator.reconcile.backup.backup_status import plan_backup_report
 from onezone_operator.reconcile.backup.backups import plan_backups, plan_waiting_backup
 from onezone_operator.reconcile.bootstrap.forced_bootstrap import (
     keeps_volumes,
@@ -160,6 +161,8 @@ def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     if isinstance(step, Rest) and observed.unprotected:
         # Last, so that an admission rule that refuses the annotations blocks no other change.
         return ProtectObjects(observed.unprotected)
+    if isinstance(step, Rest):
+        return plan_backup_report(zone, observed, now) or step
     return step
 
 

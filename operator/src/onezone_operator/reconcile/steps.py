@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import ClassVar, Literal
 
-from onezone_operator.models.observed import Manifest
+from onezone_operator.models.observed import BackupReport, Manifest
 from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 from onezone_operator.models.tls import TlsStatus
@@ -402,6 +402,18 @@ class ReleaseLeader(Step):
     @property
     def sentence(self) -> str:
         return f"No longer keeping {self.server} as the leader"
+
+
+@dataclass(frozen=True, slots=True)
+class SendBackupReport(Step):
+    """Tell the zone how its scheduled backups stand, for its list of standing problems."""
+
+    leader: str
+    report: BackupReport
+
+    @property
+    def sentence(self) -> str:
+        return "Telling the zone the state of its scheduled backups"
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,7 @@ import aiohttp
 from onezone_operator import naming
 from onezone_operator.errors import ZoneError, ZoneUnreachable
 from onezone_operator.models.companions import ZoneAnswer
-from onezone_operator.models.observed import ServerReport
+from onezone_operator.models.observed import BackupReport, ServerReport
 from onezone_operator.models.zone_objects import Parameter
 from onezone_operator.zone.codec import (
     build_server_template,
@@ -137,6 +137,14 @@ class ZoneClient:
 
     async def release_leader(self, address: ApiAddress, session: str) -> None:
         await self._call(address, "one.zone.releaseleader", session, address.zone_id)
+
+    async def report_backup(
+        self, address: ApiAddress, session: str, *, report: BackupReport
+    ) -> None:
+        deadline = report.deadline.isoformat() if report.deadline else ""
+        await self._call(
+            address, "one.zone.reportbackup", session, address.zone_id, deadline, report.has_failed
+        )
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         await self._call(address, "one.zone.holdlevel", session, address.zone_id, held)

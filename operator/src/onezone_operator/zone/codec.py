@@ -12,6 +12,7 @@ from xml.parsers.expat import ExpatError
 from onezone_operator.errors import ZoneError
 from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import (
+    BackupReport,
     Fitness,
     Impairment,
     Member,
@@ -23,6 +24,7 @@ from onezone_operator.models.observed import (
     ReportedStandby,
     ServerReport,
 )
+from onezone_operator.models.status import ProblemStatus
 from onezone_operator.models.zone_objects import Parameter
 from onezone_operator.zone.failures import build_failure
 
@@ -134,6 +136,8 @@ def parse_report(data: Any) -> ServerReport:
             fitness=_parse_overview(data["fitness"]) if data.get("fitness") else None,
             time=_parse_time(data["time"]) if data.get("time") else None,
             takeover=_typed(data.get("takeover", ""), str)[:_TEXT_MAX],
+            problems=None if data.get("problems") is None else _parse_problems(data["problems"]),
+            backup=_parse_backup(data["backup"]) if data.get("backup") else None,
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error
@@ -144,6 +148,21 @@ def _parse_time(data: Any) -> datetime:
         return datetime.fromtimestamp(_typed(data, int), UTC)
     except (OverflowError, OSError) as error:
         raise ValueError(f"time: {error}") from error
+
+
+def _parse_problems(data: Any) -> tuple[ProblemStatus, ...]:
+    return tuple(
+        ProblemStatus(
+            **{key: _text(entry[key]) for key in ("name", "severity", "server", "text", "remedy")},
+            failover=_typed(entry["failover"], bool),
+        )
+        for entry in data
+    )
+
+
+def _parse_backup(data: Any) -> BackupReport:
+    deadline = _parse_time(data["deadline"]) if data["deadline"] else None
+    return BackupReport(deadline, _typed(data["failed"], bool))
 
 
 def _parse_archive(data: Any) -> ReportedArchive:

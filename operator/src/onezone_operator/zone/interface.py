@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from onezone_operator.models.companions import ZoneAnswer
-from onezone_operator.models.observed import ServerReport
+from onezone_operator.models.observed import BackupReport, ServerReport
 from onezone_operator.models.zone_objects import Parameter
 
 
@@ -75,6 +75,12 @@ class ZoneApi(Protocol):
 
     async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
         """Promote a standby, through the leader at ``address``. It may be repeated."""
+        ...
+
+    async def report_backup(
+        self, address: ApiAddress, session: str, *, report: BackupReport
+    ) -> None:
+        """Tell the zone how its scheduled backups stand. It may be repeated."""
         ...
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:

@@ -1,18 +1,24 @@
-"""Builds ``status.backup`` and the condition BackupReady."""
+"""Builds ``status.backup``, the condition BackupReady, and the zone's own copy of that verdict."""
 
 from __future__ import annotations
 
 from datetime import datetime
 
 from onezone_operator.models.base import timestamp
-from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.observed import BackupReport, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.status import BackupStatus
 from onezone_operator.reconcile.backup.backups import zone_backups
 from onezone_operator.reconcile.backup.schedule import read_calendar, redated
 from onezone_operator.reconcile.clock import is_future
+from onezone_operator.reconcile.identity import zone_uuid
+from onezone_operator.reconcile.quorum import diagnose
+from onezone_operator.reconcile.steps import SendBackupReport
 from onezone_operator.reconcile.verdict import Verdict
+
+REPORTING_LEVEL = 7
+"""From this zone level on, a zone stores the state of its scheduled backups."""
 
 
 def build_backup_status(
@@ -70,6 +76,39 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdi
         return Verdict("False", "Stale", text)
     checked = "verified" if newest.status.verified else "not verified"
     return Verdict("True", "Fresh", f"The newest backup is {newest.name} from {began}, {checked}")
+
+
+def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) -> BackupReport:
+    """Return what the zone needs to judge its backups, also while the operator is down.
+
+    The deadline is the second scheduled time after the newest good backup began. Until one has
+    succeeded, it counts from the oldest scheduled one.
+    """
+    verdict, schedule = judge_backups(zone, observed, now), zone.spec.backup
+    if schedule is None or verdict.status == "Unknown":
+        return BackupReport()
+    if verdict.reason in {"BadSchedule", "Failing"}:
+        return BackupReport(has_failed=True)
+    own = redated(zone_backups(zone, observed), now)
+    good = _newest_first([backup for backup in own if backup.has_succeeded])
+    scheduled = [backup.scheduled_for for backup in own if backup.scheduled_for]
+    since = good[0].status.started_at if good else min(scheduled, default=None)
+    due = read_calendar(schedule, datetime.fromisoformat(since)).following if since else None
+    return BackupReport(read_calendar(schedule, due).following if due else None)
+
+
+def plan_backup_report(
+    zone: OneZone, observed: ObservedZone, now: datetime
+) -> SendBackupReport | None:
+    """Send the report if the zone can store it, and has another one."""
+    diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
+    leader = diagnosis.leader
+    if zone.spec.hibernated or not diagnosis.is_quorate or leader is None:
+        return None
+    if leader.backup is None or leader.level is None or leader.level.zone < REPORTING_LEVEL:
+        return None
+    report = build_backup_report(zone, observed, now)
+    return None if report == leader.backup else SendBackupReport(leader.name, report)
 
 
 def _newest_first(backups: list[OneZoneBackup]) -> list[OneZoneBackup]:

@@ -18,6 +18,11 @@ _FIGURE = re.compile(r"(?<![^\s(])\d+(?:\.\d+)?(?![.:-]?\w)")
 """A number by itself: not a part of a name or an address."""
 
 
+def without_figures(text: str) -> str:
+    """Remove the measurements from a text, so that their jitter causes no write of the status."""
+    return _FIGURE.sub("", text)
+
+
 def judge_fitness(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> dict[str, Verdict]:
@@ -27,7 +32,7 @@ def judge_fitness(
     message = " ".join(verdict.message.splitlines())
     known = zone.status.condition(CONDITION)
     if known is not None and known.reason == verdict.reason:
-        before, after = _FIGURE.sub("", known.message), _FIGURE.sub("", message)
+        before, after = without_figures(known.message), without_figures(message)
         is_cut = len(known.message) == _MESSAGE_MAX
         # The cut may have gone through a figure, so the last word does not count.
         if after.startswith(before.rpartition(" ")[0]) if is_cut else after == before:

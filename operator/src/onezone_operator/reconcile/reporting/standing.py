@@ -28,6 +28,7 @@ from onezone_operator.reconcile.steps import (
     Nothing,
     ReportBackup,
     Rest,
+    SendBackupReport,
     Step,
     Wait,
 )
@@ -101,7 +102,7 @@ def _step_for_spec(zone: OneZone, observed: ObservedZone, step: Step, now: datet
         zone = _with_spec(zone, paused=False)
         step = plan(zone, observed, now)
     is_for_backup = (
-        isinstance(step, ReportBackup)
+        isinstance(step, ReportBackup | SendBackupReport)
         or (isinstance(step, CreateObject) and is_bootstrapped(zone, observed))
         or (isinstance(step, DeleteObject) and step.kind == naming.BACKUP_KIND)
     )
@@ -109,7 +110,8 @@ def _step_for_spec(zone: OneZone, observed: ObservedZone, step: Step, now: datet
         return step
     if zone.spec.backup is not None:
         zone = _with_spec(zone, backup=zone.spec.backup.model_copy(update={"suspend": True}))
-    return plan(zone, replace(observed, backups=()), now)
+    reports = {name: replace(report, backup=None) for name, report in observed.reports.items()}
+    return plan(zone, replace(observed, backups=(), reports=reports), now)
 
 
 def _with_spec(zone: OneZone, **fields: object) -> OneZone:

@@ -30,6 +30,7 @@ from onezone_operator.reconcile.objects.console import build_console_status
 from onezone_operator.reconcile.protocols import choose_stage
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, Health, diagnose
 from onezone_operator.reconcile.reporting.conditions import judge
+from onezone_operator.reconcile.reporting.problems import build_problems_status
 from onezone_operator.reconcile.servers.federation import build_federation_status, used_token
 from onezone_operator.reconcile.servers.level import build_level_status
 from onezone_operator.reconcile.standby import build_standby_status
@@ -74,6 +75,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         console=build_console_status(staged, observed),
         companions=build_companions_status(zone, observed),
         diagnosis=DiagnosisStatus(health=str(finding.health), message=finding.message),
+        problems=build_problems_status(zone, observed, diagnosis, now),
         plan=planned,
         history=_history(zone.status, planned, now)
         if not isinstance(step, Rest)

@@ -25,7 +25,15 @@ from oned.model.federation import membership
 from oned.model.federation.membership import Membership
 from oned.model.pools import markup
 from oned.model.standby import Standby
-from oned.model.tables import attributes, counters, kept_leader, levels, recognition, rows
+from oned.model.tables import (
+    attributes,
+    backup_report,
+    counters,
+    kept_leader,
+    levels,
+    recognition,
+    rows,
+)
 from oned.model.tables.entry import Reader, Statement, Value
 from oned.model.tables.row_changes import subject
 from oned.model.zones import Zone
@@ -38,6 +46,7 @@ _OWN_ATTRIBUTES = (
     recognition.ATTRIBUTE,
     levels.HELD.name,
     kept_leader.NAME,
+    backup_report.NAME,
     takeover.NAME,
 )
 

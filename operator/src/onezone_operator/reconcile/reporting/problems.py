@@ -1,0 +1,116 @@
+"""Builds ``status.problems``: the zone's list of standing problems, as its servers report it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime
+
+from onezone_operator.models.observed import ObservedZone, ServerReport
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.status import PROBLEMS_MAX, ProblemStatus
+from onezone_operator.reconcile.backup.backup_status import judge_backups
+from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
+from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.reporting.fitness import without_figures
+from onezone_operator.reconcile.servers.fitness import read_fitness
+
+_RANKS = {"critical": 0, "degraded": 1}
+_OUTAGES = frozenset({"no_leader", "no_quorum"})
+_BACKUP_FAULTS = frozenset({"BadSchedule", "Failing", "Stale"})
+
+
+def build_problems_status(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
+) -> list[ProblemStatus]:
+    """Return the most severe problems. Changed figures alone do not change the list."""
+    problems = list_problems(zone, observed, diagnosis, now)[:PROBLEMS_MAX]
+    before = zone.status.problems
+    return before if list(map(_essence, before)) == list(map(_essence, problems)) else problems
+
+
+def list_problems(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
+) -> list[ProblemStatus]:
+    """Return all problems with their present figures, the most severe first.
+
+    The operator adds only what the servers cannot report, because they are down or too old.
+    """
+    if zone.spec.hibernated or not is_bootstrapped(zone, observed):
+        return []
+    witness = _choose_witness(zone, observed, diagnosis)
+    if witness is not None and witness.problems is not None:
+        problems = list(witness.problems)
+    else:
+        problems = list(_derive_from_fitness(observed, diagnosis))
+    names = {problem.name for problem in problems}
+    if diagnosis.leader is None and not names & _OUTAGES:
+        lacks_quorum = diagnosis.health in {Health.NO_QUORUM, Health.UNKNOWN}
+        problems.append(
+            ProblemStatus(
+                name="no_quorum" if lacks_quorum else "no_leader",
+                severity="critical",
+                text=explain(zone, observed, diagnosis).message,
+                remedy="Check the servers' pods and the network between them.",
+                failover=True,
+            )
+        )
+    backups = judge_backups(zone, observed, now)
+    if backups.reason in _BACKUP_FAULTS and "backup" not in names:
+        problems.append(
+            ProblemStatus(
+                name="backup",
+                severity="degraded",
+                text="The scheduled backup of the zone has failed or is overdue",
+                remedy="The condition BackupReady has the cause.",
+            )
+        )
+    return sorted(
+        problems, key=lambda problem: (_RANKS.get(problem.severity, len(_RANKS)), _essence(problem))
+    )
+
+
+def _choose_witness(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
+) -> ServerReport | None:
+    """Return the leader if it has a list, or else the first server that shares its view."""
+    leader = diagnosis.leader
+    if leader is not None and leader.problems is not None:
+        return leader
+    witnesses = (
+        report
+        for name, report in sorted(observed.reports.items())
+        if report.problems is not None
+        and report.state != "fenced"
+        and report.zone_uuid == zone_uuid(zone, observed)
+        and (leader is None or name in diagnosis.healthy)
+    )
+    return next(witnesses, None)
+
+
+def _derive_from_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> Iterator[ProblemStatus]:
+    """Yield what is known of servers that have no list: those of release 0.5 and earlier."""
+    for server, fitness in read_fitness(observed, diagnosis).items():
+        if fitness.state == "unreachable":
+            yield ProblemStatus(
+                server=server,
+                name="unreachable",
+                severity="degraded",
+                text=f"{server} is down, fenced or cut off",
+                remedy="Check its pod, lift its fence, or repair the network.",
+                failover=True,
+            )
+        for impairment in fitness.impairments:
+            yield ProblemStatus(
+                server=server,
+                name=impairment.name,
+                severity=impairment.severity,
+                text=f"{server} {impairment.detail}",
+                remedy=impairment.remedy,
+                failover=True,
+            )
+
+
+def _essence(problem: ProblemStatus) -> tuple[str, ...]:
+    words = without_figures(f"{problem.text} {problem.remedy}")
+    return problem.server, problem.name, problem.severity, words
