@@ -197,7 +197,7 @@ monitoring:
   # monitoring.cloudMetrics: zones with spec.cloudMetrics, each as {namespace, zone, tokenSecret}. Each gets a PodMonitor in
   # its namespace. Leave out tokenSecret for a zone without a token.
   cloudMetrics: []
-  # monitoring.alerts: a PrometheusRule with the alerts of files/alerts.yaml.
+  # monitoring.alerts: a PrometheusRule with the alerts of files/alerts.yaml and alerts-operator.yaml.
   alerts: false
   # monitoring.runbookUrl: put in front of docs/runbooks/… in alerts: where this repository is served, ending in "/".
   runbookUrl: ""

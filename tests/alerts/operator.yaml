@@ -1,6 +1,8 @@
 # When the alerts on what the operator tells fire, and when they do not.
 # Run by test_alerts.py, or by hand: promtool test rules tests/alerts/operator.yaml
-rule_files: [../../charts/onezone-operator/files/alerts.yaml]
+rule_files:
+  - ../../charts/onezone-operator/files/alerts.yaml
+  - ../../charts/onezone-operator/files/alerts-operator.yaml
 evaluation_interval: 15s
 tests:
   - name: "OneZoneQuorumLost fires when too few voters answer"
@@ -299,4 +301,63 @@ tests:
     promql_expr_test:
       - expr: ALERTS{alertname="OneZoneOperatorWatchFailing", alertstate="firing"}
         eval_time: 6m
+        exp_samples: []
+  - name: "OneZoneDown does not fire for a deleted zone"
+    interval: 1m
+    input_series:
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-0"}'
+        values: '1 1 stale'
+      - series: 'onezone_zone_condition{condition="Hibernated", namespace="n", zone="z"}'
+        values: '0 0 stale'
+      - series: 'onezone_operator_leading'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneDown", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: []
+  - name: "OneZoneDown does not fire for a hibernated zone, even without the operator"
+    interval: 1m
+    input_series:
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-0"}'
+        values: '1 1 stale'
+      - series: 'onezone_zone_condition{condition="Hibernated", namespace="n", zone="z"}'
+        values: '0 1 stale'
+      - series: 'onezone_operator_leading'
+        values: '1 1 stale'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneDown", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: []
+  - name: "OneZoneDown fires when the zone vanishes with its operator"
+    interval: 1m
+    input_series:
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-0"}'
+        values: '1 1 stale'
+      - series: 'onezone_zone_condition{condition="Hibernated", namespace="n", zone="z"}'
+        values: '0 0 stale'
+      - series: 'onezone_operator_leading'
+        values: '1 1 stale'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneDown", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneDown", alertstate="firing", namespace="n", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneNotScraped does not fire for an operator without zones"
+    interval: 1m
+    input_series:
+      - series: 'up{job="onezone-operator"}'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneNotScraped", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: []
+  - name: "OneZoneOperatorRulesMissing does not fire with both files"
+    interval: 1m
+    input_series:
+      - series: 'onezone_operator_leading'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneOperatorRulesMissing", alertstate="firing"}
+        eval_time: 12m
         exp_samples: []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
 import shutil
@@ -11,12 +12,15 @@ from pathlib import Path
 import pytest
 import yaml
 
+from oned.fitness import problems
+from oned.fitness.impairments import Severity
 from tools.docs import monitoring
 
 ROOT = Path(__file__).resolve().parents[2]
 
 HERE = Path(__file__).resolve().parent
 ALERTS = {rule["alert"]: rule for rule in monitoring.rules()}
+RECORDED = monitoring.recorded()
 QUERIES = [
     (name, expression)
     for name, dashboard in monitoring.dashboards().items()
@@ -49,13 +53,61 @@ def cases() -> list[dict]:
 
 def exports(expression: str) -> frozenset[str]:
     """What an expression asks for and nobody exports."""
-    return monitoring.asked_for(expression) - monitoring.exported() - monitoring.PROMETHEUS_OWN
+    return (
+        monitoring.asked_for(expression)
+        - monitoring.exported()
+        - monitoring.PROMETHEUS_OWN
+        - RECORDED
+    )
 
 
 def test_rules_are_sound(promtool: str):
-    assert f"{len(ALERTS)} rules" in run(
-        promtool, "check", "rules", monitoring.FILES / "alerts.yaml"
-    )
+    counts = re.findall(r"(\d+) rules", run(promtool, "check", "rules", *monitoring.RULE_FILES))
+    assert sum(map(int, counts)) == len(ALERTS) + len(RECORDED)
+
+
+def test_each_problem_but_a_notice_raises_exactly_one_alert(promtool: str, tmp_path: Path):
+    """Each has a zone of its own, whose three servers all list it. Probes may change a severity."""
+    series, alerting, critical = [], [], []
+    for problem, severity in itertools.product(problems.ALL.values(), Severity):
+        zone = f'zone="{problem.name}-{severity.name}"'
+        member = "s1" if problem.subject is problems.Subject.SERVER else ""
+        listed = f'name="{problem.name}", severity="{severity.name.lower()}", member="{member}"'
+        for number in range(3):
+            target = f'namespace="n", {zone}, pod="s{number}"'
+            series += [
+                {"series": f"oned_problem{{{target}, {listed}}}", "values": "1+0x14"},
+                {"series": f"oned_is_leader{{{target}}}", "values": f"{number == 0:d}+0x14"},
+            ]
+        if severity is not Severity.NOTICE:
+            alerting.append({"labels": f"{{{zone}}}", "value": 1})
+        if severity is problem.severity is Severity.CRITICAL:
+            critical.append(f"{problem.name}-{severity.name}")
+    expected = {
+        'count by (zone) (ALERTS{alertstate="firing", namespace="n"})': alerting,
+        f'ALERTS{{severity!="critical", zone=~"{"|".join(critical)}"}}': [],
+    }
+    checks = [
+        {"expr": query, "eval_time": "65m", "exp_samples": samples}
+        for query, samples in expected.items()
+    ]
+    suite = {
+        "rule_files": [str(path) for path in monitoring.RULE_FILES],
+        "evaluation_interval": "5m",
+        "tests": [{"interval": "5m", "input_series": series, "promql_expr_test": checks}],
+    }
+    (tmp_path / "problems.yaml").write_text(yaml.safe_dump(suite))
+    run(promtool, "test", "rules", tmp_path / "problems.yaml")
+
+
+def test_rules_name_only_what_exists():
+    text = "\n".join(rule["expr"] for rule in monitoring.all_rules())
+    assert not exports(text)
+    assert set("|".join(re.findall(r"problem\{name\W+([\w|]+)", text)).split("|")) <= {
+        *problems.ALL
+    }
+    names = "|".join(re.findall(r"alertname\W+OneZone\(?([\w|]+)", text)).split("|")
+    assert {f"OneZone{name}" for name in names} <= {*ALERTS}
 
 
 @pytest.mark.parametrize("name", ["zones.yaml", "operator.yaml"])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+import yaml
 
 from tests.alerts.prometheus import Prometheus, filled_in, running, wait_until
 from tools.docs import monitoring
@@ -22,9 +24,6 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
 NEEDS_TROUBLE = {"Snapshots in progress", "Databases in trouble"}
 """Panels that are empty while all is well."""
-
-NO_OPERATOR = {"OneZoneOperatorDown"}
-"""None runs here, and the alert is right."""
 
 
 def zone(*words: object) -> None:
@@ -51,14 +50,10 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[dict[str,
 def prometheus(
     servers: list[dict[str, Any]], tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Prometheus]:
-    targets = [
-        {
-            "targets": [urllib.parse.urlsplit(each["admin_endpoint"]).netloc],
-            "labels": {"namespace": "default", "zone": "zone", "pod": each["name"]},
-        }
-        for each in servers
-    ]
-    job = {"job_name": "oned", "static_configs": targets}
+    page = (monitoring.RUNBOOKS.parent / "how-to" / "monitor.md").read_text()
+    (job,) = yaml.safe_load(re.search(r"```yaml\n(.*?)```", page, re.DOTALL)[1])["scrape_configs"]
+    for target, server in zip(job["static_configs"], servers, strict=True):
+        target["targets"] = [urllib.parse.urlsplit(server["admin_endpoint"]).netloc]
     directory = tmp_path_factory.mktemp("prometheus")
     with running(directory, job, monitoring.FILES / "alerts.yaml") as found:
         yield found
@@ -81,14 +76,19 @@ def test_what_is_scraped_is_what_the_registry_says(prometheus: Prometheus):
     assert {name for name in ours if not name.endswith("_created")} <= monitoring.exported()
 
 
-def test_zone_at_rest_raises_no_alert_and_a_killed_follower_does(
+def test_zone_at_rest_raises_no_alert_and_killed_servers_do(
     prometheus: Prometheus, servers: list[dict[str, Any]]
 ):
     wait_until(lambda: prometheus.query("oned_is_leader == 1"), "a leader is known")
-    wait_until(lambda: prometheus.alerts() <= NO_OPERATOR, "no alert but that of the operator")
+    wait_until(lambda: not prometheus.alerts(), "no alert")
     (leader,) = (each["metric"]["pod"] for each in prometheus.query("oned_is_leader == 1"))
     follower = next(each for each in servers if each["name"] != leader)
     os.kill(follower["pid"], signal.SIGKILL)
     expected = {"OneZoneServerDown", "OneZoneFollowerUnreachable", "OneZoneQuorumAtRisk"}
     wait_until(lambda: expected <= prometheus.alerts(), "the alerts of a killed follower")
-    assert not {"OneZoneNoLeader", "OneZoneTwoLeaders"} & prometheus.alerts()
+    assert not {"OneZoneNoLeader", "OneZoneTwoLeaders", "OneZoneDown"} & prometheus.alerts()
+    wait_until(lambda: prometheus.query('onezone:problem{name="unreachable"}'), "it is listed")
+    for server in servers:
+        if server is not follower:
+            os.kill(server["pid"], signal.SIGKILL)
+    wait_until(lambda: "OneZoneDown" in prometheus.alerts(), "the alert of a dead zone")

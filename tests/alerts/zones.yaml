@@ -1116,3 +1116,142 @@ tests:
       - expr: ALERTS{alertname="OneZoneDatastoreFilling", alertstate="firing"}
         eval_time: 20m
         exp_samples: []
+  - name: "OneZoneDown fires for a dead zone beside a healthy one"
+    interval: 1m
+    input_series:
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-0"}'
+        values: '0+0x12'
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-1"}'
+        values: '0+0x12'
+      - series: 'up{job="oned", namespace="n", zone="y", instance="y-0"}'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneDown", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneDown", alertstate="firing", namespace="n", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneDown fires when a zone's targets vanish, although an operator runs other zones"
+    interval: 1m
+    input_series:
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-0"}'
+        values: '1 1 stale'
+      - series: 'up{job="oned", namespace="n", zone="y", instance="y-0"}'
+        values: '1+0x12'
+      - series: 'onezone_operator_leading'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneDown", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneDown", alertstate="firing", namespace="n", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneDown does not fire while one server answers"
+    interval: 1m
+    input_series:
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-0"}'
+        values: '0+0x12'
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-1"}'
+        values: '1 1 stale'
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-2"}'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneDown", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: []
+  - name: "OneZoneCloudScrapeFailing fires for a wrong token"
+    interval: 1m
+    input_series:
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-0"}'
+        values: '1+0x12'
+      - series: 'up{job="oned-cloud", namespace="n", zone="z", instance="z-0"}'
+        values: '0+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneCloudScrapeFailing", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneCloudScrapeFailing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneCloudScrapeFailing does not fire for a server that is down"
+    interval: 1m
+    input_series:
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-0"}'
+        values: '0+0x12'
+      - series: 'up{job="oned-cloud", namespace="n", zone="z", instance="z-0"}'
+        values: '0+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneCloudScrapeFailing", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: []
+  - name: "OneZoneNotScraped fires if the job has another name"
+    interval: 1m
+    input_series:
+      - series: 'up{job="one", namespace="n", zone="z", instance="z-0"}'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneNotScraped", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneNotScraped", alertstate="firing", severity="warning"}'
+            value: 1
+  - name: "OneZoneOperatorRulesMissing fires with this file alone"
+    interval: 1m
+    input_series:
+      - series: 'onezone_operator_leading'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneOperatorRulesMissing", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneOperatorRulesMissing", alertstate="firing", severity="warning"}'
+            value: 1
+  - name: "OneZoneProblem fires for a disabled zone"
+    interval: 1m
+    input_series:
+      - series: 'oned_problem{name="zone_disabled", severity="degraded", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneProblem", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneProblem", alertstate="firing", namespace="n", zone="z", name="zone_disabled", severity="warning"}'
+            value: 1
+  - name: "OneZoneProblem does not fire beside an alert with more detail"
+    interval: 1m
+    input_series:
+      - series: 'oned_problem{name="unreachable", severity="degraded", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x12'
+      - series: 'up{job="oned", namespace="n", zone="z", instance="z-1"}'
+        values: '0+0x12'
+      - series: 'oned_problem{name="clock", severity="degraded", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x12'
+      - series: 'oned_impairment{name="clock", severity="degraded", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneProblem", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: []
+  - name: "OneZoneProblemCritical fires when writes stall"
+    interval: 1m
+    input_series:
+      - series: 'oned_problem{name="writes_stalled", severity="critical", namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x12'
+      - series: 'oned_is_leader{namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneProblemCritical", alertstate="firing"}
+        eval_time: 2m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneProblemCritical", alertstate="firing", namespace="n", zone="z", severity="critical", name="writes_stalled"}'
+            value: 1
+  - name: "OneZoneProblemCritical does not fire for what only a follower believes"
+    interval: 1m
+    input_series:
+      - series: 'oned_problem{name="no_successor", severity="critical", namespace="n", zone="z", pod="z-1"}'
+        values: '1+0x12'
+      - series: 'oned_is_leader{namespace="n", zone="z", pod="z-0"}'
+        values: '1+0x12'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneProblemCritical", alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []

@@ -235,8 +235,13 @@ def test_monitoring_is_off_by_default():
 def test_alerts_are_those_of_the_file_and_lead_to_their_runbooks():
     address = "https://docs.example.org/main/"
     objects = render("monitoring.alerts=true", f'monitoring.runbookUrl="{address}"')
-    plain = (CHART / "files" / "alerts.yaml").read_text()
-    expected = yaml.safe_load(plain.replace("docs/runbooks/", f"{address}docs/runbooks/"))
+    groups = []
+    for name in ("alerts.yaml", "alerts-operator.yaml"):
+        text = (CHART / "files" / name).read_text()
+        groups += yaml.safe_load(text.replace("docs/runbooks/", f"{address}docs/runbooks/"))[
+            "groups"
+        ]
+    expected = {"groups": groups}
     assert one("PrometheusRule", objects)["spec"] == expected
     assert {each["kind"] for each in objects} & MONITORING == {"PrometheusRule"}
 

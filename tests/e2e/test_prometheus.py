@@ -78,12 +78,12 @@ class Prometheus:
 
 def asked_for() -> set[str]:
     """The series in every alert and on every dashboard."""
-    expressions = [rule["expr"] for rule in monitoring.rules()]
+    expressions = [rule["expr"] for rule in monitoring.all_rules()]
     for board in monitoring.dashboards().values():
         expressions += monitoring.queries(board)
     names = {name for each in expressions for name in monitoring.asked_for(each)}
     of_cloud = {name for name, *_ in monitoring.rows(monitoring.cloud())}  # They are off here.
-    return names - monitoring.PROMETHEUS_OWN - NOT_YET - of_cloud
+    return names - monitoring.PROMETHEUS_OWN - monitoring.recorded() - NOT_YET - of_cloud
 
 
 def configuration() -> dict[str, Any]:
@@ -93,12 +93,13 @@ def configuration() -> dict[str, Any]:
     what that would find; the page's rules for it stay as they are.
     """
     page = (kube.ROOT / "docs" / "how-to" / "monitor.md").read_text()
-    block = re.search(r"```yaml\n(scrape_configs:.*?)```", page, re.DOTALL)
+    block = re.search(r"```yaml\n(scrape_configs:[^`]*kubernetes_sd[^`]*)```", page)
     assert block
     found: dict[str, Any] = yaml.safe_load(block[1])
     for job in found["scrape_configs"]:
         assert job.pop("kubernetes_sd_configs") == [{"role": "pod"}]
         job["file_sd_configs"] = [{"files": [DISCOVERED]}]
+    found["rule_files"] = ["alerts.yaml"]  # ``rules`` puts those of both files there.
     found["global"] = {"scrape_interval": SCRAPE, "scrape_timeout": "1s"}
     found["global"]["evaluation_interval"] = SCRAPE
     return found
@@ -128,7 +129,7 @@ def rules() -> dict[str, Any]:
             "name": "all",
             "rules": [
                 {key: value for key, value in rule.items() if key != "for"}
-                for rule in monitoring.rules()
+                for rule in monitoring.all_rules()
             ],
         }
     ]

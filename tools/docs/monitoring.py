@@ -22,6 +22,7 @@ from oned.telemetry.metrics import Metrics
 from tools import commands
 
 FILES = commands.ROOT / "charts" / "onezone-operator" / "files"
+RULE_FILES = (FILES / "alerts.yaml", FILES / "alerts-operator.yaml")
 RUNBOOKS = commands.ROOT / "docs" / "runbooks"
 
 SUFFIXES = {
@@ -89,10 +90,20 @@ def exported() -> frozenset[str]:
     )
 
 
+def all_rules() -> list[dict[str, Any]]:
+    """The alerts and recording rules of the chart, in their order."""
+    groups = [group for path in RULE_FILES for group in yaml.safe_load(path.read_text())["groups"]]
+    return [rule for group in groups for rule in group["rules"]]
+
+
 def rules() -> list[dict[str, Any]]:
     """The alerts of the chart, in their order."""
-    groups = yaml.safe_load((FILES / "alerts.yaml").read_text())["groups"]
-    return [rule for group in groups for rule in group["rules"]]
+    return [rule for rule in all_rules() if "alert" in rule]
+
+
+def recorded() -> frozenset[str]:
+    """Return the names of the series that the recording rules create."""
+    return frozenset(rule["record"] for rule in all_rules() if "record" in rule)
 
 
 def dashboards() -> dict[str, dict[str, Any]]:
@@ -138,7 +149,8 @@ def build_alerts() -> str:
     parts = [
         "# Alerts\n",
         "The value `monitoring.alerts` installs them: [Monitor zones](../how-to/monitor.md).",
-        "Their expressions are in [alerts.yaml](../../charts/onezone-operator/files/alerts.yaml).",
+        "Their expressions are in [alerts.yaml](../../charts/onezone-operator/files/alerts.yaml)",
+        "and [alerts-operator.yaml](../../charts/onezone-operator/files/alerts-operator.yaml).",
         "*Critical*: clients are affected, or will be soon. *Warning*: look at it within a day.\n",
         "| alert | severity | for | what |\n|---|---|---|---|",
     ]

@@ -1,12 +1,42 @@
 # Prometheus' own format: `promtool check rules` reads it, and a Prometheus without its operator can load it. The labels
 # `namespace`, `pod` and `zone` on what servers export, and the job names `oned` and `onezone-operator`, come from the
-# chart's monitors, or from the scrape configuration in docs/how-to/monitor.md.
+# chart's monitors, or from the scrape configuration in docs/how-to/monitor.md. On Kubernetes, also load alerts-operator.yaml.
 groups:
   - name: onezone-zones
     rules:
+      # The standing problems above a notice. The leader's list counts, because a server that is cut off misjudges the
+      # zone. Alerts that show a problem also read older metrics: servers of 0.5 have no list.
+      - record: onezone:problem
+        expr: |
+          max by (namespace, zone, name, severity, member) (
+            (oned_problem{severity!="notice"} == 1 and on (namespace, zone, pod, instance) oned_is_leader == 1)
+              or (oned_problem{severity!="notice"} == 1 unless on (namespace, zone) oned_is_leader == 1)
+          )
+      - alert: OneZoneDown
+        # An active operator knows whether a zone without targets was deleted, and otherwise raises OneZoneQuorumLost.
+        expr: |
+          (
+            max by (namespace, zone) (up{job="oned"}) == 0
+              unless on (namespace, zone) onezone_zone_condition{condition="Hibernated"} != 0
+          ) or (
+            max by (namespace, zone) (last_over_time(up{job="oned"}[1d]))
+              unless on (namespace, zone) up{job="oned"}
+              unless on (namespace, zone) last_over_time(onezone_zone_condition{condition="Hibernated"}[25h]) != 0
+              unless on (namespace, zone) (
+                last_over_time(onezone_zone_condition{condition="Hibernated"}[25h])
+                  and on () max_over_time(onezone_operator_leading[5m]) == 1
+              )
+          )
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No server of zone {{ $labels.namespace }}/{{ $labels.zone }} answers
+          description: Prometheus reaches none of its servers, or their targets have vanished within the last day.
+          runbook_url: docs/runbooks/OneZoneDown.md
       - alert: OneZoneNoLeader
         expr: |
-          (max by (namespace, zone) (oned_is_leader) == 0)
+          (max by (namespace, zone) (onezone:problem{name=~"no_leader|no_quorum"}) or max by (namespace, zone) (oned_is_leader) == 0)
             unless on (namespace, zone) (max by (namespace, zone) (oned_state{state="solo"}) == 1)
             unless on (namespace, zone) (onezone_zone_condition{condition="Hibernated"} != 0)
         for: 30s
@@ -30,7 +60,8 @@ groups:
           runbook_url: docs/runbooks/OneZoneTwoLeaders.md
       - alert: OneZoneQuorumAtRisk
         expr: |
-          max by (namespace, zone) (oned_voters_reachable) <= max by (namespace, zone) (oned_voters_needed)
+          max by (namespace, zone) (onezone:problem{name="quorum"})
+            or max by (namespace, zone) (oned_voters_reachable) <= max by (namespace, zone) (oned_voters_needed)
             and max by (namespace, zone) (oned_voters_reachable)
               < max by (namespace, zone) (oned_voters)
         for: 1m
@@ -38,7 +69,7 @@ groups:
           severity: critical
         annotations:
           summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} stops writing if it loses one more server
-          description: Only {{ $value }} voters answer the leader, which is no more than a majority.
+          description: A voter is missing, and those that remain are no more than a majority.
           runbook_url: docs/runbooks/OneZoneQuorumAtRisk.md
       - alert: OneZoneServerDown
         expr: up{job="oned"} == 0
@@ -149,7 +180,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.namespace }}/{{ $labels.pod }} is slow
-          description: One in a hundred syncs takes {{ $value | humanizeDuration }} or more. At 0.8 s a leader steps down.
+          description: One in a hundred syncs takes {{ $value | humanizeDuration }} or more.
           runbook_url: docs/runbooks/OneZoneDiskSlow.md
       - alert: OneZoneCommitsSlow
         expr: |
@@ -202,7 +233,9 @@ groups:
           description: A VM or an image has been waiting for its host for {{ $value | humanizeDuration }}.
           runbook_url: docs/runbooks/OneZoneOrderStuck.md
       - alert: OneZoneArchiveFailing
-        expr: max by (namespace, zone) (oned_archive_lag_seconds) > 60 or max by (namespace, zone) (oned_archive_failing) > 0
+        expr: |
+          max by (namespace, zone) (onezone:problem{name="archive"})
+            or max by (namespace, zone) (oned_archive_lag_seconds) > 60 or max by (namespace, zone) (oned_archive_failing) > 0
         for: 5m
         labels:
           severity: warning
@@ -221,7 +254,9 @@ groups:
           description: A period that ended {{ $value | humanizeDuration }} ago cannot be restored.
           runbook_url: docs/runbooks/OneZoneArchiveGap.md
       - alert: OneZoneStandbyNotFollowing
-        expr: max by (namespace, zone) (oned_standby_failing) > 0 or max by (namespace, zone) (oned_standby_lag_seconds) > 300
+        expr: |
+          max by (namespace, zone) (onezone:problem{name="standby"})
+            or max by (namespace, zone) (oned_standby_failing) > 0 or max by (namespace, zone) (oned_standby_lag_seconds) > 300
         for: 5m
         labels:
           severity: warning
@@ -230,7 +265,9 @@ groups:
           description: A promotion would lose the primary's recent changes. onezone show has the lag and the reason.
           runbook_url: docs/runbooks/OneZoneStandbyNotFollowing.md
       - alert: OneZoneInactive
-        expr: max by (namespace, zone) (oned_zone_inactive) > 0
+        expr: |
+          max by (namespace, zone) (onezone:problem{name="inactive"})
+            or max by (namespace, zone) (oned_zone_inactive) > 0
         for: 15m
         labels:
           severity: warning
@@ -239,7 +276,9 @@ groups:
           description: It starts, monitors and restarts no VM. onezone show has the reason.
           runbook_url: docs/runbooks/OneZoneInactive.md
       - alert: OneZoneTakeoverReported
-        expr: max by (namespace, zone) (oned_zone_takeover_reported) > 0
+        expr: |
+          max by (namespace, zone) (onezone:problem{name="takeover"})
+            or max by (namespace, zone) (oned_zone_takeover_reported) > 0
         for: 1m
         labels:
           severity: critical
@@ -248,7 +287,9 @@ groups:
           description: It fences no host and restarts no VM. onezone show names the host.
           runbook_url: docs/runbooks/OneZoneTakeoverReported.md
       - alert: OneZoneFederationLagging
-        expr: max by (namespace, zone) (oned_federation_silence_seconds) > 60 or max by (namespace, zone) (oned_federation_lag_changes) > 1000
+        expr: |
+          max by (namespace, zone) (onezone:problem{name="federation"})
+            or max by (namespace, zone) (oned_federation_silence_seconds) > 60 or max by (namespace, zone) (oned_federation_lag_changes) > 1000
         for: 5m
         labels:
           severity: warning
@@ -257,7 +298,9 @@ groups:
           description: It does not learn of changed users and rights. onezone federation status has the reason.
           runbook_url: docs/runbooks/OneZoneFederationLagging.md
       - alert: OneZoneFederationWaiting
-        expr: max by (namespace, zone) (oned_federation_waiting) > 0
+        expr: |
+          max by (namespace, zone) (onezone:problem{name="federation_waiting"})
+            or max by (namespace, zone) (oned_federation_waiting) > 0
         for: 5m
         labels:
           severity: critical
@@ -266,13 +309,15 @@ groups:
           description: No zone of its federation can change users or rights. onezone federation status has the reason.
           runbook_url: docs/runbooks/OneZoneFederationWaiting.md
       - alert: OneZoneHostDown
-        expr: max by (namespace, zone) (oned_hosts_silent + sum without (state) (oned_hosts_fenced)) > 0
+        expr: |
+          max by (namespace, zone) (onezone:problem{name="host_down"})
+            or max by (namespace, zone) (oned_hosts_silent + sum without (state) (oned_hosts_fenced)) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: A host of zone {{ $labels.namespace }}/{{ $labels.zone }} is out of service
-          description: "{{ $value }} hosts do not answer or are fenced."
+          description: A host is in the state ERROR, does not answer or is fenced.
           runbook_url: docs/runbooks/OneZoneHostDown.md
       - alert: OneZoneFencingFailing
         expr: max by (namespace, zone) (oned_hosts_fenced{state="fencing"}) > 0
@@ -396,57 +441,17 @@ groups:
           summary: "{{ $labels.storage }} in {{ $labels.namespace }}/{{ $labels.zone }} is nearly full"
           description: Only {{ $value | humanizePercentage }} of its space is free. Guests pause when it is full.
           runbook_url: docs/runbooks/OneZoneDatastoreFilling.md
-  - name: onezone-operator
-    rules:
-      - alert: OneZoneQuorumLost
-        expr: |
-          (onezone_zone_condition{condition="Quorate"} == 0)
-            unless on (namespace, zone) (onezone_zone_condition{condition="Hibernated"} != 0)
-        for: 2m
-        labels:
-          severity: critical
-        annotations:
-          summary: The operator sees no quorum in zone {{ $labels.namespace }}/{{ $labels.zone }}
-          description: Fewer voters answer than a majority, or the zone was never bootstrapped. Nothing can be written.
-          runbook_url: docs/runbooks/OneZoneQuorumLost.md
-      - alert: OneZoneRoutingStale
-        expr: |-
-          onezone_zone_condition{condition="RoutingInSync"} == 0
-            or max by (namespace, zone) (oned_route_unconfirmed_seconds) > 10
-        for: 30s
-        labels:
-          severity: critical
-        annotations:
-          summary: The Service of zone {{ $labels.namespace }}/{{ $labels.zone }} does not route to its leader
-          description: Clients reach a server that forwards or refuses what they ask, or reach none.
-          runbook_url: docs/runbooks/OneZoneRoutingStale.md
-      - alert: OneZoneDegraded
-        expr: onezone_zone_condition{condition="Degraded"} == 1
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} is degraded
-          description: Something that was there is missing, or the operator is stuck; the condition's message says what.
-          runbook_url: docs/runbooks/OneZoneDegraded.md
       - alert: OneZoneBackupStale
-        expr: onezone_zone_condition{condition="BackupReady"} == 0
+        expr: |
+          onezone_zone_condition{condition="BackupReady"} == 0
+            or on (namespace, zone) max by (namespace, zone) (onezone:problem{name="backup"})
         for: 1h
         labels:
           severity: warning
         annotations:
           summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has no fresh backup
-          description: Its schedule says that there should be one; the condition's message says what is wrong.
+          description: Its schedule says that there should be one. `onezone check`, or the condition BackupReady, says what is wrong.
           runbook_url: docs/runbooks/OneZoneBackupStale.md
-      - alert: OneZoneBackupFailing
-        expr: onezone_backup_failures > 0
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: Backups of zone {{ $labels.namespace }}/{{ $labels.zone }} fail
-          description: "{{ $value }} scheduled backups have failed since the last successful one."
-          runbook_url: docs/runbooks/OneZoneBackupFailing.md
       - alert: OneZonePasswordsGuessed
         expr: sum by (namespace, zone, pod) (rate(oned_rejected_total{reason="wrong_passwords"}[5m])) > 0.1
         for: 5m
@@ -456,60 +461,76 @@ groups:
           summary: Somebody guesses passwords at {{ $labels.pod }}
           description: "{{ $value | humanize }} logins a second fail from addresses that sent too many wrong passwords, for one user or for many."
           runbook_url: docs/runbooks/OneZonePasswordsGuessed.md
-      - alert: OneZoneOperatorDown
-        expr: absent(onezone_operator_leading == 1)
-        for: 2m
-        labels:
-          severity: warning
-        annotations:
-          summary: No operator is active
-          description: Zones serve and fail over without it. Scaling, repairs and updates wait.
-          runbook_url: docs/runbooks/OneZoneOperatorDown.md
-      - alert: OneZoneOperatorNotReconciling
-        expr: time() - onezone_operator_last_success_timestamp_seconds > 300
-        for: 1m
-        labels:
-          severity: warning
-        annotations:
-          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has not been reconciled for a while
-          description: The last successful reconciliation was {{ $value | humanizeDuration }} ago.
-          runbook_url: docs/runbooks/OneZoneOperatorNotReconciling.md
-      - alert: OneZoneOperatorWatchFailing
-        expr: count by (namespace, reason) (onezone_operator_watch_failing)
+      - alert: OneZoneCloudScrapeFailing
+        expr: |
+          count by (namespace, zone) (
+            up{job="oned-cloud"} == 0 unless on (namespace, zone, instance) up{job="oned"} == 0
+          )
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: The operator cannot watch namespace {{ $labels.namespace }}
-          description: "Kinds that are {{ $labels.reason }}: {{ $value }}. Resources that depend on them are not reconciled."
-          runbook_url: docs/runbooks/OneZoneOperatorWatchFailing.md
-      - alert: OneZoneOperatorErrors
-        expr: |
-          sum by (error) (rate(onezone_operator_errors_total[10m]))
-            / ignoring (error) group_left () sum (rate(onezone_operator_pass_seconds_count[10m])) > 0.2
+          summary: The metrics of hosts and VMs of zone {{ $labels.namespace }}/{{ $labels.zone }} cannot be scraped
+          description: "{{ $value }} running servers do not serve /metrics/cloud, perhaps because the token is wrong."
+          runbook_url: docs/runbooks/OneZoneCloudScrapeFailing.md
+      - alert: OneZoneNotScraped
+        expr: absent(up{job=~"oned|onezone-operator"})
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: Reconciliations fail with {{ $labels.error }}
-          description: "{{ $value | humanizePercentage }} of all reconciliations fail with this error."
-          runbook_url: docs/runbooks/OneZoneOperatorErrors.md
-      - alert: OneZoneOperatorQueueOld
-        expr: |
-          histogram_quantile(0.95, sum by (le) (rate(onezone_operator_queue_seconds_bucket[5m]))) > 10
+          summary: Prometheus has no target of any zone
+          description: Without targets in the job oned, nothing would report a zone that is down.
+          runbook_url: docs/runbooks/OneZoneNotScraped.md
+      - alert: OneZoneOperatorRulesMissing
+        expr: count(onezone_operator_leading) unless onezone:operator_rules_loaded
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: Zones wait too long for the operator
-          description: One event in twenty waits {{ $value | humanizeDuration }} or more until its zone is reconciled.
-          runbook_url: docs/runbooks/OneZoneOperatorQueueOld.md
-      - alert: OneZoneFixtureStalled
-        expr: max by (namespace, zone, kind, name) (onezone_fixture_stalled) == 1
-        for: 15m
+          summary: The operator's alerts are not loaded
+          description: Prometheus scrapes an operator, but lacks the rules of alerts-operator.yaml.
+          runbook_url: docs/runbooks/OneZoneOperatorRulesMissing.md
+      # The problems that no alert above shows, or reports in more detail.
+      - record: onezone:problem:other
+        expr: |
+          onezone:problem{name!~"no_leader|no_quorum|quorum|archive|standby|inactive|takeover|federation|federation_waiting|host_down|backup"}
+            unless on (namespace, zone, name) ALERTS{alertname="OneZoneServerImpaired"}
+            unless (onezone:problem{name=~"stays|no_successor"}
+              and on (namespace, zone) ALERTS{alertname="OneZoneServerImpaired"})
+            unless (onezone:problem{name="no_successor"}
+              and on (namespace, zone) ALERTS{alertname="OneZoneQuorumAtRisk"})
+            unless (onezone:problem{name="unreachable"}
+              and on (namespace, zone) ALERTS{alertname=~"OneZone(ServerDown|FollowerUnreachable)"})
+            unless (onezone:problem{name="learner"}
+              and on (namespace, zone) ALERTS{alertname="OneZoneLearnerNotPromoted"})
+            unless (onezone:problem{name="lagging"}
+              and on (namespace, zone) ALERTS{alertname="OneZoneFollowerLagging"})
+            unless (onezone:problem{name="trouble"}
+              and on (namespace, zone) ALERTS{alertname=~"OneZone(DatabaseTrouble|DatabasesDiffer|ServerRefused|FloatingIPInDoubt)"})
+            unless (onezone:problem{name="floating_ip"}
+              and on (namespace, zone) ALERTS{alertname="OneZoneFloatingIPInDoubt"})
+            unless (onezone:problem{name="disks_slow"}
+              and on (namespace, zone) ALERTS{alertname="OneZoneDiskSlow"})
+            unless (onezone:problem{name="certificate"}
+              and on (namespace, zone) ALERTS{alertname=~"OneZone(CertificateExpiring|CertificateExpiresSoon)"})
+            unless (onezone:problem{name=~"datastore_full|host_disk_full"}
+              and on (namespace, zone) ALERTS{alertname="OneZoneDatastoreFilling"})
+      - alert: OneZoneProblem
+        expr: onezone:problem:other{severity!="critical"}
+        for: 5m
         labels:
           severity: warning
         annotations:
-          summary: A fixture is not in force
-          description: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} of zone {{ $labels.zone }} is stalled."
-          runbook_url: docs/runbooks/OneZoneFixtureStalled.md
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has the problem {{ $labels.name }}{{ with $labels.member }} on {{ . }}{{ end }}
+          description: A standing problem has no alert of its own. `onezone check` gives the details and the remedy.
+          runbook_url: docs/runbooks/OneZoneProblem.md
+      - alert: OneZoneProblemCritical
+        expr: onezone:problem:other{severity="critical"}
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has the problem {{ $labels.name }}{{ with $labels.member }} on {{ . }}{{ end }}
+          description: A critical standing problem has no alert of its own. `onezone check` gives the details and the remedy.
+          runbook_url: docs/runbooks/OneZoneProblemCritical.md

@@ -11,5 +11,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | replace "docs/runbooks/" $pages | nindent 2 }}
+  groups:
+    {{- range list "files/alerts.yaml" "files/alerts-operator.yaml" }}
+    {{- ($.Files.Get . | replace "docs/runbooks/" $pages | fromYaml).groups | toYaml | nindent 4 }}
+    {{- end }}
 {{- end }}
