@@ -9,6 +9,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from uuid import UUID
 
+from oned.clock_offsets import NO_OFFSETS, ClockOffsets
+
 
 def _token(size: int) -> str:
     return os.urandom(size).hex()
@@ -29,7 +31,8 @@ class Sources:
         token: the given number of cryptographically random bytes, in hex.
         asleep: the seconds for which the machine was suspended, which ``now`` does not count.
         is_sure: whether ``wall`` may decide what cannot be undone.
-        is_proven: whether ``wall`` may also decide that a stored time is wrong.
+        is_proven: unused; release 0.5 accepted it.
+        offsets: how other times differ from ``wall``, as of its last call.
     """
 
     now: Callable[[], float] = time.monotonic
@@ -39,6 +42,15 @@ class Sources:
     asleep: Callable[[], float] = field(default=_asleep, kw_only=True)
     is_sure: Callable[[], bool] = field(default=lambda: True, kw_only=True)
     is_proven: Callable[[], bool] = field(default=lambda: True, kw_only=True)
+    offsets: Callable[[], ClockOffsets] = field(default=lambda: NO_OFFSETS, kw_only=True)
+
+    def shown_time(self) -> float:
+        """Return what the servers' clocks show, for comparisons with other systems."""
+        return self.wall() + self.offsets().shown
+
+    def expiry_time(self) -> float:
+        """Return the time by which tokens and logins expire."""
+        return self.wall() + self.offsets().expiry
 
     def uuid(self) -> str:
         """A random UUID."""

@@ -74,7 +74,7 @@ def test_a_backup_from_the_future_displaces_no_later_one():
     zone = build_zone(backup=NIGHTLY | {"retention": {"last": 1, "daily": 0, "weekly": 0}})
     later = NOW + DAY
 
-    def deleted(**early):
+    def deleted(zone_time=later, **early):
         backups = (
             build_taken("early", timestamp(AHEAD), **early),
             build_taken("good", timestamp(later)),
@@ -83,8 +83,9 @@ def test_a_backup_from_the_future_displaces_no_later_one():
             it.model_copy(update={"spec": it.spec.model_copy(update={"deletion_policy": "Retain"})})
             for it in backups
         ]
-        step = decide(*retained, zone=zone, now=later)
+        step = decide(*retained, zone=zone, now=later, reports=telling(*[zone_time] * 3))
         return step.name if isinstance(step, DeleteObject) else None
 
     assert deleted() == "early"
+    assert deleted(zone_time=NOW) is None  # the zone has not followed a leap
     assert deleted(created=400 * 86400) is None  # the API server's clock was wrong, too

@@ -94,7 +94,9 @@ class SecondFactors:
         ticket = Ticket.parse(answer.challenge)
         assert ticket is not None
         secret, recovery_codes = self._new_factor(ticket)
-        if not factors.step_of(secret, answer.code, self._services.now()):
+        now = self._services.now()
+        times = self._services.sources.offsets().candidates(now)
+        if not factors.step_of(secret, answer.code, *times):
             return False
         digests = " ".join(map(factors.digest, recovery_codes))
         await viewer.write("one.user.enrollfactor", secret, digests)

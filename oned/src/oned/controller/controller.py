@@ -10,10 +10,10 @@ from typing import cast
 from oned.agent.protocol import Query, Result, Token
 from oned.constants import LEVEL
 from oned.controller import (
-    accounting_repair,
     activator,
     checker,
     firewalls,
+    leap_recorder,
     markets,
     network_updater,
     planner,
@@ -119,7 +119,7 @@ class _Leadership:
         self._data_migrator = DataMigrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._retain = partial(retention.run, changes)
-        self._repair = partial(accounting_repair.run, changes)
+        self._record_leaps = partial(leap_recorder.run, changes)
         self._job_timetable = Timetable(changes, JOB_SCHEDULES, job_schedules.run_due)
         self._backups = BackupQueue(changes)
         self._commands = GuestCommands(changes, links, tasks)
@@ -158,12 +158,12 @@ class _Leadership:
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
         self._tasks.start("marked VMs", self._rescheduler.run)
         self._tasks.start("scheduled actions", self._timetable.run)
+        self._tasks.start("leaps of the clocks", self._record_leaps)
         self._tasks.start("backup jobs", self._job_timetable.run)
         self._tasks.start("backups", self._backups.run)
         self._tasks.start("VMs of backup jobs", self._backups.move_vms)
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
-        self._tasks.start("repair of accounting", self._repair)
         self.checker.load()
         self._commands.load()
         self._locks.load()

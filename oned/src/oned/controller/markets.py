@@ -154,7 +154,8 @@ class Markets:
             raise FetchError(failure.text) from None
         used, query = 0, {"list-type": "2"}
         for _ in range(_PAGES_MAX):
-            url = signed_url(bucket, "GET", query=query, now=self._changes.services.now())
+            now = self._changes.services.sources.shown_time()
+            url = signed_url(bucket, "GET", query=query, now=now)
             page = await fetch(url, listing.BYTES_MAX, REQUEST_SECONDS, explain=s3.error_code)
             if b"<ListBucketResult" not in page:
                 raise FetchError("ENDPOINT does not answer like S3")

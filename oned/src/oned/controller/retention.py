@@ -7,6 +7,7 @@ import asyncio
 import structlog
 
 from oned.model.calls.call import Call
+from oned.model.leaps import Leaps
 from oned.model.tables.levels import Level
 from oned.resources.usage.accounting import tracking
 from oned.resources.zone.database import purging
@@ -32,18 +33,22 @@ async def run(changes: Changes) -> None:
         "history": settings.history_days,
         "accounting": settings.accounting_days,
     }
-    pause = FIRST_SECONDS
+    rounds_left = 0
     while any(days.values()):
-        await asyncio.sleep(pause)
+        await asyncio.sleep(FIRST_SECONDS)
         if not services.sources.is_sure():
-            pause = FIRST_SECONDS
+            rounds_left = 0  # The purges start soon after the hold ends.
             continue
-        pause = INTERVAL_SECONDS
+        if (rounds_left := rounds_left - 1) > 0:
+            continue
+        rounds_left = INTERVAL_SECONDS // FIRST_SECONDS
         is_ready = services.level >= Level.OPERATIONS and changes.read(
             tracking.DATA_MIGRATION.is_done
         )
+        now = services.now()
+        leaps = changes.read(Leaps)
         for kind in (kind for kind in days if days[kind] and is_ready):
-            await _purge(changes, kind, Period(0, services.now() - days[kind] * _DAY_SECONDS))
+            await _purge(changes, kind, Period(0, leaps.recorded(now - days[kind] * _DAY_SECONDS)))
 
 
 async def _purge(changes: Changes, kind: str, period: Period) -> None:

@@ -17,13 +17,15 @@ from oned.model.calls.call import Call
 from oned.model.tables.table import Table
 from oned.resources.catalogue import all_methods
 from oned.resources.vms.methods import due_actions
-from oned.resources.vms.schedules import repair
+from oned.resources.vms.schedules import repair, timing
 from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 from oned.transactions.changes import Changes
 
 TICK_SECONDS = 0.5
 """The wall clock may jump, so it is polled while any action is pending."""
 IDLE_SECONDS = 60
+AHEAD_STEP_SECONDS = 10
+"""Visits are planned again when the clocks have moved so far against the zone's time."""
 RETRY_SECONDS = (2, 300)
 """The first and the longest pause after a refusal. Any change of the VM ends the pause."""
 
@@ -60,12 +62,13 @@ class Timetable:
             self._plan(oid, 0)
 
     async def run(self) -> None:
-        latest = math.inf
+        sources, latest, planned_for = self._services.sources, math.inf, None
         while True:
-            if is_future(latest, self._services.now()) and self._may_run():
-                latest = self._services.now()
-                await self._begin(latest)  # at first, and when the time has gone back
-            now = self._services.now()
+            now, offsets = self._now(), sources.offsets()
+            clocks = sources.is_sure(), offsets.is_held, offsets.ahead // AHEAD_STEP_SECONDS
+            if (is_future(latest, now) or clocks != planned_for) and self._may_run():
+                latest, planned_for = now, clocks
+                await self._begin(now)  # at first, and when the clocks have moved
             latest = max(latest, now)
             if self._earliest <= now and self._may_run():
                 for due in [oid for oid, time in self._visits.items() if time <= now]:
@@ -75,7 +78,7 @@ class Timetable:
                     await asyncio.sleep(0)
                 self._earliest = min(self._visits.values(), default=math.inf)
             await asyncio.sleep(TICK_SECONDS)
-            if not self._visits and latest < math.inf:
+            if not self._visits and clocks == planned_for and not offsets.is_held:
                 self._has_visits.clear()
                 with suppress(TimeoutError):
                     async with asyncio.timeout(IDLE_SECONDS):
@@ -90,7 +93,20 @@ class Timetable:
             self._plan(int(oid or 0), int(time or 0))
 
     def _may_run(self) -> bool:
-        return self._services.sources.is_sure() and not self._services.zone_disabled
+        return not self._services.zone_disabled
+
+    def _now(self) -> int:
+        """Return the time in which visits are planned: see ``timing.latest_now``."""
+        return self._services.now() + self._services.sources.offsets().ahead
+
+    def _times(self, call: Call, oid: int) -> list[int]:
+        """Return when each pending action is due by ``_now``. A held one is retried."""
+        times = []
+        for action in due_actions.pending(call, oid, self._table):
+            now = timing.now_for(call, action.action)
+            lag = 0 if now == timing.HELD else timing.latest_now(call) - now
+            times.append(action.time + lag)
+        return times
 
     def _plan(self, oid: int, time: int) -> None:
         self._visits[oid] = min(time, self._visits.get(oid, time))
@@ -110,10 +126,10 @@ class Timetable:
 
     async def _visit(self, oid: int) -> None:
         del self._visits[oid]
-        now = self._services.now()
+        now = self._now()
         await self._decide(self._decision, oid)
         pause = int(Backoff(*RETRY_SECONDS).after(self._pauses.pop(oid, 0)))
-        for action in self._changes.read(due_actions.pending, oid, self._table):
-            if action.time <= now:
+        for time in self._changes.read(self._times, oid):
+            if time <= now:
                 self._pauses[oid] = pause
-            self._plan(oid, action.time if action.time > now else now + pause)
+            self._plan(oid, time if time > now else now + pause)

@@ -12,6 +12,7 @@ from oned.model.audit.records import RECORDS
 from oned.model.audit.shares import Share
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.leaps import Leaps
 from oned.model.tables import rows
 from oned.transactions.changes import Changes
 
@@ -59,7 +60,8 @@ class Trimmer:
             excess = shares.excess(self._used, int(room * FILL))
         is_due = self._aged_at is None or now >= self._aged_at + AGE_SECONDS
         if is_due and settings.days and services.sources.is_sure():
-            self._aged_at, oldest = now, services.now() - settings.days * 86400
+            leaps = self._changes.read(Leaps)
+            self._aged_at, oldest = now, leaps.recorded(services.now() - settings.days * 86400)
         if excess or oldest:
             async for step in self._steps(0, logged - 1):
                 if ranges := self._choose(step, excess, oldest):

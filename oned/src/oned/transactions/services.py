@@ -193,5 +193,6 @@ class TransactionServices:
             level=zone.level,
             member=zone.membership,
             is_time_sure=sources.is_sure,
+            clock_offsets=sources.offsets,
             fresh=fresh or sources.token(32),
         )

@@ -7,7 +7,7 @@ import pytest
 from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.resources.usage.accounting import records, repair
+from oned.resources.usage.accounting import records
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.accounting import HOUR, accounted, after, listed
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, decided
@@ -264,12 +264,13 @@ def test_a_purge_by_a_wrong_clock_does_not_stop_the_bills(cloud):
     assert billed(cloud, "MONTH HOURS") == ["12 100", "1 1"]
 
 
-def test_records_and_months_from_the_future_are_moved_to_the_present(cloud):
+def test_times_from_the_future_are_limited_when_read_and_not_rewritten(cloud):
     cloud.start()
     after(cloud, 400 * 24, "chown", 0, 0, 0)
-    assert len(billed(cloud, "MONTH")) > 12
-    cloud.known.now = START + 3 * HOUR
-    cloud.known.decide(repair.repair, -1)
+    bills, later = billed(cloud, "UNAME MONTH HOURS"), cloud.known.now
+    cloud.known.now = now = START + 3 * HOUR
     assert listed(cloud, "UNAME HOURS", "vmpool.showback", -2, *ALWAYS) == ["alice 3"]
-    after(cloud, 2)
-    assert billed(cloud, "UNAME HOURS RHOURS") == ["alice 3 3", "oneadmin 2 2"]
+    times = listed(cloud, "STIME ETIME", "vmpool.accounting", -2, -1, -1)
+    assert times == [f"{START} {now}", f"{now} 0"]
+    cloud.known.now = later
+    assert listed(cloud, "UNAME MONTH HOURS", "vmpool.showback", -2, *ALWAYS) == bills

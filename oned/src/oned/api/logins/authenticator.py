@@ -25,7 +25,7 @@ from dataclasses import dataclass, field, replace
 import structlog
 
 from oned.api.logins.addresses import NAMES_FREE, WAIT_MAX_SECONDS, Suspects, WaitingRoom
-from oned.api.logins.cipher_tokens import open_cipher_token
+from oned.api.logins.cipher_tokens import open_cipher_token, seconds_left
 from oned.api.logins.ldap.cache import GRACE_SECONDS, Verdict, Verdicts, account_name
 from oned.api.logins.throttle import FREE, Guesses, network_of
 from oned.api.logins.tickets import PREFIX, Tickets
@@ -143,7 +143,8 @@ class Authenticator:
         self._verdicts = Verdicts()
         self._default_umask = default_umask
         self._expiration = expiration
-        self._wall, self._latest = sources.wall, 0.0
+        self._wall, self._latest = sources.expiry_time, 0.0
+        self._offsets = sources.offsets
         self._keyed_hash = hashlib.blake2b(digest_size=32, key=bytes.fromhex(sources.token(32)))
         self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._refused = refused
@@ -442,14 +443,15 @@ class Authenticator:
             open_cipher_token(service.password, token, f"{service.name}:{name}") or 0
             for name in {whom, target_name, service.name}
         )
-        if expires <= now:
+        seconds = seconds_left(expires, now, self._offsets())
+        if seconds <= 0:
             return None
         target = self._user(target_name, reader)
         if target is None or not target.enabled:
             return None
         if egid != users.NO_EGID and egid not in target.groups:
             return None
-        return Accepted(target, egid, float(expires), service=service.name)
+        return Accepted(target, egid, now + seconds, service=service.name)
 
     def _caller_of(self, accepted: Accepted, reader: Reader, address: str, via: str) -> Caller:
         user = accepted.user

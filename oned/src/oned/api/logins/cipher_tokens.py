@@ -8,6 +8,11 @@ import hmac
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.padding import PKCS7
 
+from oned.clock_offsets import ClockOffsets
+
+SET_BACK_LIFE_SECONDS = 4200
+"""The longest life of a token that is dated by a clock that was set back: an hour, and a margin."""
+
 _PADDING = PKCS7(algorithms.AES.block_size)
 
 
@@ -27,6 +32,19 @@ def open_cipher_token(stored: str, token: str, prefix: str) -> int | None:
     if not hmac.compare_digest(start.encode(), prefix.encode()) or not expiration.isdecimal():
         return None
     return int(expiration)
+
+
+def seconds_left(expires: int, now: float, offsets: ClockOffsets) -> float:
+    """Return for how long a token is valid at ``Sources.expiry_time``.
+
+    A service dates its tokens by its own clock, which may have leapt with those of the servers.
+    So a token is judged by the nearer of the two times.
+    """
+    by_zone = expires - now
+    by_clocks = by_zone + offsets.expiry - offsets.shown
+    if not (expires and offsets.since) or abs(by_zone) <= abs(by_clocks):
+        return by_zone
+    return by_clocks if offsets.shown > 0 or by_clocks <= SET_BACK_LIFE_SECONDS else by_zone
 
 
 def seal_cipher_token(stored: str, prefix: str, expires: int) -> str:

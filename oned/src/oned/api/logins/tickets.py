@@ -89,7 +89,7 @@ class Tickets:
         """
         if (cipher := self._vault.cipher()) is None:
             raise internal_error(NO_KEY)
-        now = int(self._sources.wall())
+        now = int(self._sources.expiry_time())
         expires, token = now + seconds, holder.token
         if token and token.expires != users.NEVER:
             expires = min(expires, token.expires)
@@ -98,7 +98,7 @@ class Tickets:
 
     def check(self, text: str, reader: Reader, *, is_pending: bool = False) -> Holder | None:
         """Return the holder of a ticket, or None if it is forged, expired or ended."""
-        ticket, cipher, now = Ticket.parse(text), self._vault.cipher(), self._sources.wall()
+        ticket, cipher, now = Ticket.parse(text), self._vault.cipher(), self._sources.expiry_time()
         if ticket is None or cipher is None or not self.is_current(ticket):
             return None
         user = denials.load(reader, ticket.uid)
@@ -114,7 +114,7 @@ class Tickets:
 
     def is_current(self, ticket: Ticket) -> bool:
         """Whether a ticket has neither expired nor been ended on this server."""
-        now = self._sources.wall()
+        now = self._sources.expiry_time()
         if is_future(int(ticket.login_id[:10]), now):  # it would outlast its lifetime
             return False
         return now < ticket.expires and ticket.login_id not in self._ended

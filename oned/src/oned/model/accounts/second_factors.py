@@ -15,6 +15,7 @@ import re
 from cryptography.hazmat.primitives.hashes import SHA1
 from cryptography.hazmat.primitives.twofactor.totp import TOTP
 
+from oned.fitness.clocks import is_future
 from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import services
 from oned.model.accounts.groups import Group
@@ -74,13 +75,19 @@ def generator(secret: str) -> TOTP | None:
     return TOTP(key, DIGITS, SHA1(), STEP_SECONDS, enforce_key_length=False)  # noqa: S303
 
 
-def step_of(secret: str, code: str, now: int) -> int:
+def step_of(secret: str, code: str, now: int, *other_times: int) -> int:
     """Return the time step whose code this is, or 0. Clocks may differ by one step."""
     if totp := generator(secret):
-        for step in (now // STEP_SECONDS + offset for offset in (1, 0, -1)):
+        times = (now, *other_times)
+        for step in (time // STEP_SECONDS + offset for time in times for offset in (1, 0, -1)):
             if hmac.compare_digest(totp.generate(step * STEP_SECONDS), _plain(code)):
                 return step
     return 0
+
+
+def is_used(step: int, last_step: int) -> bool:
+    """Whether a code is not newer than the last. One from a wrong date must lock nobody out."""
+    return step <= last_step and not is_future(last_step * STEP_SECONDS, step * STEP_SECONDS)
 
 
 def digest(recovery_code: str) -> str:

@@ -11,6 +11,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias, TypeVar, cast
 
 from oned.agent.protocol import Query, Result
+from oned.clock_offsets import NO_OFFSETS, ClockOffsets
 from oned.config import Config
 from oned.fitness.overview import Overview
 from oned.model.access.callers import ONEADMIN, Caller
@@ -137,6 +138,7 @@ class Call:
         level: the zone's level, if the caller has it cached.
         member: the zone's membership, likewise.
         is_time_sure: whether ``now`` may decide what cannot be undone.
+        clock_offsets: how other times differ from ``now``, after the clocks have moved.
 
     Attributes:
         author: the authenticated user, also while ``caller`` is an owner whom they act for.
@@ -156,7 +158,15 @@ class Call:
     __slots__ = (
         *("caller", "changes", "config", "configuration", "_fresh", "ids", "method", "now"),
         *("_level", "_views", "author", "effect", "long_work", "reader", "servers", "warnings"),
-        *("_membership", "charges", "is_time_sure", "replicates", "deed", "reveal"),
+        *(
+            "_membership",
+            "charges",
+            "is_time_sure",
+            "clock_offsets",
+            "replicates",
+            "deed",
+            "reveal",
+        ),
     )
 
     def __init__(
@@ -172,8 +182,10 @@ class Call:
         level: int | None = None,
         member: Membership | None = None,
         is_time_sure: Callable[[], bool] = lambda: True,
+        clock_offsets: Callable[[], ClockOffsets] = lambda: NO_OFFSETS,
     ) -> None:
         self.is_time_sure = is_time_sure
+        self.clock_offsets = clock_offsets
         self._level = level
         self._membership = member
         self.replicates = False
@@ -217,6 +229,7 @@ class Call:
             level=self._level,
             member=self._membership,
             is_time_sure=self.is_time_sure,
+            clock_offsets=self.clock_offsets,
         )
         copy.long_work, copy.charges, copy.reveal = self.long_work, self.charges, self.reveal
         return copy

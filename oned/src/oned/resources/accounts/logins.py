@@ -83,15 +83,17 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     if len(token) > _LENGTH_MAX:
         raise wrong_parameter(f"A token has {_LENGTH_MAX} characters at most", attribute="TOKEN")
     token = token or call.fresh
-    expires = users.NEVER if period == users.NEVER else call.now + period
-    expired_by = call.now if call.is_time_sure() else 0
+    now = call.now + round(call.clock_offsets().expiry)
+    expires = users.NEVER if period == users.NEVER else now + period
     serial = fresh = revocations.new_stamp(call) if revocations.are_recorded(call.reader) else ""
     for known in user.tokens:
-        if (known.token, known.egid) == (token, egid) and known.is_valid(expired_by):
+        if (known.token, known.egid) == (token, egid) and known.is_valid(now):
             serial = known.serial  # Its logins go on.
     if second_factors.needs_token(call.reader, user) and serial == fresh:
         serial = second_factors.VERIFIED + serial
-    if not user.add_token(LoginToken(token, expires, egid, serial), expired_by):
+    new = LoginToken(token, expires, egid, serial)
+    # By a time in doubt, expired tokens are deleted only to make room.
+    if not (user.add_token(new, now if call.is_time_sure() else 0) or user.add_token(new, now)):
         raise wrong_parameter("Max number of tokens limit reached.")
     if len(user.body()) > ceiling(before, BODY_MAX):
         raise wrong_parameter(

@@ -55,9 +55,11 @@ def has_ended(reader: Reader, uid: int, login_id: str) -> bool:
 def end_all(draft: Draft, uid: int) -> None:
     """End a user's logins to this zone, apart from those of this very second."""
     call = draft.call
-    if call.has(LOGOUTS.level) and call.is_time_sure():
+    offsets = call.clock_offsets()
+    if call.has(LOGOUTS.level) and (offsets.is_held or call.is_time_sure()):
+        now = call.now + round(offsets.expiry)
         row = draft.get(LOGOUTS, uid) or Logouts(uid)
-        draft.put(LOGOUTS, row._replace(horizon=max(row.horizon, f"{call.now:010}")))
+        draft.put(LOGOUTS, row._replace(horizon=max(row.horizon, f"{now:010}")))
 
 
 def _logout(call: Call, login_id: str) -> int:

@@ -137,7 +137,8 @@ def _read(call: Call, user: User, code: str) -> tuple[int, str]:
     """Return the time step of a right code, and the digest of an unused recovery code."""
     if len(code) > _CODE_MAX:
         raise wrong_parameter(f"A code has {_CODE_MAX} characters at most", attribute="CODE")
-    step = factors.step_of(factors.secret_of(user, call.reader.cipher), code, call.now)
+    times = call.clock_offsets().candidates(call.now)
+    step = factors.step_of(factors.secret_of(user, call.reader.cipher), code, *times)
     digest = factors.digest(code)
     return step, digest if digest in user.factor.recovery else ""
 
@@ -158,7 +159,7 @@ def _check(call: Call, code: str) -> int:
         if not step:
             draft.put(ATTEMPTS, row._replace(wrong=row.wrong + 1, wrong_at=call.now))
             return _refuse(call, Verdict.WRONG_CODE)
-        if step <= max(row.step, user.factor.step):
+        if factors.is_used(step, row.step) or factors.is_used(step, user.factor.step):
             return _refuse(call, Verdict.USED_CODE)
         draft.put(ATTEMPTS, Attempts(user.oid, digest, step))
     return int(Verdict.RIGHT)
@@ -177,7 +178,7 @@ def _spend(call: Call, code: str) -> int:
     if recovery:
         left = tuple(it for it in user.factor.recovery if it != recovery)
         user.factor = user.factor._replace(recovery=left)
-    elif step > user.factor.step:
+    elif step and not factors.is_used(step, user.factor.step):
         user.factor = user.factor._replace(step=step)
     else:
         return _refuse(call, Verdict.USED_CODE if step else Verdict.WRONG_CODE)

@@ -59,7 +59,8 @@ def opened(call: Call, bucket: Bucket) -> Bucket:
 
 
 def signed_url(call: Call, bucket: Bucket, key: str) -> str:
-    return s3.signed_url(opened(call, bucket), "GET", key, now=call.now, seconds=_URL_SECONDS)
+    now = call.now + call.clock_offsets().shown
+    return s3.signed_url(opened(call, bucket), "GET", key, now=now, seconds=_URL_SECONDS)
 
 
 def for_host(call: Call, work: Work) -> Work:

@@ -1,4 +1,4 @@
-"""``one.zone.acceptclock``: an administrator confirms a clock that no majority can confirm."""
+"""``one.zone.acceptclock``: an administrator confirms the date to which clocks have leapt."""
 
 from __future__ import annotations
 

@@ -38,7 +38,8 @@ def check_clock(database: Path) -> None:
     if abs(time - SYSTEM.wall()) > JUMP_SECONDS:
         raise JoinError(
             f"no certificate is issued while this machine's clock differs from the zone's time,"
-            f" {datetime.fromtimestamp(time, UTC):%Y-%m-%d %H:%M} UTC: see 'onezone check'"
+            f" {datetime.fromtimestamp(time, UTC):%Y-%m-%d %H:%M} UTC: see 'onezone check'."
+            f" If the clock is right and the server cannot start, delete {database}.clock"
         )
 
 

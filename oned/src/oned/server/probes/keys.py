@@ -137,7 +137,7 @@ class Keys(Repeated[Facts]):
     def _certificate_fault(self) -> str:
         if self._certificates is None:
             return ""
-        report, now = self._certificates.report(), self._services.sources.wall()
+        report, now = self._certificates.report(), self._services.sources.shown_time()
         if now >= datetime.fromisoformat(report["not_after"]).timestamp():
             return f"has an API certificate that expired at {report['not_after']}"
         if now < datetime.fromisoformat(report["not_before"]).timestamp():

@@ -19,7 +19,7 @@ from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.naming import BACKUP_KIND, backup_job_name, delete_job_name
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
 from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar, redated
-from onezone_operator.reconcile.clock import is_future
+from onezone_operator.reconcile.clock import find_skew, is_future
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import (
     CreateObject,
@@ -253,6 +253,8 @@ def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Ste
     """Delete the oldest expired backup, after its file if the deletion policy says so."""
     schedule = zone.spec.backup
     if schedule is None or schedule.schedule is None or schedule.suspend:
+        return None
+    if find_skew(observed, now):  # Nothing is deleted by a date in doubt.
         return None
     needed = {
         task.spec.backup_ref.name

@@ -29,13 +29,19 @@ class Rejected(Exception):
     """The provider's answer proves nothing. The message quotes no part of it."""
 
 
-def verify(token: str, keys: list[Claims], settings: OidcSettings, nonce: str, now: int) -> Claims:
+def verify(
+    token: str, keys: list[Claims], settings: OidcSettings, nonce: str, now: int, *other_times: int
+) -> Claims:
     """Return the claims of an ID token that was made for this client and this attempt.
+
+    While the date is in doubt, the token is judged by the given time that is nearest to its expiry.
 
     Raises:
         Rejected: it was not, or has expired.
     """
     claims, client = _signed_claims(token, keys), settings.client_id
+    if isinstance(expires := claims.get("exp"), int | float):
+        now = min((now, *other_times), key=lambda time: abs(expires - time))
     rules = jwt.JWTClaimsRegistry(
         now=now,
         leeway=LEEWAY_SECONDS,

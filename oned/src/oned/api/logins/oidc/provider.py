@@ -128,8 +128,9 @@ class Provider:
             "token", description.token_endpoint, _Tokens, context, headers, form=form | fields
         )
         now = int(self._sources.wall())
+        times = self._sources.offsets().candidates(now)
         found = await asyncio.to_thread(
-            claims.verify, tokens.id_token, keys.keys, settings, challenge.nonce, now
+            claims.verify, tokens.id_token, keys.keys, settings, challenge.nonce, *times
         )
         if claims.is_complete(found, settings) or not description.userinfo_endpoint:
             return found

@@ -12,7 +12,7 @@ from oned.model.common import checks
 from oned.resources.backups.job_runs import members
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, BACKUP, NAME
-from oned.resources.vms.schedules import reading, recurrence
+from oned.resources.vms.schedules import reading, recurrence, timing
 from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES, ScheduledAction
 
 
@@ -57,22 +57,21 @@ def to_xml(call: Call, oid: int) -> str:
 def run_due(call: Call, oid: int) -> None:
     """Start one run for all due actions. While the last run continues, they stay due."""
     actions = JOB_SCHEDULES.find(call.reader, vm=oid)
-    if not (due := [each for each in actions if each.is_due(call.now)]):
+    now = timing.latest_now(call)
+    if not (due := [each for each in actions if each.is_due(now)]):
         return
     job = call.load(BackupJob, oid)
-    expired = [each for each in due if recurrence.has_expired(each, call.now)]
+    expired = [each for each in due if recurrence.has_expired(each, now)]
     due = [each for each in due if each not in expired]
     if job.is_running and not expired and all(each.message for each in due):
         return
     with Draft(call) as draft:
         for each in expired:
-            draft.put(JOB_SCHEDULES, recurrence.skipped(each, call.now))
+            draft.put(JOB_SCHEDULES, recurrence.skipped(each, now))
         message = dated("The last run has not ended yet", call.now) if job.is_running else ""
         if due and not (message or job.read_only):
             call.deed = describing.by_leader("backupjob.run")
             members.run(draft, draft.update(job))
         for each in due:
-            new = (
-                each._replace(message=message) if message else recurrence.after_run(each, call.now)
-            )
+            new = each._replace(message=message) if message else recurrence.after_run(each, now)
             draft.put(JOB_SCHEDULES, new)

@@ -80,7 +80,7 @@ def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> N
     if not (own and executor.target and own.driver == executor.target.driver):
         return
     work: Work = (
-        {"host": fence.host_id, "expires": call.now + VALID_SECONDS}
+        {"host": fence.host_id, "expires": call.now + call.clock_offsets().ahead + VALID_SECONDS}
         if job.action == POWER_OFF
         else {"clusters": fence.clusters, "addresses": fence.addresses}
     )

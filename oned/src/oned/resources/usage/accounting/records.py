@@ -9,12 +9,14 @@ from collections.abc import Iterator
 from contextlib import closing
 from typing import Any
 
+from oned.fitness.clocks import is_future
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, wrong_parameter
 from oned.model.calls.registry import Registry, integer
 from oned.model.common import lists, sealing
 from oned.model.common.lists import Parts, Stream
+from oned.model.leaps import Leaps
 from oned.model.pools import markup
 from oned.model.pools.paths import BodyFields
 from oned.model.tables import rows
@@ -71,7 +73,8 @@ class Selection:
 
     def __init__(self, call: Call, flag: int) -> None:
         require_complete(call)
-        self._reader = call.reader
+        self._reader, self._now = call.reader, call.now
+        self._leaps = Leaps(call)
         self._filter = lists.by_filter(call, flag)
         usable = access.visible(call.caller, Vm.KIND, call.rules, call.reader)
         own = access.visible(call.caller, Vm.KIND, call.rules, call.reader, only_own=True)
@@ -86,6 +89,7 @@ class Selection:
 
     def overlapping(self, start: int, end: int) -> Iterator[list[tuple[Account, Vm]]]:
         """Yield a period's records by VM and sequence, in short runs that may be empty."""
+        start, end = self._leaps.recorded(start), self._leaps.recorded(end)
         matching = (
             "SELECT oid FROM vm_accounting NOT INDEXED"
             " WHERE oid IN (SELECT value FROM json_each(?))"
@@ -99,11 +103,26 @@ class Selection:
                 row: Any = next(iter(self._reader.rows(_READ, key)), None)
                 if row is None:  # It was purged while an earlier run was sent.
                     continue
-                run.append((Account(*row[:-1]), Vm.parse(row[-1])))
+                run.append((Account(*row[:-1]), self._dated(Vm.parse(row[-1]))))
                 if (size := size + len(row[-1])) >= _RUN_CHARACTERS:
                     yield run
                     run, size = [], 0
             yield run
+
+    def _dated(self, vm: Vm) -> Vm:
+        """Limit the times of a parsed VM: none is in the future, and no start is after its end."""
+        record = vm.current_history
+        for target, phase in ((vm, ""), (record, ""), (record, "p"), (record, "r"), (record, "e")):
+            start, end = getattr(target, f"{phase}stime"), getattr(target, f"{phase}etime")
+            if self._leaps.valid or max(start, end) > self._now or 0 < end < start:
+                start, end = self._limited(start), self._limited(end)
+                setattr(target, f"{phase}stime", min(start, end or NEVER))
+                setattr(target, f"{phase}etime", end)
+        return vm
+
+    def _limited(self, recorded: int) -> int:
+        time = self._leaps.actual(recorded)
+        return self._now if is_future(time, self._now) else time
 
     def imported_bills(self, month: int) -> Iterator[str]:
         """Yield the matching bills of a month that an import has brought."""

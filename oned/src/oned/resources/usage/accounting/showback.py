@@ -121,19 +121,13 @@ def _purged_until(draft: Draft) -> int:
     return mark
 
 
-def repair_purge_mark(call: Call) -> None:
-    with Draft(call) as draft:
-        _purged_until(draft)
-
-
-def forget_future(draft: Draft) -> None:
-    """Take back what a wrong clock has calculated beyond the present."""
-    now = draft.call.now
-    for month in draft.find(CALCULATED):
-        if is_future(_start(month.oid), now):
-            draft.delete(CALCULATED, month.oid)
-        elif is_future(month.cutoff, now):
-            draft.put(CALCULATED, month._replace(cutoff=now))
+def _calculated(call: Call) -> list[Month]:
+    """Return the calculated months, without what a wrong clock has calculated beyond today."""
+    return [
+        month._replace(cutoff=call.now) if is_future(month.cutoff, call.now) else month
+        for month in CALCULATED.find(call.reader)
+        if not is_future(_start(month.oid), call.now)
+    ]
 
 
 def forget(draft: Draft, time: int) -> int:
@@ -162,8 +156,7 @@ def months(call: Call) -> dict[int, int | None]:
     """Return the months that have bills, each with its cut-off time if it was not over by then."""
     imported = [int(oid or 0) for (oid,) in call.reader.rows(*_IMPORTED_MONTHS())]
     return dict.fromkeys(imported) | {
-        it.oid: it.cutoff if it.cutoff < _start(it.oid + 1) else None
-        for it in CALCULATED.find(call.reader)
+        it.oid: it.cutoff if it.cutoff < _start(it.oid + 1) else None for it in _calculated(call)
     }
 
 
@@ -171,7 +164,7 @@ def _showback(call: Call, flag: int, *period: int) -> Stream:
     wanted, selection = _months(*period), Selection(call, flag)
 
     def parts() -> Parts:
-        calculated = {month.oid: month for month in CALCULATED.find(call.reader)}
+        calculated = {month.oid: month for month in _calculated(call)}
         for oid in sorted(it for it in months(call) if it in wanted):
             if oid in calculated:
                 yield from _bills(selection, calculated[oid])

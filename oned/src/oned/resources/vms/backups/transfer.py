@@ -90,7 +90,10 @@ def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
             )
     vm.backups = replace(vm.backups, images=vm.backups.images | {image.oid})
     _log(draft, image, "I", f"{backup.reserved_mb} MB are stored in backup {image.oid}")
-    if keep := vm.backups.keep_last:
+    keep = vm.backups.keep_last
+    if keep and not draft.call.is_time_sure():
+        _log(draft, image, "W", "KEEP_LAST deletes nothing while the date is in doubt")
+    elif keep:
         with suppress(Failure):  # No host can work on the datastore now: the next backup retries.
             is_long = len(image.increments) > keep and not backups.reader(draft.call, image)
             if is_long and _deletable(draft, vm, backup, [image]):

@@ -23,7 +23,7 @@ from oned.resources.vms.history import notices, transitions
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.methods import actions, backup_queue
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import power, reading, recurrence
+from oned.resources.vms.schedules import power, reading, recurrence, timing
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, ScheduledAction
 
 _NOTICE = "SCHED_ACTION: "
@@ -39,14 +39,17 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
     """Start the oldest due action that a VM accepts, and record why older ones are refused."""
     if (vm := Vm.load(call.reader, oid)) is None:
         return
-    draft, due, now = Draft(call), list[ScheduledAction](), call.now
-    for action in (each for each in pending(call, oid) if each.time <= now):
+    draft, due, waiting = Draft(call), list[ScheduledAction](), pending(call, oid)
+    times = {action.id: timing.now_for(call, action.action) for action in waiting}
+    for action in waiting:
+        if action.time > (now := times[action.id]):
+            continue
         if recurrence.has_expired(action, now):
             draft.put(SCHEDULES, recurrence.skipped(action, now))
             transitions.log(draft, vm, "W", f"{action.title} is skipped: its series has ended")
         else:
             due.append(action)
-    due.sort(key=lambda each: recurrence.latest(each, now))
+    due.sort(key=lambda each: recurrence.latest(each, times[each.id]))
     refusals = []
     for action in _in_turn(due):
         name, arguments = reading.api_call(action)
@@ -63,12 +66,12 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
             cause = refusal if code is Code.AUTHORIZATION else refusal.reason
             refusals.append(f"{action.title} is refused: {cause}")
             if not action.message.endswith(str(refusal)):
-                draft.put(SCHEDULES, action._replace(message=dated(str(refusal), now)))
+                draft.put(SCHEDULES, action._replace(message=dated(str(refusal), call.now)))
                 transitions.log(draft, vm, "W", f"{action.title} will be retried: {refusal}")
                 call.deed = deed._replace(error=code.name)
         else:
             call.deed = deed
-            draft.put(SCHEDULES, recurrence.after_run(action, now))
+            draft.put(SCHEDULES, recurrence.after_run(action, times[action.id]))
             power.lapse(draft, vm, action.action, due[: due.index(action)])
             outcome = "has begun" if started else "is not needed"
             transitions.log(draft, vm, "I", f"{action.title} {outcome}")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from oned.fitness.clocks import is_future
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.accounts.users import NO_EGID, User
@@ -18,7 +17,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, BACKUP, NAME
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import reading, recurrence
+from oned.resources.vms.schedules import reading, recurrence, timing
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, Repeat, ScheduledAction
 from oned.template import Template
 
@@ -53,7 +52,7 @@ def allocate(draft: Draft, vm: Vm) -> ScheduledAction:
 def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str]) -> ScheduledAction:
     """Store an action with the vector's items, if the caller may perform it."""
     call = draft.call
-    created = call.now if is_future(vm.stime, call.now) else vm.stime
+    created = timing.origin(call, vector.get("ACTION", "").strip().lower() or old.action, vm.stime)
     with checks.inside(NAME):
         new = reading.read(old, vector, created, call.now)
     call.authorize(needs(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))

@@ -17,6 +17,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
+from oned.model.leaps import Leaps
 from oned.model.pools import xml
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import counters, rows, series
@@ -191,7 +192,8 @@ def accounting(draft: Draft, period: Period, first: int, _last: int) -> Batch:
     if bills := showback.forget_imported(draft, before, ROWS_MAX):
         return Batch(first, bills)
     found = draft.call.reader.rows(*_ACCOUNTS(first, ROWS_MAX))
-    ended = [key for key, etime in found if 0 < int(etime or 0) <= before]
+    last_end = Leaps(draft.call).recorded(before)
+    ended = [key for key, etime in found if 0 < int(etime or 0) <= last_end]
     for key in ended:
         draft.clear(LEDGER, key)
     return Batch(int(found[-1][0] or 0) + 1 if len(found) == ROWS_MAX else END, len(ended))

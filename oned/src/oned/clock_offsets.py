@@ -1,0 +1,44 @@
+"""What decisions know about clocks that have moved away from the zone's time."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+
+class Leap(NamedTuple):
+    """After ``since`` and up to ``until``, the zone's time was ``seconds`` behind the right one."""
+
+    since: int
+    until: int
+    seconds: int
+
+
+@dataclass(frozen=True, slots=True)
+class ClockOffsets:
+    """How other times differ from the zone's, in seconds. All are 0 unless clocks have moved.
+
+    Attributes:
+        shown: what the servers' clocks show.
+        ahead: ``shown``, if this server's clock has leapt forward with the majority's.
+        former: the time before a leap that was just taken for a pause.
+        expiry: the time by which logins expire, which does not follow a small step back.
+        since: no offset, but the zone's time when the clocks leapt away from it.
+        is_held: nothing is deleted by time, because of a leap.
+        leap: how the zone's time last caught up with the clocks.
+    """
+
+    shown: int = 0
+    ahead: int = 0
+    former: int = 0
+    expiry: float = 0.0
+    since: int = 0
+    is_held: bool = False
+    leap: Leap | None = None
+
+    def candidates(self, now: int) -> list[int]:
+        """Return the times that a phone or an identity provider may have at the zone's ``now``."""
+        return [now + offset for offset in dict.fromkeys((self.shown, 0, self.former))]
+
+
+NO_OFFSETS = ClockOffsets()

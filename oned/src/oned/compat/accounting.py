@@ -1,0 +1,14 @@
+"""The repair of accounting in release 0.5. Times are now limited when they are read."""
+
+from __future__ import annotations
+
+from oned.model.calls.call import Call
+from oned.transactions.changes import Changes
+
+
+async def run(changes: Changes) -> None:
+    """Return at once: no record needs a repair."""
+
+
+def repair(call: Call, after: int) -> None:
+    """Change nothing, and report that no batch follows."""

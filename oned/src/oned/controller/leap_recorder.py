@@ -1,0 +1,25 @@
+"""Stores the last leap of the zone's time, which the servers otherwise know only in memory."""
+
+from __future__ import annotations
+
+import asyncio
+
+from oned.model import leaps, standby
+from oned.model.tables.levels import Level
+from oned.transactions.changes import Changes
+
+INTERVAL_SECONDS = 1.0
+
+
+async def run(changes: Changes) -> None:
+    """Run on the leader."""
+    services = changes.services
+    stored: object = ()  # A new leader checks once.
+    while True:
+        await asyncio.sleep(INTERVAL_SECONDS)
+        leap = services.sources.offsets().leap
+        if leap == stored or services.level < Level.SHARED_FAULTS or services.zone_disabled:
+            continue
+        if not standby.is_read_only(services.database.reader):
+            await changes.decide(leaps.record_leaps)
+        stored = leap
