@@ -16,7 +16,8 @@ KNOWN: dict[type, tuple[str, str]] = {
     Raft: (
         """server_id term voted_for log initialised options role leader_id commit applied
         leadership writes random last_contact election_deadline pre_campaign granted outbox""",
-        "reads promised_until promised_round hurried_until by_transfer campaigns_last",
+        """reads promised_until promised_round hurried_until by_transfer campaigns_last disk
+        sync_seconds awaits_votes""",
     ),
     Writes: (
         """durable messages _stored_hard_state _durable_hard_state _handed_out _under_way
@@ -34,7 +35,7 @@ KNOWN: dict[type, tuple[str, str]] = {
     ),
     Progress: (
         "next match flow probing inflight",
-        "last_reply round asks answers told_commit",
+        "last_reply last_stuck_reply round asks answers told_commit",
     ),
     Transfer: ("to deadline told", ""),
     Write: ("hard_state truncate_from entries apply_to messages", ""),
@@ -42,7 +43,7 @@ KNOWN: dict[type, tuple[str, str]] = {
     HardState: ("term voted_for", ""),
 }
 """For each class, the attributes that are frozen and thawed, and those that keep their initial
-value because they only serve reads, leases and logging.
+value because they only serve reads, leases, timers and logging.
 
 No search runs until a new attribute is added to one of the two.
 """

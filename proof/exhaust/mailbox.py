@@ -52,7 +52,7 @@ class SnapshotEnded:
 
 Posted = Message | Snapshot | SnapshotEnded
 
-PROJECTED = frozenset(("round", "asks", "answers", "lease", "promised"))
+PROJECTED = frozenset(("round", "asks", "answers", "lease", "promised", "stuck"))
 """Fields that are zeroed.
 
 They release reads, renew leases and expose rolled-back disks, none of which is searched, and no

@@ -59,6 +59,6 @@ MUTANTS = (
     Mutant(
         "leader-stays-behind-a-stuck-purge",
         "A purge that hangs with the disk is noticed like a write that does.",
-        (Edit(GROUP_COMMIT, "limit=count), seconds=STUCK_SECONDS", "limit=count)"),),
+        (Edit(GROUP_COMMIT, "limit=count), syncs=1", "limit=count), syncs=NEVER"),),
     ),
 )

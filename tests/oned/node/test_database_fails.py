@@ -19,9 +19,9 @@ from oned.errors import (
     OutcomeUnknown,
     ProposalError,
 )
+from oned.fitness.stalls import PATIENCE_SECONDS
 from oned.model.tables.entry import Change, Statement
 from oned.node import Node
-from oned.node.group_commit import STUCK_SECONDS
 from oned.raft.types import Role
 from tests.oned.node.zone_of_nodes import attributes, running_zone, until
 
@@ -95,7 +95,7 @@ async def test_a_write_that_fails_before_its_commit_leaves_nothing(tmp_path, mon
         await is_whole_again(zone, old)
 
 
-async def test_leader_whose_disk_is_stuck_resigns_within_a_second_and_goes_on_as_follower(tmp_path):
+async def test_leader_whose_disk_is_stuck_resigns_within_two_seconds_and_then_follows(tmp_path):
     async with running_zone(tmp_path) as zone:
         old = await zone.leader()
         answers = threading.Event()
@@ -110,7 +110,7 @@ async def test_leader_whose_disk_is_stuck_resigns_within_a_second_and_goes_on_as
             started = time.monotonic()
             with pytest.raises(OutcomeUnknown):
                 await propose(old, "unknown")
-            assert STUCK_SECONDS <= time.monotonic() - started < 1.0
+            assert PATIENCE_SECONDS <= time.monotonic() - started < 2.0
             assert old.database == "stuck"
             new = await zone.leader()
             assert new is not old

@@ -38,9 +38,9 @@ async def test_a_database_that_fails_is_brought_back(status, trouble: StorageErr
 
 
 async def test_what_takes_too_long_is_stuck_and_no_trouble_yet(status):
-    status.stuck_at = 10.1
+    wait = status.begin_wait()
     assert status.database == "ok"
-    status.stuck_at = 10.0
+    wait.is_stuck = True
     assert (status.state, status.database) == (State.RUNNING, "stuck")
 
 

@@ -1,5 +1,7 @@
 """A leader that steps down logs the reason, once."""
 
+import time
+
 import pytest
 from structlog.testing import capture_logs
 
@@ -36,7 +38,12 @@ async def fill_disk(zone, leader):
 
 
 async def miss_deadline(zone, leader):
-    leader._status.stuck_at = zone.runtime.now()
+    def hang():
+        while leader.core.is_leading:
+            time.sleep(0.01)
+        time.sleep(0.2)
+
+    await leader.commits.exclusively(hang, syncs=1)
 
 
 async def restart(zone, leader):
@@ -56,7 +63,7 @@ CAUSES = [
 
 @pytest.mark.parametrize(("cause", "ending", "database"), CAUSES)
 async def test_the_reason_is_logged(tmp_path, cause, ending, database):
-    async with running_zone(tmp_path, servers=2) as zone:
+    async with running_zone(tmp_path, servers=3 if cause is miss_deadline else 2) as zone:
         await zone.write("settled")
         leader = await zone.leader()
         term = leader.core.term

@@ -26,6 +26,7 @@ import pytest
 
 from lab.zonelab.trouble import Trouble
 from lab.zonelab.zone import Zone
+from oned.fitness.stalls import STALL_SECONDS
 from proof.chaos import damage
 from tests.oned.processes.waiting import POLL_SECONDS, running, within
 
@@ -183,7 +184,8 @@ async def test_the_only_server_on_a_bad_disk_tells_the_truth_and_comes_back(tmp_
         async with writer.working():
             await asyncio.sleep(0.5)
             zone.machines[name].suffer(TROUBLES[database])
-            await within(RESIGN_SECONDS, not_ready)
+            # With no peer to compare it with, a stuck disk may just be slow.
+            await within(RESIGN_SECONDS + (STALL_SECONDS if database == "stuck" else 0), not_ready)
             await asyncio.sleep(2)
             assert await not_ready()
             zone.machines[name].suffer(Trouble())

@@ -59,7 +59,8 @@ class Freshness:
         """Wait briefly while an election is in progress or a new leader is not ready."""
         deadline = self._now() + LEADERLESS_SECONDS
         while (  # noqa: ASYNC110 - the database has no event for this
-            _is_undecided(self._database.status()) and self._now() < deadline
+            _is_undecided(status := self._database.status())
+            and self._now() < deadline + status.disk_delay
         ):
             await asyncio.sleep(_POLL_SECONDS)
 

@@ -12,6 +12,8 @@ from oned.raft.types import NO_SERVER, Role
 
 _POLL_SECONDS = 0.02
 _WAIT_SECONDS = 1.0
+_SLOW_DISKS_SECONDS = 1.5
+"""From this delay by slow disks, every call gets the long timeout: it may queue behind others."""
 
 
 class Leader:
@@ -20,7 +22,10 @@ class Leader:
         self._forwarder, self._clients = forwarder, services.clients
 
     async def endpoint(self, wait: float) -> str | None:
-        """Wait up to ``wait`` seconds for another server to lead, and return its endpoint."""
+        """Wait up to ``wait`` seconds for another server to lead, and return its endpoint.
+
+        Slow disks prolong the wait, as they prolong an election.
+        """
         deadline = self._now() + wait
         while True:
             status = self._database.status()
@@ -29,7 +34,7 @@ class Leader:
                 member = self._database.configuration().get(leader)
                 if member is not None:
                     return member.endpoint
-            if self._now() >= deadline:
+            if self._now() >= deadline + (status.disk_delay if wait else 0.0):
                 return None
             # The database has no event for this; it happens once per leadership transfer.
             await asyncio.sleep(_POLL_SECONDS)
@@ -73,7 +78,7 @@ class Leader:
                 hops=hops,
                 writes=writes,
                 linearizable=linearizable,
-                is_slow=is_slow,
+                is_slow=is_slow or self._database.status().disk_delay >= _SLOW_DISKS_SECONDS,
                 is_replaced=lambda: self._successor(to) is not None,
                 client=self._clients.vouch(address),
             )

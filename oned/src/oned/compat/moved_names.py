@@ -148,6 +148,8 @@ NAMES = {
     "oned.node.driver:Node": "oned.node.node:Node",
     "oned.node.driver:READ_SECONDS": "oned.node.node:READ_SECONDS",
     "oned.node.exports:Writer": "oned.node.runtime:Exporter",
+    "oned.node.group_commit:CHECKPOINT_SECONDS": "oned.compat.retired:CHECKPOINT_SECONDS",
+    "oned.node.group_commit:STUCK_SECONDS": "oned.fitness.stalls:PATIENCE_SECONDS",
     "oned.node.group_commit:Writing": "oned.node.group_commit:GroupCommit",
     "oned.node.mailbox:Post": "oned.node.mailbox:Mailbox",
     "oned.node.pending_proposals:Callers": "oned.node.pending_proposals:PendingProposals",

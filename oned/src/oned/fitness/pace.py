@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from oned.fitness.impairments import CPU, DISK_SPEED, Finding
 from oned.fitness.probe import Probe
+from oned.fitness.problems import DISKS_SLOW
 
 TIMES_SLOWER = 10
 """How much slower than its fastest peer a server must be."""
@@ -34,6 +35,9 @@ PERIOD_SECONDS = 2.0
 
 SYNC_SECONDS = 0.05
 """A quicker sync harms nobody."""
+
+SHARED_SECONDS = 0.5
+"""If no server syncs faster than this, the zone reports that its disks are slow."""
 
 SYNCS = 4
 HANG_SECONDS = 3.0
@@ -111,16 +115,20 @@ class DiskProbe(Probe[float]):
         return 0.2 if seconds >= SYNC_SECONDS else 1.5
 
     def facts(self) -> float | None:
-        seconds = tuple(self._seconds)
-        return max(*seconds, self._hanging()) if seconds else None
+        # The current sync counts at once, or a peer would take a shared fault for its own.
+        seconds, waited = tuple(self._seconds), self.waited()
+        return max([*seconds, waited]) if seconds or waited >= SYNC_SECONDS else None
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
-        seconds = tuple(self._seconds)
-        least = max(min(seconds) if len(seconds) == SYNCS else 0.0, self._hanging())
+        seconds, waited = tuple(self._seconds), self.waited()
+        hanging = waited if waited >= HANG_SECONDS else 0.0
+        least = max(min(seconds) if len(seconds) == SYNCS else 0.0, hanging)
         if least >= SYNC_SECONDS and (comparison := _slower(least, peers)):
             yield DISK_SPEED.found(f"has a slow disk: a sync takes {comparison}")
+        elif min([least, *peers.values()]) >= SHARED_SECONDS:
+            yield DISKS_SLOW.found(f"A sync takes over {SHARED_SECONDS} s on every server's disk")
 
-    def _hanging(self) -> float:
+    def waited(self) -> float:
+        """Return how long the current sync has taken so far, or 0 between syncs."""
         began = self._began
-        seconds = 0.0 if began is None else self._now() - began
-        return seconds if seconds >= HANG_SECONDS else 0.0
+        return 0.0 if began is None else self._now() - began

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from oned.node.admission import Admission
 from oned.node.corruption import CorruptionCheck
+from oned.node.disk_watch import DiskWatch
 from oned.node.group_commit import GroupCommit
 from oned.node.levels import Levels
 from oned.node.mailbox import Mailbox
@@ -15,11 +16,10 @@ from oned.node.pending_reads import PendingReads
 from oned.node.removal import Removal
 from oned.node.replica import Replica
 from oned.node.role_changes import RoleChanges
-from oned.node.server_status import ServerStatus
 from oned.node.snapshots import Snapshots
 from oned.node.steps import Steps
 from oned.raft.timing import NEVER
-from oned.raft.types import Index
+from oned.raft.types import Disk, Index
 from oned.raft.writes import Write
 from oned.storage.applying import Applied
 
@@ -34,7 +34,7 @@ class Driver:
     def __init__(
         self,
         replica: Replica,
-        status: ServerStatus,
+        disks: DiskWatch,
         steps: Steps,
         *,
         mailbox: Mailbox,
@@ -53,7 +53,7 @@ class Driver:
         purge_interval: float,
     ) -> None:
         self._replica = replica
-        self._status = status
+        self._disks = disks
         self._steps = steps
         self._mailbox = mailbox
         self._proposals = proposals
@@ -75,14 +75,13 @@ class Driver:
     def step(self, now: float) -> None:
         """Process input, advance the core, send its messages, and start the next write."""
         core = self._replica.core
-        if self._status.is_stuck(now):
-            # Input stays in its bounded queues. This server neither campaigns nor votes.
-            self._roles.resign()
-            return
+        self._disks.step(now)
         self._mailbox.deliver(now)
+        if is_slow := core.disk is not Disk.QUICK:
+            self._disks.compare(now)
         if is_gathering := self._proposals.is_gathering(now):
             self._steps.schedule()  # no timer: the batch is written as soon as no more calls arrive
-        elif not (self._commits.is_writing or self._commits.is_purge_behind):
+        elif not (self._commits.is_writing or self._commits.is_purge_behind or is_slow):
             # Group commit: proposals that queued during a write go to followers in one frame and
             # one transaction. That adds at most one sync of latency, and only under load.
             self._proposals.append_to(core)
@@ -132,7 +131,7 @@ class Driver:
         if now >= self._next_purge:
             self._next_purge = now + self._purge_interval
             self._steps.spawn(self._commits.purge())
-        self._steps.schedule_at(min(core.deadline(), self._status.stuck_at), now)
+        self._steps.schedule_at(min(core.deadline(), self._disks.deadline(now)), now)
 
     def written(self, write: Write, applied: Applied, seconds: float) -> None:
         """Report a completed write to the core, and to the callers that waited for it."""

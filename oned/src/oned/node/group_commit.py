@@ -14,6 +14,7 @@ from typing import TypeVar
 import structlog
 
 from oned.errors import DatabaseDamaged, DatabaseFailed, NewerRelease, Nondeterminism, StorageError
+from oned.fitness.stalls import PATIENCE_SECONDS
 from oned.node.database_jobs import DatabaseJobs
 from oned.node.metrics import Metrics
 from oned.node.replica import Replica
@@ -24,16 +25,14 @@ from oned.raft.timing import NEVER
 from oned.raft.writes import Write
 from oned.storage.applying import Applied
 
-STUCK_SECONDS = 0.8
-"""A sync that takes longer counts as stuck, and a leader then steps down.
+REMAINDER_SYNCS = 2
+CHECKPOINT_SYNCS = 6
+"""How much longer than a sync writes may wait for the rest of a checkpoint, and for a whole one."""
 
-Including the loop's delay, this is detected within a second.
-"""
+SLOW_SECONDS = 0.25
+"""With slower syncs, no checkpoint runs alongside writes.
 
-CHECKPOINT_SECONDS = 5.0
-"""The same limit for a checkpoint that blocks writes.
-
-It is higher, because this writes megabytes.
+The first commit after a complete one syncs the log's header, which would block the event loop.
 """
 
 CHECKPOINT_PASSES = 4
@@ -121,25 +120,27 @@ class GroupCommit:
         if not (write.must_sync or self._replica.store.must_sync_applied):
             self._written(write, applied, self._now() - started)
             return
-        self._status.stuck_at = self._now() + STUCK_SECONDS
-        self._under_way = self._jobs.write(self._sync)
+        wait = self._status.begin_wait()
+        self._under_way = self._jobs.write(partial(self._sync, wait.began))
         self._under_way.add_done_callback(lambda done: self._ended(write, applied, started, done))
 
-    def _sync(self) -> None:
+    def _sync(self, queued: float) -> None:
         """Make the last write durable. Runs in the writer thread."""
         store, started = self._replica.store, self._now()
         store.sync()
-        self._metrics.sync(seconds := self._now() - started)
+        status, now = self._status, self._now()
+        self._metrics.sync(seconds := now - started)
+        status.last_sync_seconds, status.last_sync_at = now - queued, now
         # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
-        self._status.stuck_at = NEVER
-        if seconds >= STUCK_SECONDS:
+        status.wait = None
+        if seconds >= PATIENCE_SECONDS:
             _log.warning("the disk took long", seconds=round(seconds, 3))
 
     def _ended(
         self, write: Write, applied: Applied, started: float, done: asyncio.Future[None]
     ) -> None:
         self._under_way = None
-        now, self._status.stuck_at = self._now(), NEVER
+        now, self._status.wait = self._now(), None
         error = done.exception()
         if isinstance(error, StorageError):
             self._database_failed(error)
@@ -164,15 +165,19 @@ class GroupCommit:
             if not store.wants_checkpoint:
                 return
             try:
+                is_whole = True
                 for _ in range(CHECKPOINT_PASSES):
                     if self._status.state is not State.RUNNING:
                         return
+                    if self._status.last_sync_seconds >= SLOW_SECONDS:
+                        break
                     is_whole = await self._jobs.beside(store.checkpoint)
                     if is_whole and store.is_nearly_checkpointed:
                         break
                 # A reader may hold back any amount, and release it at any moment.
                 if is_whole:
-                    await self.exclusively(store.rewind, seconds=CHECKPOINT_SECONDS)
+                    syncs = REMAINDER_SYNCS if store.is_nearly_checkpointed else CHECKPOINT_SYNCS
+                    await self.exclusively(store.rewind, syncs=syncs)
             except StorageError as error:
                 self._database_failed(error)
 
@@ -188,16 +193,16 @@ class GroupCommit:
             self._paused -= 1
             self._steps.schedule()
 
-    async def exclusively(self, work: Callable[[], Found], *, seconds: float = NEVER) -> Found:
+    async def exclusively(self, work: Callable[[], Found], *, syncs: float = NEVER) -> Found:
         """Run ``work`` in the writer thread while no write is in progress.
 
-        The database counts as stuck if this takes more than ``seconds``.
+        It may take ``syncs`` times as long as a sync before the disk counts as stuck.
 
         Raises:
             StorageError: the database had already failed, or failed in ``work``.
         """
         async with self._idle():
-            return await self._run(work, seconds=seconds)
+            return await self._run(work, syncs=syncs)
 
     @asynccontextmanager
     async def _idle(self) -> AsyncIterator[None]:
@@ -214,15 +219,15 @@ class GroupCommit:
                     self._database_failed(error)
                     raise
 
-    def _run(self, work: Callable[[], Found], *, seconds: float) -> asyncio.Future[Found]:
+    def _run(self, work: Callable[[], Found], *, syncs: float) -> asyncio.Future[Found]:
         def bounded() -> Found:
             try:
                 return work()
             finally:
                 # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
-                self._status.stuck_at = NEVER
+                self._status.wait = None
 
-        self._status.stuck_at = self._now() + seconds
+        self._status.begin_wait(syncs)
         return self._jobs.write(bounded)
 
     async def purge(self) -> None:
@@ -253,9 +258,7 @@ class GroupCommit:
                     break
                 # Compact first, or Raft might look for a deleted record and report corruption.
                 self._replica.core.log.compact(base, store.term_at(base))
-                await self._run(
-                    partial(store.purge, retention=retention, limit=count), seconds=STUCK_SECONDS
-                )
+                await self._run(partial(store.purge, retention=retention, limit=count), syncs=1)
             if base >= last:
                 break
             # Leave half of the time to writes. A follower's heartbeat replies wait with them.

@@ -23,6 +23,7 @@ from oned.node.adoption import Adoption
 from oned.node.connections import Connections
 from oned.node.corruption import CorruptionCheck
 from oned.node.database_jobs import DatabaseJobs
+from oned.node.disk_watch import DiskWatch
 from oned.node.driver import Driver
 from oned.node.fitness.watch import FitnessWatch
 from oned.node.group_commit import GroupCommit
@@ -214,9 +215,18 @@ class Node:
             fitness=self.fitness.exchange,
             database_failed=self._database_failed,
         )
-        self._driver = Driver(
+        disks = DiskWatch(
             self._replica,
             self._status,
+            self._steps,
+            fitness=self.fitness,
+            reads=self._reads,
+            resign=self.roles.resign,
+        )
+        self.fitness.add(disks)
+        self._driver = Driver(
+            self._replica,
+            disks,
             self._steps,
             mailbox=self.mailbox,
             proposals=self._proposals,
@@ -333,7 +343,7 @@ class Node:
         if is_confirmed and not (core.applied >= core.commit and core.lease_read(self._now())):
             return False
         is_leading = core.is_leading and core.serving
-        return is_leading and self._status.is_working and not self._removal.is_removed
+        return is_leading and self._status.trouble is None and not self._removal.is_removed
 
     @property
     def term(self) -> Term:
@@ -355,7 +365,7 @@ class Node:
         core = self._replica.core
         if not core.is_leading or core.term != term:
             raise NotLeader("this server does not lead")
-        if not self._status.is_working:
+        if self._status.trouble is not None:
             raise NotLeader("the database of this server cannot be written")
         if configuration is not None and not core.keeps_quorum(self._now(), configuration):
             raise MembershipPending(

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from oned import __version__
+from oned.fitness import stalls
 from oned.model import activation, takeover
 from oned.node.corruption import CorruptionCheck
 from oned.node.levels import Levels
@@ -48,8 +49,10 @@ class Report:
 
     def serves(self) -> bool:
         """Whether this server may answer from its tables."""
-        is_usable = self._status.is_working and not self._removal.is_removed
-        return self._replica.core.serving and is_usable
+        core, status = self._replica.core, self._status
+        # A leader with a stuck disk still leads only if no other server could do better.
+        is_usable = status.trouble is None and (core.is_leading or not status.is_stuck)
+        return core.serving and is_usable and not self._removal.is_removed
 
     def of_raft(self) -> RaftStatus:
         """See ``oned.transactions.database.ReplicatedDatabase.status``."""
@@ -66,6 +69,8 @@ class Report:
             last_term=core.log.last_term,
             serving=self.serves(),
             configuration=core.configuration,
+            disk_delay=0.0 if self._status.is_stuck else core.disk_delay,
+            is_stalled=self._status.stalled_seconds >= stalls.REFUSE_SECONDS,
         )
 
     def of_troubles(self) -> Iterator[str]:

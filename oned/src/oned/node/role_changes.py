@@ -136,13 +136,16 @@ class RoleChanges:
         except NotLeading:
             return False
         self._steps.schedule()
-        try:
-            async with asyncio.timeout(1.5 * core.options.election_timeout):
-                while self._replica.core.leadership is not None:
-                    self.changed.clear()
+        deadline = self._now() + 1.5 * core.options.election_timeout
+        while self._replica.core.leadership is not None:
+            delay = core.disk_delay
+            self.changed.clear()
+            try:
+                async with asyncio.timeout(deadline + delay - self._now()):
                     await self.changed.wait()
-        except TimeoutError:
-            pass
+            except TimeoutError:
+                if core.disk_delay <= delay:
+                    break
         return self._replica.core.leadership is None
 
     async def hand_over(self) -> None:
@@ -153,14 +156,14 @@ class RoleChanges:
             taken = await self.transfer(None) and self._replica.core.term > term
             _log.info("leadership transferred" if taken else "nobody took over leadership")
 
-    def resign(self) -> None:
+    def resign(self, to: ServerId | None = None) -> None:
         """Step down because the database cannot be written, and ask a successor to campaign.
 
         The message promises nothing about this server's disk, so it is safe to send.
         """
         core = self._replica.core
         if core.leadership is not None:
-            successor = self._successor()
+            successor = self._successor() if to is None else to
             core.step_down(self._now())
             if successor is not None:
                 self._mailbox.send([TimeoutNow(core.term, core.server_id, successor)])

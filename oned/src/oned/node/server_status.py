@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import dataclass
 from enum import Enum, auto
 
 from oned.errors import DatabaseFailed, DatabaseFull, ForeignDatabase, StorageError
-from oned.raft.timing import NEVER
+from oned.raft.timing import NOT_YET
 
 
 class State(Enum):
@@ -21,20 +22,39 @@ class State(Enum):
     STOPPED = auto()
 
 
+@dataclass(slots=True)
+class DiskWait:
+    """Work in the writer thread that writes wait for.
+
+    Attributes:
+        syncs: its size, as a multiple of one sync; infinite if it may take any time.
+        is_stuck: set by ``oned.node.disk_watch`` once it has taken too long.
+    """
+
+    began: float
+    syncs: float
+    is_stuck: bool = False
+
+
 class ServerStatus:
     """The status of one server.
 
     Attributes:
         state: changed only by this class's methods.
         trouble: what is wrong with the database; None while it works.
-        stuck_at: deadline of the current database operation. Set from any thread.
+        wait: the current wait for the disk. The writer thread clears it.
+        last_sync_seconds: how long the sync took that ended at ``last_sync_at``.
+        stalled_seconds: how long this server has led without applying any of its waiting entries.
         failed: a future that gets the server's fatal error.
     """
 
     def __init__(self, now: Callable[[], float]) -> None:
         self.state = State.RUNNING
         self.trouble: StorageError | None = None
-        self.stuck_at = NEVER
+        self.wait: DiskWait | None = None
+        self.last_sync_seconds = 0.0
+        self.last_sync_at = NOT_YET
+        self.stalled_seconds = 0.0
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._now = now
 
@@ -43,7 +63,7 @@ class ServerStatus:
         """``ok``, or what is wrong with it, as ``/status`` reports it."""
         match self.trouble:
             case None:
-                return "stuck" if self.is_stuck(self._now()) else "ok"
+                return "stuck" if self.is_stuck else "ok"
             case DatabaseFull():
                 return "full"
             case DatabaseFailed():
@@ -54,13 +74,15 @@ class ServerStatus:
                 return "damaged"
 
     @property
-    def is_working(self) -> bool:
-        """Whether ``database`` is ``ok``."""
-        return self.trouble is None and self._now() < self.stuck_at
+    def is_stuck(self) -> bool:
+        """Whether the current wait for the disk has taken too long."""
+        wait = self.wait
+        return wait is not None and wait.is_stuck
 
-    def is_stuck(self, now: float) -> bool:
-        """Whether a database operation has missed its deadline."""
-        return now >= self.stuck_at
+    def begin_wait(self, syncs: float = 1) -> DiskWait:
+        """Record that writes wait for the disk from now on."""
+        self.wait = wait = DiskWait(self._now(), syncs)
+        return wait
 
     def database_failed(self, trouble: StorageError) -> None:
         """Mark the database as unusable, or update the reason."""

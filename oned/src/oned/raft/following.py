@@ -5,7 +5,7 @@ from __future__ import annotations
 from oned.raft.messages import AppendReply, AppendRequest, ReadIndexRequest, SnapshotOffer
 from oned.raft.state import State
 from oned.raft.timing import NOT_YET
-from oned.raft.types import NO_SERVER, Entry, Index, Role, ServerId, Term
+from oned.raft.types import NO_SERVER, Disk, Entry, Index, Role, ServerId, Term
 
 
 def hear_leader(
@@ -47,6 +47,8 @@ def reply(
     if heard is not None and heard.round > state.reads.heartbeat:
         state.reads.heartbeat = heard.round
         asks = state.reads.put(state.last_contact)
+        if state.disk is not Disk.QUICK:
+            confirm_round(state, heard)
     state.writes.messages.append(
         AppendReply(
             term=state.term,
@@ -60,6 +62,25 @@ def reply(
             asks=asks,
         )
     )
+
+
+def confirm_round(state: State, request: AppendRequest) -> None:
+    """Answer a heartbeat without waiting for the disk, so that the leader keeps its quorum.
+
+    The reply says nothing about the log, and the promise behind a lease is never stored anyway.
+    """
+    if state.writes.durable_term == state.term:
+        state.outbox.append(
+            AppendReply(
+                state.term,
+                state.server_id,
+                request.sender,
+                success=False,
+                index=Index(0),
+                round=request.round,
+                stuck=state.disk is Disk.STUCK,
+            )
+        )
 
 
 def on_append_request(state: State, request: AppendRequest) -> None:

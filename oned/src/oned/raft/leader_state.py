@@ -121,10 +121,12 @@ class Leadership:
         matched[self.server_id] = self.writes.durable
         return Index(quorum.reached(matched, voters))
 
-    def quorum_contact(self, now: float, voters: frozenset[ServerId]) -> float:
+    def quorum_contact(
+        self, now: float, voters: frozenset[ServerId], *, with_stuck: bool = True
+    ) -> float:
         """Return the latest time at which a quorum, including the leader, had been heard."""
         times = {
-            peer: self.started if p.last_reply is None else p.last_reply
+            peer: p.last_contact(otherwise=self.started, with_stuck=with_stuck)
             for peer, p in self.progress.items()
         }
         times[self.server_id] = now
@@ -237,7 +239,10 @@ class Leadership:
         progress = self.progress.get(reply.sender)
         if progress is None:
             return False
-        progress.last_reply = now
+        if reply.stuck:
+            progress.last_stuck_reply = now
+        else:
+            progress.last_reply = now
         progress.round = max(progress.round, reply.round)
         if reply.asks:
             progress.asks = reply.asks

@@ -40,6 +40,7 @@ from oned.raft.timing import NEVER, NOT_YET
 from oned.raft.types import (
     NO_SERVER,
     Configuration,
+    Disk,
     Entry,
     HardState,
     Index,
@@ -49,6 +50,9 @@ from oned.raft.types import (
     Term,
 )
 from oned.raft.writes import Write
+
+WAITING_MESSAGES = 256
+"""The most messages that wait for a stuck disk. Older ones are dropped, which Raft tolerates."""
 
 
 class Raft(State):
@@ -63,14 +67,14 @@ class Raft(State):
         """
         if self.leadership is None:
             return True
-        heard = self.leadership.quorum_contact(now, configuration.voters)
+        heard = self.leadership.quorum_contact(now, configuration.voters, with_stuck=False)
         return now - heard <= self.options.election_timeout
 
     def deadline(self) -> float:
         """When ``tick`` must be called next, in the caller's monotonic seconds."""
         if self.leadership is not None:
             return min(self.leadership.next_heartbeat, self.leadership.tell_commit_at)
-        return min(self.election_deadline if self.may_campaign else NEVER, self.reads.deadline)
+        return min(self.campaign_at if self.may_campaign else NEVER, self.reads.deadline)
 
     def staleness(self, now: float) -> float | None:
         """Return an upper bound on the age of this server's tables in seconds, or None if unknown.
@@ -107,8 +111,12 @@ class Raft(State):
         if self.leadership is not None:
             replication.tick(self, self.leadership, now)
             return
-        if now >= self.election_deadline and self.may_campaign:
-            self._campaign(now, pre=True)
+        if now >= self.campaign_at and self.may_campaign:
+            if self.disk is Disk.QUICK:
+                self._campaign(now, pre=True)
+            else:
+                # Requests that wait for equally slow syncs would leave at once, and split the vote.
+                self.wait_for_leader(now, patiently=self.awaits_votes)
         if now >= self.reads.deadline and self.reads.repeat(now, self.options.heartbeat):
             following.ask(self, self.reads.outstanding)
 
@@ -116,6 +124,9 @@ class Raft(State):
         """Handle a message from a member, or from a leader that this log does not list yet."""
         if self.role is Role.SOLO:
             return
+        if self.disk is Disk.STUCK:
+            del self.writes.messages[:-WAITING_MESSAGES]
+            del self.outbox[:-WAITING_MESSAGES]
         if isinstance(message, VoteRequest):
             elections.on_vote_request(self, now, message)
             return
@@ -213,7 +224,7 @@ class Raft(State):
 
         Proposals are refused meanwhile.
 
-        The transfer is abandoned after an election timeout.
+        The transfer is abandoned after an election timeout, plus ``disk_delay``.
 
         Raises:
             NotLeading: this server does not lead, or no voter can take over.

@@ -74,8 +74,10 @@ class AppendReply:
         index: on success the last index that is known equal to the leader's log and durable here;
             on refusal the last index where the logs may agree.
         hint_term: on refusal, the term of the entry at ``index``.
-        rejected: on refusal, the ``prev_index`` that was refused.
+        rejected: on refusal, the ``prev_index`` that was refused. With 0, nothing is refused: the
+            reply only confirms ``round``, while the sender waits for its disk.
         asks: a piggybacked read index question, see ``oned.raft.reads``.
+        stuck: the sender follows this leader, but its disk does not answer.
     """
 
     term: Term
@@ -87,6 +89,7 @@ class AppendReply:
     hint_term: Term = Term(0)
     rejected: Index = Index(0)
     asks: int = 0
+    stuck: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -33,6 +33,7 @@ class Progress:
         next: the index that is sent next.
         match: the last index known to be durable there and equal to the leader's.
         last_reply: when it last answered in this term; None before it has.
+        last_stuck_reply: when it last answered with a stuck disk, which ``last_reply`` leaves out.
         round: the last heartbeat round that it has answered.
         told_commit: the commit index in the last request that was sent.
         asks: its latest piggybacked question, see ``oned.raft.reads``.
@@ -49,6 +50,14 @@ class Progress:
     told_commit: Index = Index(0)
     asks: int = 0
     answers: int = 0
+    last_stuck_reply: float | None = None
+
+    def last_contact(self, *, otherwise: float, with_stuck: bool = True) -> float:
+        """Return when it last answered, or ``otherwise`` if it never has."""
+        heard = otherwise if self.last_reply is None else self.last_reply
+        if with_stuck and self.last_stuck_reply is not None:
+            return max(heard, self.last_stuck_reply)
+        return heard
 
     @property
     def can_send(self) -> bool:

@@ -39,7 +39,7 @@ def tick(state: State, leadership: Leadership, now: float) -> None:
         # Check-quorum: the others may have elected another leader.
         elections.become_follower(state, now, state.term, Ending.NO_QUORUM)
         return
-    if leadership.transfer is not None and now >= leadership.transfer.deadline:
+    if leadership.transfer is not None and now >= leadership.transfer.deadline + state.disk_delay:
         leadership.give_up_transfer()
     if now >= leadership.next_heartbeat:
         heartbeat(state, leadership, now)

@@ -9,8 +9,11 @@ from oned.raft.log import Log
 from oned.raft.messages import Message
 from oned.raft.reads import Reads
 from oned.raft.timing import NEVER, NOT_YET, Options
-from oned.raft.types import NO_SERVER, Configuration, HardState, Index, Role, ServerId
+from oned.raft.types import NO_SERVER, Configuration, Disk, HardState, Index, Role, ServerId
 from oned.raft.writes import Writes
+
+SYNCS_IN_A_ROW = 3
+"""The syncs that an election or a transfer waits for: one in progress, and two of its own."""
 
 
 class State:
@@ -35,6 +38,9 @@ class State:
         granted: the servers that have granted their vote, or their pre-vote if ``pre_campaign``.
         by_transfer: whether the leader asked for this campaign.
         campaigns_last: set by the driver, to leave elections to other voters if they can win them.
+        disk: set by the driver, to how long this server has been waiting for its disk.
+        sync_seconds: set by the driver, to how long a majority needs for a sync; 0 if it is quick.
+        awaits_votes: it has voted in an election that may still be won.
     """
 
     def __init__(
@@ -73,6 +79,9 @@ class State:
         self.pre_campaign = False
         self.by_transfer = False
         self.campaigns_last = False
+        self.disk = Disk.QUICK
+        self.sync_seconds = 0.0
+        self.awaits_votes = False
         self.granted: set[ServerId] = set()
         self.outbox: list[Message] = []
         self.wait_for_leader(now)
@@ -121,6 +130,16 @@ class State:
             and self.server_id in self.log.configuration.voters
         )
 
+    @property
+    def disk_delay(self) -> float:
+        """The seconds by which slow disks prolong an election or a transfer."""
+        return SYNCS_IN_A_ROW * self.sync_seconds
+
+    @property
+    def campaign_at(self) -> float:
+        """When it campaigns: at its deadline, or later while votes are being synced."""
+        return self.election_deadline + (self.disk_delay if self.awaits_votes else 0.0)
+
     def is_bound(self, now: float) -> bool:
         """Whether this server must refuse other candidates, because it has a leader."""
         if self.leadership is not None or now < self.promised_until:
@@ -130,9 +149,10 @@ class State:
     def wait_for_leader(self, now: float, *, patiently: bool = False) -> None:
         """Pick a new random election deadline.
 
-        ``patiently`` forces the full timeout, so that an election in progress can be won even with
-        slow disks.
+        ``patiently`` forces the full timeout and adds ``disk_delay``, so that an election in
+        progress can be won even with slow disks.
         """
+        self.awaits_votes = patiently
         hurried = now < self.hurried_until and not patiently
         timeout = self.options.heartbeat if hurried else self.options.election_timeout
         deadline = now + timeout * (1 + self.campaigns_last + self.random())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from enum import IntEnum
+from enum import Enum, IntEnum
 from typing import NamedTuple, NewType, TypeAlias
 
 ServerId = NewType("ServerId", int)
@@ -132,6 +132,16 @@ class Follower(NamedTuple):
     silence_seconds: float | None
 
 
+class Disk(Enum):
+    """How long a server has been waiting for its disk."""
+
+    QUICK = "quick"
+    SLOW = "slow"
+    """Long enough that its replies to heartbeats should not wait as well."""
+    STUCK = "stuck"
+    """So long that its leader should not count on it."""
+
+
 class RaftStatus(NamedTuple):
     """A server's view of itself, for ``raftstatus``, metrics and the operator.
 
@@ -139,6 +149,8 @@ class RaftStatus(NamedTuple):
         serving: on a leader, whether its own no-op is applied, so that it may answer
             linearizable reads and writes; on a follower, whether it knows a leader and
             holds an initialised database.
+        disk_delay: the seconds that slow disks add to an election or a write; 0 if they are quick.
+        is_stalled: it leads, but has completed no change for so long that it takes no more.
     """
 
     server_id: ServerId
@@ -152,3 +164,5 @@ class RaftStatus(NamedTuple):
     last_term: Term
     serving: bool
     configuration: Configuration
+    disk_delay: float = 0.0
+    is_stalled: bool = False

@@ -251,6 +251,7 @@ class Changes:
         request: Request | None,
     ) -> _Queued:
         """Decide until nothing conflicts, and queue the change."""
+        self._refuse_if_stalled(method, caller)
         replies: dict[str, Result] = {}
         hold = Hold(self._pending, self._write_budget, self._throttle, caller)
         with LongWork(self.services, caller.uid) as long_work, hold:
@@ -302,6 +303,12 @@ class Changes:
             decision.unstored,
             refusal,
         )
+
+    def _refuse_if_stalled(self, method: Method, caller: Caller) -> None:
+        """Raise ``Busy`` instead of letting clients' calls pile up behind disks that hang."""
+        is_client = caller is not SERVER and method.name != "one.zone.transferleader"
+        if is_client and self.services.database.status().is_stalled:
+            raise Busy("the servers' disks do not answer: see 'onezone check'")
 
     def _hot_row(
         self, method: Method, arguments: list[Any], caller: Caller, hold: Hold

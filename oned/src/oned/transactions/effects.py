@@ -79,7 +79,7 @@ class Effects:
 
     async def _new_leader(self, target: ServerId, *, any_will_do: bool) -> int:
         """Wait for the new leader after a transfer, and return its id."""
-        deadline = self._now() + LEADER_KNOWN_SECONDS
+        deadline = self._now() + LEADER_KNOWN_SECONDS + self._database.status().disk_delay
         while (leader := self._database.status().leader_id) == NO_SERVER:
             if self._now() >= deadline:
                 text = "this server no longer leads, and does not know the new leader"

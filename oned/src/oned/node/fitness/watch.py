@@ -8,14 +8,16 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+import msgspec
 import structlog
 
 from oned.errors import StorageError
-from oned.fitness import choice, contact
+from oned.fitness import choice, contact, stalls
 from oned.fitness.choice import Attempt, Choice, Rival, Situation
 from oned.fitness.clocks import ZoneClock
-from oned.fitness.impairments import DATABASE, Finding, cause, impairing
+from oned.fitness.impairments import DATABASE, DISK_SPEED, Finding, cause, impairing
 from oned.fitness.overview import Overview, Server, Shown, State
+from oned.fitness.pace import DiskProbe
 from oned.fitness.probe import Probe
 from oned.fitness.problems import Concern, concern_of
 from oned.fitness.reports import INTERVAL_SECONDS, FitnessReport, Timing
@@ -90,6 +92,10 @@ class FitnessWatch:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         self.clock.save()
+
+    def has(self, impairment: str) -> bool:
+        """Whether this server has the impairment with this name."""
+        return any(finding.name == impairment for finding in self._assessment.findings)
 
     def successor(self) -> ServerId | None:
         """Return the fittest voter that is ready, or else the one with the longest log."""
@@ -186,6 +192,11 @@ class FitnessWatch:
         if core.leadership is None or not core.serving or core.leadership.transfer is not None:
             self._choice = Choice()
             return
+        if self.has(DISK_SPEED.name) and stalls.is_shared(self._syncs(reports), voters=len(voters)):
+            findings = tuple(finding for finding in findings if finding.name != DISK_SPEED.name)
+            if not impairing(findings):
+                self._choice = Choice(stays="every majority has a slow disk")
+                return
         self._choice = choice.choose(
             Situation(
                 now,
@@ -197,6 +208,15 @@ class FitnessWatch:
                 fitter_since=self._choice.fitter_since,
             )
         )
+
+    def _syncs(self, reports: dict[str, FitnessReport]) -> Iterator[float]:
+        """Yield how long a sync takes on each voter that has measured it, including this one."""
+        facts = {name: report.facts for name, report in reports.items()}
+        facts[self._name] = self._assessment.facts
+        for member in self._replica.core.configuration.members:
+            if member.voter:
+                with suppress(KeyError, msgspec.DecodeError):
+                    yield msgspec.msgpack.decode(facts[member.name][DiskProbe.name], type=float)
 
     def _own_findings(self, reports: dict[str, FitnessReport]) -> Iterator[Finding]:
         """Yield the impairments that the node finds without a probe."""

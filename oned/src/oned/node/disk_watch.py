@@ -1,0 +1,140 @@
+"""Watches this server's waits for its disk, and acts on the rules of ``oned.fitness.stalls``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+
+from oned.fitness import problems, stalls
+from oned.fitness.impairments import DISK_SPEED, Finding
+from oned.fitness.pace import SYNC_SECONDS, DiskProbe
+from oned.fitness.probe import Probe
+from oned.fitness.stalls import Verdict, Voter
+from oned.node.fitness.watch import FitnessWatch
+from oned.node.pending_reads import PendingReads
+from oned.node.replica import Replica
+from oned.node.server_status import ServerStatus
+from oned.node.steps import Steps
+from oned.raft.leader_state import Leadership
+from oned.raft.progress import Flow
+from oned.raft.timing import NEVER
+from oned.raft.types import Disk, ServerId
+
+
+class DiskWatch(Probe[float]):
+    """Tells the Raft core how slow the disks are, and deposes a leader whose disk alone is stuck.
+
+    As a probe, it reads the sync times that the peers' ``DiskProbe`` shares, and reports a stall.
+
+    Args:
+        resign: steps down, and asks the given server to campaign.
+    """
+
+    name = DiskProbe.name
+    shares = float
+
+    def __init__(
+        self,
+        replica: Replica,
+        status: ServerStatus,
+        steps: Steps,
+        *,
+        fitness: FitnessWatch,
+        reads: PendingReads,
+        resign: Callable[[ServerId], None],
+    ) -> None:
+        self._replica = replica
+        self._status = status
+        self._steps = steps
+        self._fitness = fitness
+        self._reads = reads
+        self._resign = resign
+        self._comparison = stalls.DiskComparison()
+        self._peers_seconds: list[float] = []
+        self._applied = replica.core.applied
+        self._progressed_at = steps.now()
+
+    def step(self, now: float) -> None:
+        """Update the core's view of the disks. Call it before the core gets its input."""
+        core, wait = self._replica.core, self._status.wait
+        if wait is None or now - wait.began < SYNC_SECONDS:
+            core.disk = Disk.QUICK
+            if core.sync_seconds or self._status.last_sync_seconds >= SYNC_SECONDS:
+                self._set_expectation(now, waited=0.0)
+            return
+        self._set_expectation(now, waited=now - wait.began)
+        is_outpaced = not core.is_leading and self._fitness.has(DISK_SPEED.name)
+        limit = stalls.PATIENCE_SECONDS if is_outpaced else stalls.STALL_SECONDS
+        if now - wait.began >= wait.syncs * limit and not wait.is_stuck:
+            wait.is_stuck = True
+            self._reads.fail()
+        core.disk = Disk.STUCK if wait.is_stuck else Disk.SLOW
+
+    def compare(self, now: float) -> None:
+        """On a leader that waits for its disk, test the followers' disks, or step down for them."""
+        core, wait = self._replica.core, self._status.wait
+        if wait is None or core.leadership is None or core.leadership.transfer is not None:
+            return
+        successors = self._successors(now, core.leadership)
+        verdict = self._comparison.judge(
+            now, began=wait.began, syncs=wait.syncs, has_successor=bool(successors)
+        )
+        if verdict is Verdict.TEST:
+            core.propose([(b"", None)])
+        elif verdict is Verdict.STEP_DOWN:
+            wait.is_stuck = True
+            fittest = self._fitness.successor()
+            self._resign(
+                fittest if fittest is not None and fittest in successors else successors[0]
+            )
+
+    def deadline(self, now: float) -> float:
+        """Return when the patience for the current wait runs out, if that is still to come."""
+        wait = self._status.wait
+        due = NEVER if wait is None else wait.began + wait.syncs * stalls.PATIENCE_SECONDS
+        return due if due > now else NEVER
+
+    def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
+        core, now = self._replica.core, self._steps.now()
+        voters = [member.name for member in core.configuration.members if member.voter]
+        self._peers_seconds = [peers[name] for name in voters if name in peers]
+        expected = core.sync_seconds
+        self._set_expectation(now, waited=0.0)
+        if core.sync_seconds != expected or self._status.wait is not None:
+            self._steps.schedule()
+        is_idle = core.applied == core.log.last_index and core.disk is Disk.QUICK
+        if core.applied != self._applied or is_idle:
+            self._applied, self._progressed_at = core.applied, now
+        self._status.stalled_seconds = now - self._progressed_at if core.is_leading else 0.0
+        if self._status.stalled_seconds >= stalls.STALL_SECONDS:
+            self._reads.fail()
+            is_synced = core.disk is Disk.QUICK
+            awaited = "its followers" if is_synced else "its disk, and no majority syncs faster"
+            yield problems.WRITES_STALLED.found(
+                f"The zone completes no changes: the leader waits for {awaited}"
+            )
+
+    def _set_expectation(self, now: float, *, waited: float) -> None:
+        core, status = self._replica.core, self._status
+        if now - status.last_sync_at < stalls.MEMORY_SECONDS:
+            waited = max(waited, status.last_sync_seconds)
+        core.sync_seconds = stalls.expected_seconds(
+            waited, self._peers_seconds, voters=len(core.voters)
+        )
+
+    def _successors(self, now: float, leadership: Leadership) -> list[ServerId]:
+        core, reports = self._replica.core, self._fitness.exchange.fresh()
+        ids, others = {}, []
+        for member in core.configuration.members:
+            if member.voter and (progress := leadership.progress.get(member.server_id)):
+                silence = now - progress.last_contact(otherwise=leadership.started)
+                is_heard = silence <= core.options.election_timeout
+                ids[member.name] = member.server_id
+                others.append(
+                    Voter(
+                        member.name,
+                        has_log=progress.match == core.log.last_index,
+                        gets_entries=is_heard and progress.flow is not Flow.SNAPSHOT,
+                        hears=reports[member.name].hears if member.name in reports else (),
+                    )
+                )
+        return [ids[name] for name in stalls.successors(others)]
