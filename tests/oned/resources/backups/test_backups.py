@@ -172,6 +172,16 @@ def test_keep_last_merges_increments_before_it_deletes_any(zone):
     assert (zone.chains(), zone.state()) == ([[1, 2, 3]], State.RUNNING)
 
 
+def test_keep_last_waits_while_the_date_is_in_doubt(empty):
+    empty.boot("BACKUP_CONFIG=[KEEP_LAST=1]")
+    empty.is_time_sure = False
+    empty.back_up(), empty.back_up()
+    assert empty.backups() == [FIRST, FIRST + 1]
+    empty.is_time_sure = True
+    empty.back_up()
+    assert empty.backups() == [FIRST + 2]
+
+
 def test_keep_last_deletes_old_backups_unless_they_are_locked(empty):
     empty.boot("BACKUP_CONFIG=[KEEP_LAST=2]")
     empty.back_up()

@@ -35,6 +35,7 @@ class Known:
 
     cipher = None
     now = 1_700_000_000
+    is_time_sure = True
 
     def __init__(self, level=LATEST) -> None:
         space = {"total_mb": 100_000, "used_mb": 0, "free_mb": 100_000}
@@ -151,5 +152,6 @@ def new_call(known, caller, method="") -> Call:
         ),
         config=known.config,
         now=known.now,
+        is_time_sure=lambda: known.is_time_sure,
         fresh="f" * 64,
     )
