@@ -8,7 +8,7 @@ import pytest
 
 from oned.errors import StorageError
 from oned.raft.types import Configuration, Index, Term
-from oned.storage.mirror_plan import Task, decide
+from oned.storage.mirror_plan import Local, Server, Task, decide
 from oned.storage.mirror_schema import Replica
 from oned.storage.server_state import ServerState
 
@@ -19,9 +19,9 @@ OTHERS = replace(OWN, server="server-1", disk="other")
 DUMP = replace(OTHERS, was_restored=True)
 
 
-def task(found, state, **more) -> Task:
-    given = {"others": True, "fresh": False, "solo": False, "is_in_log": True} | more
-    return decide(found, state, server="server-0", name="opennebula", **given)
+def task(found, state, *, solo=False, creates_zone=False, **more) -> Task:
+    local = Local(state, **{"others": True, "is_in_log": True} | more)
+    return decide(found, Server("server-0", solo, creates_zone), local, "opennebula")
 
 
 @pytest.mark.parametrize(
@@ -42,6 +42,12 @@ def task(found, state, **more) -> Task:
         (replace(OWN, disk="former"), MINE, {}, Task.FILL),
         # A dump of the same server, from before: the zone is further.
         (replace(OWN, index=Index(7), was_restored=True), MINE, {}, Task.CATCH_UP),
+        (replace(OWN, was_restored=True), MINE, {"others": False, "is_in_log": False}, Task.FILL),
+        (replace(OWN, disk="former", was_restored=True), MINE, {}, Task.FILL),
+        # The server had its host's name, with this database or in a zone of its own.
+        (replace(OWN, server="fe0", zone_uuid=""), MINE, {}, Task.NOTHING),
+        (replace(OTHERS, zone_uuid="alone"), MINE, {"former_disks": {"other"}}, Task.FILL),
+        (replace(OTHERS, zone_uuid="alone"), EMPTY, {"former_disks": {"other"}}, Task.NOTHING),
         (DUMP, EMPTY, {"fresh": True}, Task.TAKE),
         # The zone has more than the dump, and sends it in the place of a damaged database.
         (DUMP, EMPTY, {}, Task.NOTHING),
@@ -60,13 +66,10 @@ def test_task(found, state, more, expected):
         (OTHERS, MINE, {}, "holds the tables of server-1, and this is server-0"),
         (OTHERS, EMPTY, {"fresh": True}, "holds the tables of server-1, and this is server-0"),
         (DUMP, MINE, {}, "a dump was restored"),
-        # Not in the log: nobody but the administrator knows whether this server was to go back.
-        (
-            replace(OWN, index=Index(7), was_restored=True),
-            MINE,
-            {"others": False, "is_in_log": False},
-            "a dump was restored",
-        ),
+        (replace(OWN, disk="other", zone_uuid="test"), MINE, {}, "server-0 in another zone"),
+        (OWN, EMPTY, {"fresh": True, "creates_zone": True}, "holds a zone up to entry 9"),
+        # Nobody but the administrator knows whether this server was to go back.
+        (replace(OWN, disk="former", was_restored=True), MINE, {"others": False}, "a dump was"),
     ],
 )
 def test_refused(found, state, more, said):

@@ -357,8 +357,7 @@ INACTIVE = Problem(
     "inactive",
     Severity.DEGRADED,
     Subject.ZONE,
-    "A restored or imported zone is not activated. A notice in a standby, and while it"
-    " activates",
+    "A restored or imported zone is not activated. A notice in a standby, and while it activates",
     "Stop the old front-ends, and run 'onezone activate'.",
     runbook="OneZoneInactive",
 )
@@ -444,8 +443,7 @@ BACKUP_JOBS = Problem(
     "backup_jobs",
     Severity.DEGRADED,
     Subject.OBJECTS,
-    "The last run of a scheduled backup job failed for a VM, or has not ended when the next is"
-    " due",
+    "The last run of a scheduled backup job failed for a VM, or has not ended when the next is due",
     "Repair the cause in 'onebackupjob show', and run 'onebackupjob retry'.",
 )
 

@@ -20,9 +20,8 @@ from oned.errors import (
 )
 from oned.net.pki import ssh
 from oned.raft.types import Configuration, ServerId
-from oned.server import copy_detection, forced_bootstrap, identity, service_files
+from oned.server import copy_detection, forced_bootstrap, identity, mysql_copy, service_files
 from oned.server.identity import Owner
-from oned.storage.backends import open_store
 from oned.storage.bootstrap import bootstrap_change
 from oned.storage.engine import Engine, SQLiteEngine
 from oned.storage.mirror import Mirror
@@ -46,7 +45,7 @@ async def wait_until_open(
     """Open this server's database, and retry while the disk fails.
 
     If the zone has other voters, a corrupt database is replaced with an empty one, which the leader
-    fills.
+    fills. MySQL is awaited only before a new zone is created, because it may hold the old one.
 
     Raises:
         StorageError: a permanent problem.
@@ -56,8 +55,7 @@ async def wait_until_open(
     pauses = iter(Backoff(*OPEN_PAUSE_SECONDS))
 
     def opened() -> Store:
-        server, solo = environment.server_name, config.federation.solo
-        return open_store(path, config.database, server, solo=solo, kind=kind)
+        return kind(path, mysql_copy.build(config, environment))
 
     while True:
         try:

@@ -24,7 +24,7 @@ from oned.model.zones import Zone
 from oned.net import pki, tls
 from oned.raft.types import Configuration, ServerId
 from oned.server import forced_bootstrap, stored_settings
-from oned.storage import backends, durability_note, server_state
+from oned.storage import durability_note, server_state
 from oned.storage.inspection import Frozen, frozen, has_table, read_only
 from oned.storage.server_state import ServerState
 from oned.storage.store import Store
@@ -144,8 +144,6 @@ def check(config: Config, environment: Environment) -> None:
         directory, name = config.peer.directory, environment.server_name
         tls.load_peer(directory, name)
         zone_uuid = pki.identity(directory / f"{name}.crt").zone_uuid
-    with contextlib.suppress(DatabaseFailed):  # the server will retry
-        backends.check(config.database)
     path = environment.var / "one.db"
     try:
         owner = read(path)

@@ -7,7 +7,6 @@ from pathlib import Path
 
 from oned.config.settings import DatabaseSettings
 from oned.storage.mirror import Mirror
-from oned.storage.mirror_schema import Schema
 from oned.storage.store import Store
 
 
@@ -24,29 +23,16 @@ def open_store(
     Raises:
         StorageError: see ``Store``.
     """
-    schema = _schema(settings)
-    return kind(path, None if schema is None else Mirror(schema, server, solo=solo))
+    return kind(path, build_mirror(settings, server, solo=solo))
 
 
-def check(settings: DatabaseSettings) -> None:
-    """Check that the backend is usable. Safe while a server uses the database.
-
-    Raises:
-        DatabaseFailed: it is unreachable, which may be temporary.
-        StorageError: a permanent problem.
-    """
-    schema = _schema(settings)
-    if schema is not None:
-        try:
-            schema.connect()
-        finally:
-            schema.close()
-
-
-def _schema(settings: DatabaseSettings) -> Schema | None:
+def build_mirror(
+    settings: DatabaseSettings, server: str, *, solo: bool, creates_zone: bool = False
+) -> Mirror | None:
+    """Return a server's mirror, not yet connected; None if it uses only SQLite."""
     if settings.backend == "sqlite":
         return None
     # Import on demand, to save memory on servers that use only SQLite.
     from oned.storage.mysql import MySQL  # noqa: PLC0415
 
-    return MySQL(settings)
+    return Mirror(MySQL(settings), server, solo=solo, creates_zone=creates_zone)

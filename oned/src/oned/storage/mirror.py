@@ -1,8 +1,7 @@
 """Mirrors the zone's tables to MySQL or MariaDB, where other programs can read them.
 
 With ``BACKEND = "mysql"``, the log, the Raft state and the tables stay in the SQLite file
-``one.db``. MySQL has a copy of the tables as of the last answered call. There are three reasons to
-keep both:
+``one.db``. MySQL has a copy of the tables. There are three reasons to keep both:
 
 - A decision reads rows and queues its change without yielding (``oned.transactions``), on the event
   loop that sends heartbeats. A database behind a socket is too slow for that.
@@ -11,33 +10,56 @@ keep both:
 - Either side can be restored from the other: an emptied schema is refilled, and a restored dump
   becomes the content of an empty server.
 
-A write completes only once MySQL has it, too. A stopped, slow or full MySQL is treated like such a
-disk: the server stays out of the zone until it works again.
-
-Each transaction advances the applied index from the value that this server expects, so a COMMIT
-whose answer was lost is never repeated. A session holds the schema's lock, so when the schema is
-reopened, that COMMIT has either happened or never will.
+A thread of its own writes the copy, so neither Raft nor a sync ever waits for MySQL. While the copy
+is *in step*, answers wait for it (``oned.node.mirror_wait``). Once MySQL fails or takes longer than
+``WAIT_SECONDS``, nothing waits until the copy has caught up.
 """
 
 from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Sequence
+from contextlib import closing
 from pathlib import Path
 
 import structlog
 
+from oned.agent.backoff import Backoff
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import StorageError
-from oned.model.tables.entry import Row, decode
-from oned.raft.types import Entry, Index, Term
-from oned.storage import records, server_state, snapshot, tables
-from oned.storage.engine import Connection
+from oned.raft.types import Index
+from oned.storage import snapshot
 from oned.storage.levels import Source
-from oned.storage.mirror_plan import Task, decide
-from oned.storage.mirror_schema import InUse, Replica, Schema, SchemaMismatch, Step
-from oned.storage.server_state import ServerState
+from oned.storage.mirror_copier import Copier
+from oned.storage.mirror_plan import Server, Task, decide
+from oned.storage.mirror_schema import ForeignSchema, InUse, Replica, Schema, SchemaMismatch, Step
+from oned.storage.mirror_source import MirrorSource, batch
+from oned.storage.mirror_trouble import Message, Trouble
+
+WAIT_SECONDS = 1.0
+"""How long an answer waits for MySQL, and how long a stopping server does."""
+
+START_SECONDS = 3.0
+"""How long a starting server waits for the copy."""
+
+REPORT_SECONDS = 3.0
+"""How long the copy may be late before that is a problem. A failure is one at once."""
+
+VERIFY_SECONDS = 2.0
+"""How often MySQL is checked, so that a zone without writes notices a fault."""
+
+PAUSES = Backoff(0.2, 2.0)
+"""The pauses between attempts after a failure."""
+
+LONG_FILL_SECONDS = 10.0
+"""After this time, a copy of all tables is reported instead of the failure before it."""
+
+FILL_PAUSE_SECONDS = 60.0
+"""A failed copy of all tables is followed by a pause as long as it took, up to this."""
+
+QUEUE_BYTES = 16 << 20
+"""The limit of the entries that wait in memory. Older ones are read from the log again."""
 
 SHARE = 0.02
 """The largest share of time to spend on comparing MySQL's tables with SQLite's."""
@@ -46,292 +68,283 @@ _log = structlog.get_logger()
 
 
 class Mirror:
-    """Keeps a MySQL schema in sync with one server's database.
+    """Keeps a MySQL schema in sync with one server's database. Any thread may call it.
 
-    ``add`` only queues. Any thread may drain the queue, one at a time.
+    Args:
+        solo: see ``Server``.
+        creates_zone: see ``Server``. A solo server always does.
+
+    Attributes:
+        on_progress: called in the mirror's thread when ``is_awaited`` may have become false.
     """
 
     def __init__(
-        self, schema: Schema, server: str, *, solo: bool = False, sources: Sources = SYSTEM
+        self,
+        schema: Schema,
+        server: str,
+        *,
+        solo: bool = False,
+        creates_zone: bool = False,
+        sources: Sources = SYSTEM,
     ) -> None:
+        self.on_progress: Callable[[], None] = lambda: None
         self._now = sources.now
         self._schema = schema
-        self._server = server
-        self._solo = solo
-        self._held = Index(0)
+        self._server = Server(server, solo, creates_zone or solo)
+        self._copier = Copier(schema, self._server, sources.now)
+        self._thread: threading.Thread | None = None
+        self._changed = threading.Condition()
+        """Guards the following attributes. It is never held during I/O."""
+        self._source: MirrorSource | None = None
         self._queue: deque[Step] = deque()
-        self._lock = threading.Lock()
-        self._trouble: StorageError | None = None
-        self._connect: Callable[[], Connection] | None = None
-        self._disk = ""
-        self._index = Index(0)
-        self._next_comparison = 0.0
+        self._queued_bytes = 0
+        self._applied = self._copied = Index(0)
+        self._must_attach = True
+        self._flushes_asked = self._flushes_done = 0
+        self._comparison: tuple[str, Callable[[Source], str]] | None = None
+        self._next_comparison = self._next_verification = 0.0
+        self._round_started: float | None = None
+        self._behind_since: float | None = None
+        self._failure: Message | None = None
 
-    def connect(self) -> None:
-        """Connect or reconnect, and discard the queue.
+    # --- before the start ------------------------------------------------------------
 
-        Raises:
-            StorageError: the database cannot be used.
-        """
-        self.close()
-        self._queue.clear()
-        self._schema.connect()
-        self._trouble = None
+    def inspect(self, path: Path) -> Replica | None:
+        """Check that the server with the database at ``path`` can use the schema. Changes nothing.
 
-    def settle(
-        self, connect: Callable[[], Connection], state: ServerState, *, others: bool, fresh: bool
-    ) -> bool:
-        """Sync the schema with this server's database.
-
-        Return True if the server must load it instead.
-
-        Args:
-            connect: opens a connection to the SQLite database.
-            state: see ``decide``.
-            others: see ``decide``.
-            fresh: see ``decide``.
+        Returns:
+            The schema's position, if the server is to load its content.
 
         Raises:
-            StorageError: the schema is another server's, or the database cannot be used.
+            StorageError: it cannot use it now.
         """
-        with self._lock:
-            self._connect, self._disk = connect, state.disk
-            try:
-                found = self._schema.claim(state.disk)
-            except InUse as error:
-                raise StorageError(
-                    f"the schema {self._schema.name} is used by {error.owner}, and this is"
-                    f" {self._server}: each server needs a schema of its own (DB_NAME in oned.conf)"
-                ) from None
-            task = decide(
-                found,
-                state,
-                server=self._server,
-                name=self._schema.name,
-                others=others,
-                fresh=fresh,
-                solo=self._solo,
-                is_in_log=found is not None and self._log_has(found.index, found.term, state),
-            )
-            self._index = self._held = found.index if found else Index(0)
-            if task is Task.CATCH_UP:
-                if found and found.was_restored:
-                    _log.warning(
-                        "the tables in MySQL were rebuilt or restored, and catch up with one.db",
-                        schema=self._schema.name,
-                        advice="to go back to a dump: stop oned, load it, and move one.db* away",
-                    )
-                self._catch_up(state)
-            elif task is Task.FILL:
-                self._fill()
-            if state.initialised and task in (Task.CATCH_UP, Task.NOTHING):
-                self._label(state, is_complete=True)
-            elif self._held <= 0 and task is Task.NOTHING:
-                self._label(state, is_complete=False)  # shows others who owns it
-        return task is Task.TAKE
+        replica, is_locked = self._schema.inspect()
+        local = MirrorSource(path).describe(replica)
+        if is_locked and local.fresh and (replica is None or replica.disk != local.state.disk):
+            raise InUse(self._schema.name, replica, self._server.name)
+        task = decide(replica, self._server, local, self._schema.name)
+        return replica if task is Task.TAKE else None
 
-    def export(self, path: Path) -> None:
-        """Write what the schema holds as a snapshot.
+    def check_start(self, path: Path) -> Replica | None:
+        """Like ``inspect``, but raise only what keeps the server from starting.
+
+        That concerns only a server that never had a zone. If it would create one, it must first
+        see that the schema holds none.
+        """
+        if not MirrorSource(path).describe(None).fresh:
+            return None
+        try:
+            return self.inspect(path)
+        except StorageError as error:
+            if self._server.creates_zone or isinstance(error, ForeignSchema):
+                raise
+            return None
+
+    def export(self, replica: Replica, path: Path) -> None:
+        """Write the schema's content as a snapshot for this server, which may then overwrite it.
 
         Raises:
             StorageError: it cannot be read or written.
         """
-        found = self._schema.claim(self._disk)
-        assert found is not None
-        reading = self._schema.read(as_bytes=False)
-        try:
-            header = snapshot.Header(
-                snapshot.FORMAT, found.zone_uuid, found.index, found.term, found.configuration
-            )
+        header = snapshot.Header(
+            snapshot.FORMAT, replica.zone_uuid, replica.index, replica.term, replica.configuration
+        )
+        with closing(self._schema.read(as_bytes=False)) as reading:
             snapshot.write(reading, header, path)
-        finally:
-            reading.close()
+        self._copier.loaded = replica
 
-    def refuse_to_lose(self) -> None:
-        """Refuse to bootstrap a new zone over one that the schema holds.
+    # --- for the store ---------------------------------------------------------------
 
-        Raises:
-            StorageError: the schema holds a zone.
-        """
-        if self._held > 0:
-            raise StorageError(
-                f"the schema {self._schema.name} holds a zone up to entry {self._held}, and this"
-                " server is to make a new one: give it an empty schema, or drop all tables there"
-            )
+    def start(self, path: Path, applied: Index) -> None:
+        """Start copying the database at ``path``, which has applied this index."""
+        self.reset(applied)
+        self._source = MirrorSource(path)
+        self._thread = threading.Thread(
+            target=self._run, args=(self._source, self._thread), name="mysql", daemon=True
+        )
+        self._thread.start()
 
-    def fill(self, state: ServerState) -> None:
-        """Copy all tables again, after this server's content was replaced.
+    def reset(self, applied: Index) -> None:
+        """Have the schema examined again, after the server's content or identity was replaced."""
+        with self._changed:
+            self._queue.clear()
+            self._queued_bytes = 0
+            self._applied, self._copied = applied, Index(0)
+            self._must_attach = True
+            self._changed.notify_all()
 
-        Raises:
-            StorageError: MySQL failed.
-        """
-        with self._lock:
-            # Mark it as incomplete first, so that an interrupted copy is never trusted.
-            self._label(state, is_complete=False)
-            self._disk = state.disk
-            self._fill()
+    def add(self, steps: Sequence[Step]) -> None:
+        """Queue one or more applied entries."""
+        with self._changed:
+            self._queue.extend(steps)
+            self._queued_bytes += sum(step.size for step in steps)
+            while self._queued_bytes > QUEUE_BYTES:
+                self._queued_bytes -= self._queue.popleft().size
+            self._applied = steps[-1].index
+            if not self._failure:
+                self._changed.notify_all()
 
-    def rename(self, state: ServerState) -> None:
-        """Record the zone that this server now belongs to.
+    def compare(self, table: str, digest: Callable[[Source], str]) -> None:
+        """Have part of a table compared with SQLite's, unless that would exceed ``SHARE``."""
+        with self._changed:
+            if self._now() >= self._next_comparison:
+                self._comparison = (table, digest)
+                self._changed.notify_all()
 
-        Raises:
-            StorageError: MySQL failed.
-        """
-        with self._lock:
-            self._label(state, is_complete=True)
+    def flush(self, seconds: float) -> bool:
+        """Wait for a new attempt to update and check the copy. Return whether it succeeded."""
+        with self._changed:
+            if self._source is None:
+                return False
+            self._flushes_asked = ticket = self._flushes_asked + 1
+            self._changed.notify_all()
+            has_ended = self._changed.wait_for(lambda: self._flushes_done >= ticket, seconds)
+            return has_ended and not self._failure
 
-    def _label(self, state: ServerState, *, is_complete: bool) -> None:
-        self._schema.label(self._server, state.disk, state.zone_uuid, is_complete=is_complete)
-
-    def add(self, steps: Iterable[Step]) -> None:
-        """Queue applied entries."""
-        self._queue.extend(steps)
-
-    def compare(
-        self, table: str, digest: Callable[[Source], str], read_back: Callable[[], Connection]
-    ) -> None:
-        """Compare part of a table in MySQL and SQLite, and copy all tables if they differ.
-
-        Runs in a background thread, and is skipped if it would exceed ``SHARE``.
-
-        Args:
-            table: the table's name, for the log.
-            digest: computes the digest of the part.
-            read_back: opens the current SQLite tables.
-
-        Raises:
-            StorageError: the database cannot be used.
-        """
-        started = self._now()
-        if started < self._next_comparison:
-            return
-        with self._lock:
-            self._write_queued()
-            there, here = self._schema.read(as_bytes=True), read_back()
-            ((applied,),) = here.execute("SELECT value FROM raft_state WHERE name='applied'")
-            is_one_index = int(applied) == self._index
-        try:
-            # If an entry was applied in between, skip this comparison.
-            differs = is_one_index and digest(there) != digest(here)
-        finally:
-            there.close()
-            here.close()
-        self._next_comparison = self._now() + (self._now() - started) / SHARE
-        if differs:
-            _log.error("a table in MySQL is not what was written there", table=table)
-            with self._lock:
-                self._fill()
-
-    def drain(self) -> None:
-        """Write everything that is queued to MySQL.
-
-        Raises:
-            StorageError: the outcome is unknown. Call ``connect`` to start again.
-        """
-        with self._lock:
-            self._write_queued()
+    def stop(self) -> None:
+        """Stop copying, without waiting for MySQL. Idempotent."""
+        with self._changed:
+            source, self._source = self._source, None
+            if source is None:
+                return
+            if self._round_started is not None:
+                self._schema.interrupt()
+            self._changed.notify_all()
+        source.close()
 
     def close(self) -> None:
-        """Close the connection, which releases the schema's lock."""
-        with self._lock:
-            self._schema.close()
-            self._trouble = StorageError("the schema is closed")
+        """Give MySQL ``WAIT_SECONDS`` for the last entries, and stop. Idempotent."""
+        is_current = self.flush(WAIT_SECONDS)
+        self.stop()
+        if is_current and self._thread is not None:
+            self._thread.join(WAIT_SECONDS)  # it releases the schema's lock
 
-    def _write_queued(self) -> None:
-        if self._trouble is not None:
-            raise self._trouble
-        steps = []
-        while self._queue:
-            step = self._queue.popleft()
-            if step.index > self._index:
-                steps.append(step)
-        if steps:
-            try:
-                self._apply(steps)
-            except StorageError as error:
-                self._trouble = error
-                raise
+    # --- for the node ----------------------------------------------------------------
 
-    def _apply(self, steps: Sequence[Step]) -> None:
-        try:
-            self._schema.apply(self._disk, self._index, steps)
-            self._index = steps[-1].index
-        except SchemaMismatch as error:
-            _log.warning("the tables in MySQL are filled again", why=str(error))
-            self._fill()
+    def is_awaited(self, index: Index) -> bool:
+        """Whether the copy is in step, but does not have this entry yet."""
+        return self._behind_since is None and self._copied < index
 
-    def _log_has(self, index: Index, term: Term, state: ServerState) -> bool:
-        """Whether this server's log has the entry with this index and term, or starts at it."""
-        if index == state.base_index:
-            return term == state.base_term
-        assert self._connect is not None
-        connection = self._connect()
-        try:
-            sql = "SELECT 1 FROM logdb WHERE log_index=? AND term=?"
-            return connection.execute(sql, (index, term)).fetchone() is not None
-        finally:
-            connection.close()
+    def fall_behind(self) -> None:
+        """Let nothing wait for the copy until it has caught up."""
+        with self._changed:
+            if self._behind_since is None:
+                self._behind_since = self._now()
 
-    def _catch_up(self, state: ServerState) -> None:
-        """Apply the entries that the schema lacks.
+    def trouble(self) -> Trouble | None:
+        """Return why the copy is behind, or None if it is in order."""
+        with self._changed:
+            filling = self._copier.fill_started
+            if self._failure:
+                # MySQL has accepted a write before a fill, so a long one has outlived the failure.
+                is_over = filling is not None and self._now() > filling + LONG_FILL_SECONDS
+                return Trouble.REFILL if is_over else self._failure.trouble
+            times = [time for time in (self._behind_since, self._round_started) if time is not None]
+            if not times or self._now() < min(times) + REPORT_SECONDS:
+                return None
+        return Trouble.SLOW if filling is None else Trouble.REFILL
 
-        An entry that SQLite rejected fails in MySQL, too. All tables are then copied, as after any
-        mismatch.
+    # --- the thread ------------------------------------------------------------------
+
+    def _run(self, source: MirrorSource, predecessor: threading.Thread | None) -> None:
+        if predecessor is not None:
+            predecessor.join()
+        pause = 0.0
+        while self._wait_for_work(source, pause):
+            started, flushes = self._now(), self._flushes_asked
+            failure, wasted = self._attempt(source)
+            pause = max(PAUSES.after(pause), min(wasted, FILL_PAUSE_SECONDS)) if failure else 0.0
+            with self._changed:
+                self._round_started = None
+                if self._source is source:
+                    self._record(failure, self._now() - started)
+                    self._flushes_done = flushes
+                    self._changed.notify_all()
+            if failure:
+                self.on_progress()
+        self._copier.detach()
+
+    def _wait_for_work(self, source: MirrorSource, pause: float) -> bool:
+        """Wait until a round is due, and begin it. Return False once the mirror has stopped."""
+
+        def is_due() -> bool:
+            if self._source is not source or self._flushes_done < self._flushes_asked:
+                return True
+            has_work = self._must_attach or self._comparison or self._copied < self._applied
+            return bool(has_work) and not pause
+
+        with self._changed:
+            self._changed.wait_for(is_due, pause or self._next_verification - self._now())
+            if self._source is not source:
+                return False
+            self._round_started = self._now()
+            return True
+
+    def _attempt(self, source: MirrorSource) -> tuple[Message | None, float]:
+        """Run a round. Return its failure, if any, and the seconds lost in a copy of all tables.
+
+        A first failure is retried at once on a new connection, because MySQL may have restarted.
         """
-        assert self._connect is not None
-        connection = self._connect()
-        try:
-            rows = connection.execute(
-                f"SELECT {records.COLUMNS} FROM logdb"  # noqa: S608
-                " WHERE log_index>? AND log_index<=? ORDER BY log_index",
-                (self._index, state.applied),
-            )
-            for steps in _batches(records.look_through(rows, self._index)):
-                if steps[-1].index > self._index:
-                    self._apply(steps)
-        finally:
-            connection.close()
+        failure, wasted = None, 0.0
+        for _ in range(1 if self._failure else 2):
+            has_diverged = False
+            try:
+                self._round(source)
+            except SchemaMismatch as error:
+                _log.warning("the tables in MySQL are filled again", why=str(error))
+                failure = Trouble.REFILL.message(f"the schema {self._schema.name} has diverged")
+                has_diverged = True
+            except Exception as error:  # noqa: BLE001 - the root of a thread
+                failure = Message.of(error)
+            else:
+                return None, 0.0
+            if self._copier.fill_started is not None:
+                wasted = self._now() - self._copier.fill_started
+            self._copier.detach(has_diverged=has_diverged)
+            if self._source is not source or self._behind_since is not None or wasted:
+                break
+        return failure, wasted
 
-    def _fill(self) -> None:
-        """Copy this server's tables."""
-        assert self._connect is not None
-        connection = self._connect()
-        try:
-            connection.execute("BEGIN")
-            state = server_state.load(connection)  # may be newer than the caller's state
-            term, configuration = snapshot.position(connection, state)
-            replica = Replica(
-                self._server, state.disk, state.zone_uuid, state.applied, term, configuration
-            )
-            self._schema.fill(replica, _content(connection))
-            self._index = self._held = replica.index
-            _log.info(
-                "the tables in MySQL were filled", schema=self._schema.name, up_to=replica.index
-            )
-        except SchemaMismatch as error:
-            raise StorageError(f"MySQL does not take this server's tables: {error}") from error
-        finally:
-            connection.close()
+    def _round(self, source: MirrorSource) -> None:
+        """Copy everything that is applied now, and run the checks that are due."""
+        copier = self._copier
+        with self._changed:
+            must_attach, self._must_attach = self._must_attach, False
+            comparison, self._comparison = self._comparison, None
+            target, is_flush = self._applied, self._flushes_done < self._flushes_asked
+        if must_attach or not copier.is_attached:
+            copier.attach(source)
+        while (queued := self._next_batch(source, target)) is not None:
+            copier.advance(source, queued)
+        self.on_progress()
+        if self._must_attach:
+            return
+        if is_flush or self._failure or self._now() >= self._next_verification:
+            copier.verify(source)
+            self._next_verification = self._now() + VERIFY_SECONDS
+        if comparison is not None:
+            started = self._now()
+            copier.compare(source, *comparison)
+            self._next_comparison = self._now() + (self._now() - started) / SHARE
 
+    def _next_batch(self, source: MirrorSource, target: Index) -> list[Step] | None:
+        """Publish the copy's index, and return the queue's next batch; None if the round ends."""
+        with self._changed:
+            if self._must_attach or self._source is not source:
+                return None
+            self._copied = self._copier.index
+            while self._queue and self._queue[0].index <= self._copied:
+                self._queued_bytes -= self._queue.popleft().size
+            return batch(self._queue) if self._copied < target else None
 
-def _content(connection: Connection) -> Iterator[tuple[str, Iterable[Row]]]:
-    for table, columns in tables.REPLICATED.items():
-        yield table, connection.execute(f"SELECT {', '.join(columns)} FROM {table}")  # noqa: S608
-
-
-BATCH_ENTRIES = 1000
-BATCH_BYTES = 4 << 20
-
-
-def _batches(entries: Iterable[Entry]) -> Iterator[list[Step]]:
-    steps: list[Step] = []
-    size = 0
-    for entry in entries:
-        statements = decode(entry.data).statements if entry.data else ()
-        steps.append(Step(entry.index, entry.term, entry.configuration, statements))
-        size += len(entry.data)
-        if len(steps) >= BATCH_ENTRIES or size >= BATCH_BYTES:
-            yield steps
-            steps, size = [], 0
-    if steps:
-        yield steps
+    def _record(self, failure: Message | None, seconds: float) -> None:
+        """Record the outcome of a round. The copy is in step after a quick, successful one."""
+        if failure and failure != self._failure:
+            _log.error("the copy in MySQL is behind, the server goes on", error=str(failure))
+        self._failure = failure
+        if failure or seconds > WAIT_SECONDS:
+            self.fall_behind()
+            self._next_verification = 0.0  # the next round shows whether MySQL is quick again
+        elif self._behind_since is not None:
+            self._behind_since = None
+            _log.info("the copy in MySQL has caught up", up_to=self._copied)

@@ -1,11 +1,12 @@
-"""Decides whether MySQL or SQLite is authoritative when a server opens its schema. No I/O."""
+"""Decides who owns a schema in MySQL, and what its owner has to do with it. No I/O."""
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from dataclasses import dataclass
 from enum import Enum, auto
 
-from oned.errors import StorageError
-from oned.storage.mirror_schema import Replica
+from oned.storage.mirror_schema import ForeignSchema, Replica
 from oned.storage.server_state import ServerState
 
 
@@ -20,55 +21,87 @@ class Task(Enum):
     """The server is empty, and loads the schema's content."""
 
 
-def decide(
-    found: Replica | None,
-    state: ServerState,
-    *,
-    server: str,
-    name: str,
-    others: bool,
-    fresh: bool,
-    solo: bool,
-    is_in_log: bool,
-) -> Task:
-    """Decide what to do with a schema that holds ``found``.
+@dataclass(frozen=True, slots=True)
+class Server:
+    """What the settings say about this server.
 
-    Args:
-        found: the schema's position; None if it is empty.
-        state: the state of this server's SQLite database.
-        server: this server's name.
-        name: the schema's name, for messages.
-        others: whether other servers vote in the zone.
-        fresh: this server never had a database.
+    Attributes:
         solo: there is no leader that could send it the content.
-        is_in_log: this server's log has the schema's last applied entry.
+        creates_zone: it creates a zone if it never had a database.
+    """
+
+    name: str
+    solo: bool = False
+    creates_zone: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Local:
+    """What the state directory says about this server.
+
+    Attributes:
+        former_disks: the disk IDs of the databases that the current one has replaced.
+        others: whether other servers vote in the zone.
+        fresh: this server never had a zone.
+        is_in_log: its log has the schema's last applied entry.
+    """
+
+    state: ServerState
+    former_disks: Collection[str] = ()
+    others: bool = False
+    fresh: bool = False
+    is_in_log: bool = False
+
+
+def decide(replica: Replica | None, server: Server, local: Local, schema: str) -> Task:
+    """Decide what to do with the schema named ``schema``. ``replica`` is None if it is empty.
 
     Raises:
-        StorageError: it is another server's schema, or the administrator must choose which content
-            to keep.
+        ForeignSchema: it is another server's, or the administrator must choose which content to
+            keep.
     """
-    if found is not None and found.server != server and not found.was_restored:
-        raise StorageError(
-            f"the schema {name} holds the tables of {found.server}, and this is {server}: each"
-            " server needs a schema of its own (DB_NAME in oned.conf)"
+    state = local.state
+    if replica is not None and not replica.was_restored and not is_own(replica, server, local):
+        zone = " in another zone" if replica.server == server.name else ""
+        raise ForeignSchema(
+            f"the schema {schema} holds the tables of {replica.server}{zone}, and this is"
+            f" {server.name}: each server needs a schema of its own (DB_NAME in oned.conf). If that"
+            " server no longer exists, drop all tables of the schema"
         )
-    if found is None or found.index < 0:
+    if replica is None or replica.index < 0:
         return Task.FILL if state.initialised else Task.NOTHING
     if not state.initialised:
-        return Task.TAKE if fresh and (found.was_restored or solo) else Task.NOTHING
-    same = found.disk == state.disk
+        if local.fresh and (replica.was_restored or server.solo):
+            return Task.TAKE
+        if local.fresh and server.creates_zone:
+            raise ForeignSchema(
+                f"the schema {schema} holds a zone up to entry {replica.index}, and this server is"
+                " to make a new one: give it an empty schema, or drop all tables there"
+            )
+        return Task.NOTHING
     # A rebuilt table (OPTIMIZE, ALTER, an upgrade of MySQL) looks like a restored one. If the
     # schema holds a point of this server's own history, catching up loses nothing either way.
-    is_own_history = same and (others or is_in_log or found.index == state.applied)
-    if found.was_restored and not is_own_history:
-        raise StorageError(
-            f"a dump was restored into the schema {name} (entry {found.index} of {found.server}),"
-            f" and this server has content of its own (entry {state.applied}). To go on with the"
-            " dump, move one.db and one.db.synced out of the state directory; to go on with what"
-            f" the server has, drop all tables of {name}. Then start oned again"
+    is_same_disk = replica.disk == state.disk
+    is_own_history = is_same_disk or (local.others and is_own(replica, server, local))
+    if replica.was_restored and not is_own_history:
+        raise ForeignSchema(
+            f"a dump was restored into the schema {schema} (entry {replica.index} of"
+            f" {replica.server}), and this server has content of its own. To keep that, drop all"
+            " tables of the schema. To continue with the dump, stop oned, move one.db* out of the"
+            " state directory, and start it"
         )
-    if not same or not is_in_log:
+    if not is_same_disk or not local.is_in_log:
         return Task.FILL
     # The schema may be ahead after a power cut. SQLite then reapplies the entries that it had not
     # synced.
-    return Task.CATCH_UP if found.index < state.applied else Task.NOTHING
+    return Task.CATCH_UP if replica.index < state.applied else Task.NOTHING
+
+
+def is_own(replica: Replica, server: Server, local: Local) -> bool:
+    """Whether this server wrote the schema, under any name and with any of its databases."""
+    state = local.state
+    if replica.disk == state.disk or replica.disk in local.former_disks:
+        return True
+    # After the loss of the state directory only the name is left, which other zones may also use.
+    may_be_same_zone = not state.initialised or replica.zone_uuid in ("", state.zone_uuid)
+    return replica.server == server.name and may_be_same_zone

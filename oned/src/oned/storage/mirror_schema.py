@@ -4,22 +4,32 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Any, Protocol, Self
 
 from oned.errors import StorageError
 from oned.model.tables.entry import Row, Statement
-from oned.raft.types import Configuration, Index, Term
+from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage.levels import Source
+from oned.storage.mirror_trouble import Trouble
+
+_STEP_BYTES = 1024
+"""The memory of a step's objects, without its texts."""
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """What one entry of the log did to the tables."""
+    """What one entry of the log did to the tables. ``size`` estimates its bytes in memory."""
 
     index: Index
     term: Term
     configuration: Configuration | None
     statements: tuple[Statement, ...]
+    size: int = _STEP_BYTES
+
+    @classmethod
+    def of(cls, entry: Entry, statements: tuple[Statement, ...]) -> Self:
+        size = _STEP_BYTES + len(entry.data)
+        return cls(entry.index, entry.term, entry.configuration, statements, size)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +54,7 @@ class Replica:
 
 
 class SchemaMismatch(Exception):
-    """A statement failed in MySQL, so its tables have diverged from SQLite's."""
+    """The tables in MySQL have diverged from SQLite's."""
 
 
 class Reading(Source, Protocol):
@@ -61,20 +71,38 @@ class Schema(Protocol):
 
     name: str
 
-    def connect(self) -> None:
-        """Connect, and check that the database's settings can hold a zone."""
+    def inspect(self) -> tuple[Replica | None, bool]:
+        """Return the schema's position and whether it is locked, without a session or a change."""
         ...
 
-    def claim(self, disk: str) -> Replica | None:
-        """Lock the schema and return its position. A stale session of ``disk`` is killed.
+    def connect(self) -> None:
+        """Connect, check that the settings can hold a zone, and create a missing schema."""
+        ...
+
+    def claim(self, server: str, disk: str) -> Replica | None:
+        """Lock the schema and return its position. A stale session of this server is killed.
 
         Raises:
-            InUse: another server holds the lock.
+            ForeignSchema: another server holds the lock, or another program created the tables.
         """
+        ...
+
+    def create_tables(self) -> None:
+        """Create the missing tables."""
+        ...
+
+    def layout(self) -> object:
+        """Return a value that changes when one of the zone's tables is dropped or created."""
+        ...
+
+    def select(self, sql: str) -> Sequence[tuple[Any, ...]]:
+        """Return the few rows of a query."""
         ...
 
     def apply(self, disk: str, expected: Index, steps: Sequence[Step]) -> None:
         """Apply the steps in one transaction, which advances the index from ``expected``.
+
+        Without steps, this only checks that such a transaction is possible.
 
         Raises:
             SchemaMismatch: nothing was changed.
@@ -93,12 +121,26 @@ class Schema(Protocol):
         """Record the schema's owner, and whether its index is valid."""
         ...
 
+    def interrupt(self) -> None:
+        """Make the statement that another thread waits for fail at once."""
+        ...
+
     def close(self) -> None: ...
 
 
-class InUse(StorageError):
+class ForeignSchema(StorageError):
+    """The schema holds something that this server must not overwrite."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(Trouble.FOREIGN.message(text))
+
+
+class InUse(ForeignSchema):
     """Another server holds the schema's lock."""
 
-    def __init__(self, owner: str) -> None:
-        super().__init__(owner)
-        self.owner = owner
+    def __init__(self, schema: str, replica: Replica | None, server: str) -> None:
+        self.owner = replica.server if replica else "another server"
+        super().__init__(
+            f"the schema {schema} is used by {self.owner}, and this is {server}: each server needs"
+            " a schema of its own (DB_NAME in oned.conf)"
+        )

@@ -14,16 +14,18 @@ from pathlib import Path
 from typing import Any
 
 import pymysql
-from pymysql.constants import CLIENT, ER
+from pymysql.constants import CLIENT, CR, ER
 from pymysql.cursors import SSCursor
 
+from oned.clock_and_rng import SYSTEM
 from oned.config.settings import DatabaseSettings
 from oned.errors import DatabaseFailed, DatabaseFull, StorageError
 from oned.model.tables.entry import Row, Value
 from oned.raft.types import Index, Term
 from oned.storage import tables
 from oned.storage.literals import literal, written_out
-from oned.storage.mirror_schema import InUse, Replica, SchemaMismatch, Step
+from oned.storage.mirror_schema import ForeignSchema, InUse, Replica, SchemaMismatch, Step
+from oned.storage.mirror_trouble import Trouble
 from oned.storage.server_state import decode_configuration, encode_configuration
 
 PORT = 3306
@@ -34,8 +36,14 @@ CONNECT_SECONDS = 5
 ANSWER_SECONDS = 60
 """The statement timeout, after which the connection is dropped.
 
-It can be long, because the server gives up leadership after a second (``oned.node.group_commit``).
+It can be long, because only the mirror's thread waits for it.
 """
+
+INSPECT_SECONDS = 5
+"""The same for ``inspect``, which a command or a new server waits for."""
+
+LOCK_WAIT_SECONDS = 3
+"""How long a statement waits for a locked table or row, before the lock is reported."""
 
 CLOSE_SECONDS = 0.1
 
@@ -43,7 +51,7 @@ LOCK_SECONDS = 10
 """How long to wait for the lock after killing this server's stale session."""
 
 YEAR_SECONDS = 31_536_000
-"""The idle timeout. If MySQL closed an idle session, the next write would fail."""
+"""The idle timeout. If MySQL closed an idle session, the schema's lock would be free."""
 
 KEEPALIVE = (
     ("TCP_KEEPIDLE", 5),
@@ -83,6 +91,11 @@ _REPLICA = """CREATE TABLE IF NOT EXISTS replica (
     made VARCHAR(512) NOT NULL
 )"""
 
+_OPENNEBULA_TABLE = "logdb"
+"""Reveals a dump of OpenNebula that was loaded over this server's tables."""
+
+_KNOWN_TABLES = {"replica", _OPENNEBULA_TABLE, *tables.REPLICATED}
+
 _CREATED_AT = (
     "(SELECT CONCAT(TABLE_SCHEMA, ' ', CREATE_TIME) FROM information_schema.TABLES"
     " WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'replica')"
@@ -100,21 +113,38 @@ _LABEL_EMPTY = (
 
 _FULL = (ER.DISK_FULL, ER.RECORD_FILE_FULL)
 _NO_SPACE = ('"No space left on device"', "errno: 28", "error 28", "Got error 28")
-_REFUSED = (ER.DBACCESS_DENIED_ERROR, ER.ACCESS_DENIED_ERROR, ER.BAD_DB_ERROR)
+_ACCOUNT_ERRORS = (1698, 1820, 1862, 3118, 4151)
+"""Another way of logging in, an expired password or a locked account. The driver has no names."""
+_LOGIN = (ER.ACCESS_DENIED_ERROR, ER.HOST_NOT_PRIVILEGED, *_ACCOUNT_ERRORS)
+_PRIVILEGES = (ER.DBACCESS_DENIED_ERROR, ER.TABLEACCESS_DENIED_ERROR, ER.COLUMNACCESS_DENIED_ERROR)
+_REFUSED = (*_LOGIN, *_PRIVILEGES)
+_READ_ONLY_MODE = 1836
+_CODES = {
+    Trouble.LOGIN: _LOGIN,
+    Trouble.PRIVILEGES: _PRIVILEGES,
+    Trouble.READ_ONLY: (ER.OPTION_PREVENTS_STATEMENT, ER.OPEN_AS_READONLY, _READ_ONLY_MODE),
+    Trouble.LOCKED: (ER.LOCK_WAIT_TIMEOUT, ER.LOCK_DEADLOCK),
+    Trouble.ALTERED: (ER.BAD_FIELD_ERROR, ER.NO_DEFAULT_FOR_FIELD),
+    Trouble.CROWDED: (ER.CON_COUNT_ERROR, ER.TOO_MANY_USER_CONNECTIONS),
+    Trouble.DOWN: (CR.CR_CONN_HOST_ERROR, CR.CR_SERVER_GONE_ERROR, CR.CR_SERVER_LOST),
+}
 _LOST = (pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError, OSError)
 _ERRORS = (pymysql.Error, OSError)
 
 
 def translated(error: BaseException, doing: str) -> StorageError:
-    """Convert a driver error into a ``StorageError``."""
+    """Convert a driver error into a ``StorageError`` that names the remedy."""
     code = error.args[0] if error.args else None
     said = str(error.args[-1]).strip('"') if error.args else repr(error)
     text = f"cannot {doing}: {said}"
     if code in _FULL or any(each in text for each in _NO_SPACE):
-        return DatabaseFull(text)
+        return DatabaseFull(Trouble.FULL.message(text))
+    trouble = next((trouble for trouble, codes in _CODES.items() if code in codes), Trouble.OTHER)
+    if code == CR.CR_SERVER_LOST and isinstance(error.__context__, TimeoutError):
+        trouble = Trouble.SLOW
     if isinstance(error, _LOST) and code not in _REFUSED:
-        return DatabaseFailed(text)
-    return StorageError(text)
+        return DatabaseFailed(trouble.message(text))
+    return StorageError(trouble.message(text))
 
 
 class MySQL:
@@ -124,10 +154,13 @@ class MySQL:
         self.name = f"{settings.schema} at {settings.server}"
         self._settings = settings
         self._connection: pymysql.Connection[Any] | None = None
-        self._session = self._former_session = -1
         self._collation = ""
+        self._mark = f"oned {SYSTEM.uuid()}"
+        """A second lock, which marks this process's session. Session IDs repeat after a restart."""
 
-    def _connected(self, *, as_bytes: bool = False) -> pymysql.Connection[Any]:
+    def _connected(
+        self, *, as_bytes: bool = False, in_schema: bool = True, seconds: int = ANSWER_SECONDS
+    ) -> pymysql.Connection[Any]:
         settings = self._settings
         place: dict[str, Any] = {"host": settings.server, "port": settings.port or PORT}
         if settings.server.startswith("/"):
@@ -138,27 +171,65 @@ class MySQL:
             **place,
             user=settings.user,
             password=settings.password.encode(),  # PyMySQL would encode a str as Latin-1.
-            database=settings.schema,
+            database=settings.schema if in_schema else None,
             charset="utf8mb4",
             use_unicode=not as_bytes,
             sql_mode=SQL_MODE,
             autocommit=True,
             client_flag=CLIENT.MULTI_STATEMENTS | CLIENT.FOUND_ROWS,
             connect_timeout=CONNECT_SECONDS,
-            read_timeout=ANSWER_SECONDS,
-            write_timeout=ANSWER_SECONDS,
+            read_timeout=seconds,
+            write_timeout=seconds,
+            defer_connect=True,
             program_name="oned",
-            init_command=f"SET SESSION wait_timeout = {YEAR_SECONDS}, time_zone = '+00:00'",
+            init_command=(
+                f"SET SESSION wait_timeout = {YEAR_SECONDS}, time_zone = '+00:00',"
+                f" lock_wait_timeout = {LOCK_WAIT_SECONDS},"
+                f" innodb_lock_wait_timeout = {LOCK_WAIT_SECONDS}"
+            ),
         )
-        if "unix_socket" not in place:
+        if "unix_socket" in place:
+            _connect_locally(connection, place["unix_socket"])
+        else:
+            connection.connect()
             _keep_alive(connection)
         return connection
 
+    def inspect(self) -> tuple[Replica | None, bool]:
+        try:
+            with self._translated(f"use the schema {self.name}"):
+                if not self._open(INSPECT_SECONDS):
+                    return None, False
+                ((holder,),) = self._rows("SELECT IS_USED_LOCK(?)", (self._lock_name(),))
+                return self._read_replica(), holder is not None
+        finally:
+            self.close()
+
     def connect(self) -> None:
         with self._translated(f"use the schema {self.name}"):
-            self._connection = self._connected()
-            ((packet, session),) = self._rows("SELECT @@max_allowed_packet, CONNECTION_ID()")
-            known = dict(self._rows("SELECT COLLATION_NAME, 1 FROM information_schema.COLLATIONS"))
+            if self._open(ANSWER_SECONDS):
+                return
+        assert self._connection is not None
+        name = self._settings.schema
+        with self._translated(f"create the schema {self.name}"):
+            self._connection.query(f"CREATE DATABASE IF NOT EXISTS `{name.replace('`', '``')}`")
+            self._connection.select_db(name)
+
+    def _open(self, seconds: int) -> bool:
+        """Connect with this statement timeout, and return whether the schema exists."""
+        self._connection = self._connected(in_schema=False, seconds=seconds)
+        self._check_settings()
+        try:
+            self._connection.select_db(self._settings.schema)
+        except pymysql.OperationalError as error:
+            if error.args[0] == ER.BAD_DB_ERROR:
+                return False
+            raise
+        return True
+
+    def _check_settings(self) -> None:
+        ((packet,),) = self._rows("SELECT @@max_allowed_packet")
+        known = dict(self._rows("SELECT COLLATION_NAME, 1 FROM information_schema.COLLATIONS"))
         if packet < PACKET_BYTES:
             raise StorageError(
                 f"the schema {self.name} cannot hold large objects: max_allowed_packet is"
@@ -172,11 +243,15 @@ class MySQL:
                 " MariaDB 10.2, MySQL 8.0.17 or later is needed"
             )
         self._collation = collation
-        self._former_session, self._session = self._session, session
+
+    def interrupt(self) -> None:
+        if (stream := getattr(self._connection, "_sock", None)) is not None:
+            with suppress(OSError):
+                stream.shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
         if self._connection is not None:
-            # Closing sends COM_QUIT. Do not let a stuck database block the event loop.
+            # Closing sends COM_QUIT. Do not wait for a stuck database.
             self._connection._write_timeout = CLOSE_SECONDS  # type: ignore[attr-defined]  # noqa: SLF001
             with suppress(*_ERRORS):
                 self._connection.close()
@@ -196,26 +271,31 @@ class MySQL:
             rows: Sequence[tuple[Any, ...]] = cursor.fetchall()
             return rows
 
-    def claim(self, disk: str) -> Replica | None:
+    def select(self, sql: str) -> Sequence[tuple[Any, ...]]:
+        with self._translated(f"read the schema {self.name}"):
+            return self._rows(sql)
+
+    def layout(self) -> dict[str, Any]:
+        created = self.select(
+            "SELECT TABLE_NAME, CREATE_TIME FROM information_schema.TABLES"
+            " WHERE TABLE_SCHEMA = DATABASE()"
+        )
+        return {name: time for name, time in created if name in _KNOWN_TABLES}
+
+    def claim(self, server: str, disk: str) -> Replica | None:
         with self._translated(f"use the schema {self.name}"):
-            found = self._read_replica()
-            self._take_lock(disk, found)
-            self._make_tables()  # the schema may lack the tables of newer levels
+            self._take_lock(server, disk, self._read_replica())
             return self._read_replica()
 
     def _read_replica(self) -> Replica | None:
-        names = {
-            name
-            for (name,) in self._rows(
-                "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE()"
+        names = self.layout().keys()
+        if foreign := sorted(names & {_OPENNEBULA_TABLE} if "replica" in names else names):
+            raise ForeignSchema(
+                f"the schema {self.name} holds tables that oned did not make there"
+                f" ({', '.join(foreign[:3])}{', …' if foreign[3:] else ''}): give it an empty one"
+                " (DB_NAME in oned.conf)"
             )
-        }
-        if "replica" not in names:
-            if foreign := sorted(names & tables.REPLICATED.keys()):
-                raise StorageError(
-                    f"the schema {self.name} holds tables that oned did not make there"
-                    f" ({', '.join(foreign)}): give it an empty one (DB_NAME in oned.conf)"
-                )
+        if not names:
             return None
         rows = self._rows(
             "SELECT server, disk, zone_uuid, log_index, term, members,"  # noqa: S608
@@ -234,43 +314,54 @@ class MySQL:
             was_restored=bool(was_restored),
         )
 
-    def _take_lock(self, disk: str, found: Replica | None) -> None:
+    def _lock_name(self) -> str:
+        ((schema,),) = self._rows("SELECT DATABASE()")
+        # A lock's name has at most 64 characters. Hashed here, because MySQL 9.6 removed SHA1().
+        return f"oned {hashlib.sha1(schema.encode(), usedforsecurity=False).hexdigest()}"
+
+    def _take_lock(self, server: str, disk: str, replica: Replica | None) -> None:
         """Lock the schema against other servers for as long as this session lasts.
 
         A stale session of this server is killed first. Once its lock is free, its last transaction
         has committed or rolled back.
         """
-        ((schema,),) = self._rows("SELECT DATABASE()")
-        # A lock's name has at most 64 characters. Hashed here, because MySQL 9.6 removed SHA1().
-        lock = f"oned {hashlib.sha1(schema.encode(), usedforsecurity=False).hexdigest()}"
-        ((mine, holder),) = self._rows("SELECT GET_LOCK(?, 0), IS_USED_LOCK(?)", (lock, lock))
-        if mine == 1:
-            return
-        is_own = holder == self._former_session or (found is not None and found.disk == disk)
-        if holder is not None and is_own:
-            with suppress(pymysql.Error):  # it has already ended
-                self._rows(f"KILL {int(holder)}")
-            if self._rows("SELECT GET_LOCK(?, ?)", (lock, LOCK_SECONDS))[0][0] == 1:
-                return
-        raise InUse(found.server if found else "another server")
+        lock = self._lock_name()
+        ((is_taken, holder, marked),) = self._rows(
+            "SELECT GET_LOCK(?, 0), IS_USED_LOCK(?), IS_USED_LOCK(?)", (lock, lock, self._mark)
+        )
+        if is_taken != 1:
+            # The name counts, too: a clone of this machine has the same disk ID.
+            is_owner = replica is not None and (replica.server, replica.disk) == (server, disk)
+            if holder is not None:
+                if not is_owner and holder != marked:
+                    raise InUse(self.name, replica, server)
+                with suppress(pymysql.Error):  # it has already ended
+                    self._rows(f"KILL {int(holder)}")
+            if self._rows("SELECT GET_LOCK(?, ?)", (lock, LOCK_SECONDS))[0][0] != 1:
+                raise DatabaseFailed(
+                    Trouble.SLOW.message(f"an earlier session still locks the schema {self.name}")
+                )
+        self._rows("SELECT GET_LOCK(?, ?)", (self._mark, LOCK_SECONDS))
 
-    def _make_tables(self) -> None:
-        """Create the missing tables."""
-        for sql in (_REPLICA, *tables.MYSQL):
-            self._rows(f"{sql} ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE {self._collation}")
+    def create_tables(self) -> None:
+        if self.layout().keys() >= {"replica", *tables.REPLICATED}:
+            return
+        with self._translated(f"create tables in the schema {self.name}"):
+            for sql in (_REPLICA, *tables.MYSQL):
+                self._rows(f"{sql} ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE {self._collation}")
 
     def label(self, server: str, disk: str, zone_uuid: str, *, is_complete: bool) -> None:
         with self._translated(f"write the schema {self.name}"):
             self._rows(_LABEL if is_complete else _LABEL_EMPTY, (server, disk, zone_uuid))
 
     def apply(self, disk: str, expected: Index, steps: Sequence[Step]) -> None:
-        last = steps[-1]
+        index, term = (steps[-1].index, steps[-1].term) if steps else (expected, None)
         members = [each.configuration for each in steps if each.configuration is not None]
         move = written_out(
-            "UPDATE replica SET log_index = ?, term = ?, members = COALESCE(?, members)"
-            " WHERE disk = ? AND log_index = ?",
+            "UPDATE replica SET log_index = ?, term = COALESCE(?, term),"
+            " members = COALESCE(?, members) WHERE disk = ? AND log_index = ?",
             (
-                *(last.index, last.term, encode_configuration(members[-1]) if members else None),
+                *(index, term, encode_configuration(members[-1]) if members else None),
                 *(disk, expected),
             ),
         )
@@ -283,7 +374,7 @@ class MySQL:
             for number, group in enumerate(_groups([move, *statements])):
                 found = run(group)
                 if number == 0 and found != 1:
-                    raise DatabaseFailed(
+                    raise SchemaMismatch(
                         f"the schema {self.name} is not at entry {expected}, where this server"
                         " left it"
                     )
@@ -322,8 +413,6 @@ class MySQL:
             raise
 
     def fill(self, replica: Replica, content: Iterable[tuple[str, Iterable[Row]]]) -> None:
-        with self._translated(f"write the schema {self.name}"):
-            self._make_tables()
         with self._transaction() as run:
             run("DELETE FROM replica")
             for table, rows in content:
@@ -400,6 +489,20 @@ def _groups(texts: Iterable[str], between: str = ";\n") -> Iterator[str]:
         size += len(text)
     if group:
         yield between.join(group)
+
+
+def _connect_locally(connection: pymysql.Connection[Any], path: str) -> None:
+    """Connect through a Unix socket. The driver would leak a descriptor with each failure."""
+    stream = socket.socket(socket.AF_UNIX)
+    try:
+        stream.settimeout(CONNECT_SECONDS)
+        stream.connect(path)
+    except OSError as error:
+        stream.close()
+        text = f"Can't connect to {path} ({error})"
+        raise pymysql.OperationalError(CR.CR_CONN_HOST_ERROR, text) from error
+    connection._secure = True  # type: ignore[attr-defined]  # noqa: SLF001 - as the driver does
+    connection.connect(stream)
 
 
 def _keep_alive(connection: pymysql.Connection[Any]) -> None:

@@ -17,6 +17,7 @@ from oned.storage.engine import (
     CHECKPOINT_BYTES,
 )
 from oned.storage.log_outline import LogOutline
+from oned.storage.mirror import START_SECONDS
 from oned.storage.recent_rows import RecentRows
 from oned.storage.server_state import ServerState
 from oned.storage.writing import Writing
@@ -38,8 +39,6 @@ class Replacing(Writing):
         """
         if self.state.initialised:
             raise StorageError(f"the database {self._engine.path} holds a zone already")
-        if self._mirror is not None:
-            self._mirror.refuse_to_lose()
         after = self.state._replace(
             zone_uuid=zone_uuid,
             server_id=server_id,
@@ -53,6 +52,8 @@ class Replacing(Writing):
                 self._writer.execute(statement.sql, statement.parameters)
             after = self._save(self._with_base_level(after))
         self._content_replaced(after)
+        if self._mirror is not None:
+            self._mirror.flush(START_SECONDS)
 
     def apply_all(self) -> None:
         """Apply every entry of the log, committed or not. Only for the last surviving server."""
@@ -107,7 +108,7 @@ class Replacing(Writing):
             after = self._save(after)
         self.state = after
         if self._mirror is not None:
-            self._mirror.rename(after)
+            self._mirror.reset(after.applied)
 
     def install(self, path: Path) -> snapshot.Header:
         """Replace log and tables by the snapshot in ``path``, in one transaction.
@@ -167,4 +168,4 @@ class Replacing(Writing):
         self._recent = RecentRows()
         self.table_versions.update(tables.REPLICATED.keys())
         if self._mirror is not None:
-            self._mirror.fill(self.state)
+            self._mirror.reset(after.applied)

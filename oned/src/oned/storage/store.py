@@ -28,7 +28,7 @@ from oned.storage.engine import (
     SQLiteEngine,
     translated,
 )
-from oned.storage.mirror import Mirror
+from oned.storage.mirror import START_SECONDS, Mirror
 from oned.storage.purging import PURGE_BYTES, Purging
 from oned.storage.recent_rows import RecentRows
 from oned.storage.replacing import BOOTSTRAP_INDEX, Replacing
@@ -71,16 +71,21 @@ class Store(Purging, Replacing):
         self.followed: frozenset[str] = frozenset()
         self.trouble = lambda _error: None
         self._open()
+        if mirror is not None:
+            try:
+                self._load_dump(mirror)
+            except BaseException:
+                self.abandon()
+                raise
+            mirror.start(path, self.state.applied)
+            mirror.flush(START_SECONDS)
 
     def _open(self) -> None:
         self._wal_bytes = 0
         self._recent = RecentRows()
-        self._must_sync = True
         self._engine = self._new_engine(self.path)
         self._note_file = NoteFile(self.path)
         try:
-            if self._mirror is not None:
-                self._mirror.connect()  # first, because it may be retried many times
             self._writer = self._engine.open()
             self._reader = self._engine.connect()
             self._spare = []
@@ -90,7 +95,6 @@ class Store(Purging, Replacing):
             with self._transaction():
                 self.state = self._save(self.state)
             self.checkpoint()  # the main file must be writable, too, not only the WAL
-            self._sync_mirror()
         except BaseException as error:
             self.abandon()
             if isinstance(error, DriverError | OSError):
@@ -99,19 +103,20 @@ class Store(Purging, Replacing):
         self._note()
         self._note_file.sync()
 
-    def _sync_mirror(self) -> None:
-        """Sync MySQL with this database or, on an empty server, load the content from MySQL."""
-        if self._mirror is None:
+    def _load_dump(self, mirror: Mirror) -> None:
+        """On a server that never had a zone, load the content from MySQL if it is meant for it."""
+        replica = mirror.check_start(self.path)
+        if replica is None:
             return
-        is_fresh = self._note_file.previous is None
-        if self._mirror.settle(
-            self._engine.connect, self.state, others=self._has_other_voters, fresh=is_fresh
-        ):
+        try:
             with TemporaryDirectory(prefix=".restore-", dir=self.path.parent) as directory:
                 path = Path(directory) / "content"
-                self._mirror.export(path)
-                header = self.install(path)
-            _log.info("a dump in MySQL is taken for this server's content", up_to=header.index)
+                mirror.export(replica, path)
+                self.install(path)
+        except OSError as error:
+            raise translated(error, f"load the tables in MySQL into {self.path}") from error
+        self.sync()
+        _log.info("a dump in MySQL is taken for this server's content", up_to=replica.index)
 
     def _verify_log(self, previous: Note | None) -> None:
         """Verify the log's checksums, and that no writes are missing at its end."""
@@ -145,6 +150,8 @@ class Store(Purging, Replacing):
     def abandon(self) -> None:
         """Close a failed database without checkpointing it."""
         self._engine.doubtful = True
+        if self._mirror is not None:
+            self._mirror.stop()
         self.close()
 
     def reopen(self, *, put_aside: bool = False, foreign: bool = False) -> None:
@@ -162,6 +169,8 @@ class Store(Purging, Replacing):
             self.put_aside(self.path, foreign=foreign, engine=self._new_engine)
         self._open()
         self.table_versions.update(tables.REPLICATED.keys())
+        if self._mirror is not None:
+            self._mirror.start(self.path, self.state.applied)
 
     @staticmethod
     def put_aside(

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from functools import partial
 
 from oned.clock_and_rng import Sources
 from oned.errors import (
@@ -57,7 +56,6 @@ class Writing(Reading):
     _unapplied: deque[Entry]
     _wal_bytes: int
     """Bytes written since the last checkpoint began."""
-    _must_sync: bool
     _has_other_voters: bool
     """Whether other servers vote in the zone."""
 
@@ -112,7 +110,7 @@ class Writing(Reading):
                     executed += statements
                     size += len(entry.data) + PAGE
                     if self._mirror is not None:
-                        steps.append(Step(entry.index, entry.term, entry.configuration, statements))
+                        steps.append(Step.of(entry, statements))
                 insert_records(self._writer, applied)
                 self._writer.execute(records.MARK_APPLIED, (before.applied, write.apply_to))
                 after = after._replace(applied=write.apply_to)
@@ -121,8 +119,7 @@ class Writing(Reading):
             after = self._save(after)
         self.state, self._unapplied = after, pending
         self._recent.follow(executed)
-        if self._mirror is not None:
-            self._must_sync |= write.must_sync
+        if self._mirror is not None and steps:
             self._mirror.add(steps)
         self._wal_bytes += size
         self._track_log(write)
@@ -148,20 +145,21 @@ class Writing(Reading):
         Raises:
             DatabaseFailed: it is unknown which writes are durable.
         """
-        if self._must_sync or self._mirror is None:
-            try:
-                self._engine.sync()
-            except OSError as error:
-                raise _failure(error) from error
-            self._must_sync = False
-            self._note()
-        if self._mirror is not None:
-            self._mirror.drain()
+        try:
+            self._engine.sync()
+        except OSError as error:
+            raise _failure(error) from error
+        self._note()
 
     @property
     def must_sync_applied(self) -> bool:
-        """Whether a write that only applies entries needs a ``sync``, too."""
-        return self._mirror is not None
+        """Always False: a write that only applies entries needs no ``sync``. Kept for callers."""
+        return False
+
+    @property
+    def mirror(self) -> Mirror | None:
+        """The copy in MySQL, if this server has one."""
+        return self._mirror
 
     def _note(self) -> None:
         state = self.state
@@ -224,9 +222,7 @@ class Writing(Reading):
             StorageError: the database cannot be read.
         """
         try:
-            compare = None
-            if self._mirror is not None:
-                compare = partial(self._mirror.compare, read_back=self._engine.read_back)
+            compare = None if self._mirror is None else self._mirror.compare
             return ReadBack(self._engine.read_back(), self._engine.forget_cache, compare)
         except DriverError as error:
             raise translated(error, "read the database back") from error

@@ -93,10 +93,12 @@ def check(config_path: Path, *, config_only: bool) -> None:
         echo(f"{config.path}: valid")
         return
     # Imported late: it loads the database's package, which no other command here needs.
-    from oned.server import identity  # noqa: PLC0415
+    from oned.server import identity, mysql_copy  # noqa: PLC0415
 
     environment = identity.named(config, load_environment(config))
     identity.check(config, environment)
+    if obstacle := mysql_copy.check(config, environment):
+        echo(f"Warning: {obstacle}", err=True)
     for warning in identity.warnings(config, environment):
         echo(f"Warning: {warning}", err=True)
     if config.uses_ldap():

@@ -14,6 +14,7 @@ from oned.server.probes.address import Address
 from oned.server.probes.api_port import ApiPort
 from oned.server.probes.cleartext import Cleartext
 from oned.server.probes.keys import Keys
+from oned.server.probes.mysql import MySQLCopy
 from oned.server.probes.network import Network
 from oned.server.probes.scheme import Scheme
 from oned.server.probes.scripts import Scripts
@@ -47,4 +48,5 @@ def build(
         Settings(config),
         Scheme(environment.server_name, config, api.changes),
         cleartext,
+        MySQLCopy(node.store.mirror),
     ]

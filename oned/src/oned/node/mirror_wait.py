@@ -1,0 +1,82 @@
+"""Holds answers back until the copy in MySQL has their entries: see ``oned.storage.mirror``.
+
+Only callers wait here. Raft, its peers and the measurements of the disk never do.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+
+from oned.raft.types import Index
+from oned.storage.mirror import WAIT_SECONDS, Mirror
+
+
+class MirrorWait:
+    """The callers that wait for a server's mirror, each for at most ``WAIT_SECONDS``.
+
+    Args:
+        applied: returns the last index that the server's own tables have.
+    """
+
+    def __init__(self, mirror: Mirror, applied: Callable[[], Index]) -> None:
+        self._mirror = mirror
+        self._applied = applied
+        self._loop = asyncio.get_running_loop()
+        self._waiting: deque[tuple[Index, float, asyncio.Future[None]]] = deque()
+        self._timer: asyncio.TimerHandle | None = None
+        mirror.on_progress = self._wake
+
+    @property
+    def is_needed(self) -> bool:
+        """Whether ``copied`` would wait."""
+        return self._mirror.is_awaited(self._applied())
+
+    async def copied(self) -> None:
+        """Return once MySQL has what is applied now, or the copy has fallen behind."""
+        if self.is_needed:
+            done = self._loop.create_future()
+            self._add(done)
+            await done
+
+    def after(self, proposal: asyncio.Future[None]) -> asyncio.Future[None]:
+        """Return a future with a proposal's outcome. A success first waits as in ``copied``."""
+        done: asyncio.Future[None] = self._loop.create_future()
+
+        def decided(_proposal: asyncio.Future[None]) -> None:
+            if (error := proposal.exception()) is None:
+                self._add(done)
+            elif not done.done():
+                done.set_exception(error)
+
+        proposal.add_done_callback(decided)
+        return done
+
+    def _add(self, done: asyncio.Future[None]) -> None:
+        self._waiting.append((self._applied(), self._loop.time() + WAIT_SECONDS, done))
+        self._release()
+
+    def _wake(self) -> None:
+        """Schedule ``_release`` from the mirror's thread."""
+        if self._waiting:
+            with suppress(RuntimeError):  # the loop was closed
+                self._loop.call_soon_threadsafe(self._release)
+
+    def _release(self) -> None:
+        """Release, in order, the callers that need not wait any longer."""
+        while self._waiting:
+            index, deadline, done = self._waiting[0]
+            if self._mirror.is_awaited(index):
+                if self._loop.time() < deadline:
+                    self._timer = self._timer or self._loop.call_at(deadline, self._timed_out)
+                    return
+                self._mirror.fall_behind()
+            self._waiting.popleft()
+            if not done.done():
+                done.set_result(None)
+
+    def _timed_out(self) -> None:
+        self._timer = None
+        self._release()

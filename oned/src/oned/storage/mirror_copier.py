@@ -1,0 +1,150 @@
+"""Brings a schema in MySQL up to date. Everything here blocks, and runs in the mirror's thread.
+
+Each transaction advances the applied index from the value that this server expects, so a COMMIT
+whose answer was lost is never repeated. A session holds the schema's lock, so when the schema is
+reopened, that COMMIT has either happened or never will.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from dataclasses import replace
+
+import structlog
+
+from oned.errors import StorageError
+from oned.raft.types import Index
+from oned.storage import tables
+from oned.storage.levels import Source
+from oned.storage.mirror_plan import Server, Task, decide
+from oned.storage.mirror_schema import Replica, Schema, SchemaMismatch, Step
+from oned.storage.mirror_source import MirrorSource
+from oned.storage.mirror_trouble import Trouble
+
+QUIET_SECONDS = 2.0
+"""How long tables that someone has replaced are left alone, because a dump may still be loading."""
+
+_HAVE_ROWS = "SELECT " + ", ".join(f"EXISTS (SELECT 1 FROM {name})" for name in tables.REPLICATED)  # noqa: S608
+
+_log = structlog.get_logger()
+
+
+class Copier:
+    """The writer of one schema.
+
+    After a ``StorageError`` or ``SchemaMismatch``, call ``detach`` and then ``attach``.
+
+    Attributes:
+        index: the last entry that the schema has.
+        loaded: what the schema held when this server took it as its content.
+        fill_started: when the copy of all tables began, if one is running or has just failed.
+    """
+
+    def __init__(self, schema: Schema, server: Server, now: Callable[[], float]) -> None:
+        self._schema = schema
+        self._server = server
+        self._now = now
+        self.index = Index(0)
+        self.is_attached = False
+        self.loaded: Replica | None = None
+        self.fill_started: float | None = None
+        self._is_connected = False
+        self._has_diverged = False
+        self._disk = ""
+        self._layout: object = None
+        self._quiet_at = 0.0
+
+    def attach(self, source: MirrorSource) -> None:
+        """Lock the schema, check that it is this server's, and fill it unless the log can."""
+        schema, name = self._schema, self._server.name
+        if not self._is_connected:
+            schema.connect()
+            self._is_connected = True
+        self._check_layout()
+        replica = schema.claim(name, source.describe(None).state.disk)
+        if replica == self.loaded:
+            replica = None
+        local = source.describe(replica)
+        local = replace(local, former_disks={*local.former_disks, self._disk})
+        task, state = decide(replica, self._server, local, schema.name), local.state
+        if task is Task.TAKE:
+            raise StorageError(Trouble.DUMP.message(f"the schema {schema.name} holds a dump"))
+        schema.create_tables()  # it may lack those of newer levels
+        self._layout = schema.layout()
+        is_valid = replica is not None and replica.disk == state.disk and not self._has_diverged
+        if state.initialised or replica is None or replica.index < 0:
+            schema.label(name, state.disk, state.zone_uuid, is_complete=is_valid)
+            self._disk, self.loaded = state.disk, None
+        self.index = replica.index if replica and state.initialised else Index(0)
+        if replica and replica.was_restored and self.index < state.applied:
+            _log.warning(
+                "the tables in MySQL were rebuilt or restored, and catch up with one.db",
+                schema=schema.name,
+                advice="to go back to a dump: stop oned, load it, and move one.db* away",
+            )
+        if state.initialised and (task is Task.FILL or not is_valid):
+            self._fill(source)
+        self.is_attached = True
+
+    def detach(self, *, has_diverged: bool = False) -> None:
+        """Close the connection. With ``has_diverged``, the next ``attach`` copies all tables."""
+        self._has_diverged |= has_diverged
+        self.is_attached = self._is_connected = False
+        self.fill_started = None
+        self._schema.close()
+
+    def advance(self, source: MirrorSource, queued: Sequence[Step]) -> None:
+        """Write one batch: ``queued`` if it comes next, else from the log, else all tables.
+
+        An entry of the log that SQLite rejected fails in MySQL, too, as a mismatch.
+        """
+        is_next = queued and queued[0].index == self.index + 1
+        steps = queued if is_next else source.steps_after(self.index)
+        if not steps:
+            self._fill(source)
+            return
+        self._schema.apply(self._disk, self.index, steps)
+        self.index = steps[-1].index
+
+    def verify(self, source: MirrorSource) -> None:
+        """Check that the schema accepts writes, and was neither replaced nor emptied."""
+        self._check_layout()
+        if self.index <= 0:
+            return
+        self._schema.apply(self._disk, self.index, ())
+        expected = source.read_at(self.index, lambda here: here.execute(_HAVE_ROWS).fetchone())
+        if expected is not None and self._schema.select(_HAVE_ROWS)[0] != expected:
+            raise SchemaMismatch("someone else has emptied or filled a table")
+
+    def compare(self, source: MirrorSource, table: str, digest: Callable[[Source], str]) -> None:
+        """Compare part of a table with SQLite's, unless that has applied more entries."""
+        expected = source.read_at(self.index, digest)
+        if expected is None:
+            return
+        with closing(self._schema.read(as_bytes=True)) as reading:
+            if digest(reading) != expected:
+                raise SchemaMismatch(f"the table {table} is not what was written there")
+
+    def _check_layout(self) -> None:
+        """Raise ``StorageError`` while someone else drops or creates the tables."""
+        if self._layout is not None and (layout := self._schema.layout()) != self._layout:
+            self._layout, self._has_diverged = layout, True
+            self._quiet_at = self._now() + QUIET_SECONDS
+        if self._now() < self._quiet_at:
+            raise StorageError(
+                Trouble.REFILL.message(f"someone replaces the tables of {self._schema.name}")
+            )
+
+    def _fill(self, source: MirrorSource) -> None:
+        self.fill_started = self._now()
+        with source.content(self._server.name) as (replica, content):
+            try:
+                self._schema.fill(replica, content)
+            except SchemaMismatch as error:
+                raise StorageError(
+                    Trouble.ALTERED.message(f"{self._schema.name} does not take a row: {error}")
+                ) from error
+        self.index, self._disk = replica.index, replica.disk
+        self._has_diverged, self.fill_started = False, None
+        _log.info("the tables in MySQL were filled", schema=self._schema.name, up_to=self.index)

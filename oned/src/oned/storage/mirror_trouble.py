@@ -1,0 +1,61 @@
+"""The reasons why the copy in MySQL can be behind, each with its remedy.
+
+They are shown without a login. MySQL's own message may quote a row, so only the log has it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum
+
+
+class Trouble(Enum):
+    """A cause, as a clause, and its remedy, as a sentence without the full stop."""
+
+    DOWN = "MySQL cannot be reached", "Start MySQL, or repair the connection to it"
+    SLOW = "MySQL is slow or does not answer", "Check MySQL's process, disk and SHOW PROCESSLIST"
+    LOCKED = "the tables are locked", "End the MySQL session that holds the lock"
+    READ_ONLY = "MySQL is read-only", "Make MySQL writable"
+    FULL = "MySQL is full", "Give MySQL more space"
+    CROWDED = "MySQL has too many connections", "Allow more connections to MySQL"
+    LOGIN = (
+        "MySQL refuses the login",
+        "Repair the account in MySQL, or correct USER and PASSWD in oned.conf and restart oned",
+    )
+    PRIVILEGES = "its user lacks privileges", "GRANT ALL on the schema to the USER of oned.conf"
+    FOREIGN = (
+        "the schema has content that it must not overwrite",
+        "Give the server a schema of its own (DB_NAME in oned.conf). Its log says what is there",
+    )
+    DUMP = "the schema holds a dump", "Restart oned to load the dump"
+    ALTERED = "the tables were altered", "Drop all tables of the schema: the server recreates them"
+    REFILL = "the tables are being replaced", "Wait until the server has filled the tables again"
+    OTHER = "copying fails", "See the logs of oned and MySQL"
+
+    def __init__(self, cause: str, remedy: str) -> None:
+        self.cause = cause
+        self.remedy = remedy
+
+    def message(self, text: str) -> Message:
+        """Return the argument for an exception with this trouble."""
+        return Message(text, self)
+
+
+@dataclass(frozen=True, slots=True)
+class Message:
+    """The text of an error, which prints with its remedy."""
+
+    text: str
+    trouble: Trouble
+
+    def __str__(self) -> str:
+        if self.trouble in (Trouble.OTHER, Trouble.FOREIGN):  # their remedies point to this text
+            return self.text
+        return f"{self.text}. {self.trouble.remedy}"
+
+    @staticmethod
+    def of(error: Exception) -> Message:
+        """Return the message of any exception."""
+        if error.args and isinstance(message := error.args[0], Message):
+            return message
+        return Message(str(error) or repr(error), Trouble.OTHER)
