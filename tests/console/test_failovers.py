@@ -43,7 +43,7 @@ def test_a_page_outlives_the_leader_that_serves_it(demo, visit):
     assert seconds < CARRY_ON_SECONDS
 
     admin.sees(f"{demo.leader()} won term")
-    admin.sees(f"{name} does not answer")
+    admin.sees(f"{name} is down, fenced or cut off")
     admin.inspect("zone-degraded")
     admin.go("vms/0", "demo-vm-0")
     admin.confirm("Power off")
@@ -55,7 +55,7 @@ def test_without_a_quorum_one_can_log_in_and_read_the_runbook(demo, visit):
     survivor, other = demo.followers()
     demo.send(SIGKILL, demo.leader(), other)
     admin = visit(demo.url, demo.session)
-    admin.sees("The zone has no quorum")
+    admin.sees("The zone refuses changes")
     admin.sees("This server has no leader")
     admin.inspect("zone-no-quorum")
     admin.page.get_by_role("link", name="Runbook").first.click()

@@ -34,6 +34,7 @@ from tools.docs import (
     life_cycle,
     limits,
     monitoring,
+    problems,
     values,
     variables,
 )
@@ -360,6 +361,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "rbac.md": build_rbac,
     "metrics.md": monitoring.build_metrics,
     "alerts.md": monitoring.build_alerts,
+    "problems.md": problems.build_problems,
     "impairments.md": impairments.build_impairments,
     "labels.md": build_labels,
     "conditions.md": conditions.build_conditions,

@@ -18,6 +18,7 @@ from lab.zonelab.zone import Zone
 from oned.api import ldap_logins
 from oned.api.logins.ldap.client import ldap3
 from oned.clock_and_rng import SYSTEM
+from oned.server.probes.identity_providers import Ldap
 
 pytestmark = [
     pytest.mark.integration,
@@ -258,3 +259,11 @@ async def test_users_log_in_through_a_follower_before_and_after_a_failover(tmp_p
         assert await call(BOB, "template.allocate", ("NAME=b",)) == 0
     finally:
         await zone.close()
+
+
+async def test_a_directory_is_a_problem_while_none_of_its_servers_answers(server, configure):
+    probe = Ldap(server.changes.services)
+    configure(order=["down", "main"])
+    assert "cannot reach the LDAP directory at 127.0.0.1:" in await probe.check()
+    configure(order=[["down", "main"]], password="it is not sent")
+    assert await probe.check() == ""

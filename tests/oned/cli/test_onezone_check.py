@@ -8,6 +8,7 @@ import pytest
 from oned.cli.programs.onezone.commands import onezone
 from oned.fitness.impairments import CLOCK, DATABASE, HOOK_SCRIPT, SETTINGS
 from oned.fitness.overview import Overview, Server, Shown, State
+from oned.fitness.problems import NETWORK_FULL, VM_FAILED
 from oned.resources.zone.fitness import overview_xml
 from tests.oned.cli.conftest import FrontEnd
 from tests.oned.cli.zone_answers import zone_xml
@@ -184,3 +185,21 @@ def test_a_leader_that_would_not_be_kept_is_not_promoted(zone, run, words, level
     result = run(onezone, "server-promote", "0", *words)
     assert (result.code, refusal in result.err) == (255, True)
     assert "one.zone.transferleader" not in [it[0] for it in front.calls]
+
+
+@pytest.mark.parametrize(
+    ("problem", "summary", "codes"),
+    [
+        (NETWORK_FULL, "1 problem found (1 not about a failover)", [0, 0, 1, 1]),
+        (VM_FAILED, "no problems found, 1 notice", [0, 0, 0, 1]),
+    ],
+)
+def test_what_concerns_no_failover_is_listed_but_fails_only_with_all(
+    zone, run, problem, summary, codes
+):
+    zone(*[{"problems": (problem.concern("It is <so>"),)}] * 3)
+    printed = run(onezone, "check").out
+    assert printed.count(f"It is <so> [{problem.name}]") == 1
+    assert printed.endswith(f"OpenNebula: {summary}\n")
+    flags = ("", "--strict", "--all", "--all --strict")
+    assert [run(onezone, "check", *words.split()).code for words in flags] == codes

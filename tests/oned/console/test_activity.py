@@ -159,3 +159,13 @@ async def test_a_refused_form_names_the_kind_of_its_id(alice, one, monkeypatch, 
 )
 def test_a_refusal_says_what_its_code_tells(method, error, words):
     assert words in activity._refusal(method, error)
+
+
+@pytest.mark.parametrize("has_ended", [False, True])
+async def test_a_failure_stays_listed_after_the_error_is_cleared(admin, one, vm, fail, has_ended):
+    await fail(vm, "BOOT: The disk is missing")
+    await one("vm.update", vm, "A=b", 0)
+    if has_ended:
+        await one("vm.action", "terminate", vm)
+    assert await listed(admin, group="failed") == [(None, "Boot: The disk is missing", "web")]
+    assert (await admin.view(view="recent-activity"))["data"]["failures"] == []

@@ -173,3 +173,24 @@ async def test_an_offline_host_needs_attention_if_it_has_vms(admin, one, add_hos
         await one("host.status", host, 2)
     (item,) = (await admin.view(view="overview"))["data"]["attention"]
     assert (item["name"], item["text"]) == ("used", "is offline, but has 2 VMs")
+
+
+async def test_a_tenant_sees_and_counts_only_their_own_full_networks(admin, alice, one):
+    for oid in range(7):
+        ranges = f"AR=[TYPE=IP4, IP=10.{oid}.0.1, SIZE=1]"
+        await one("vn.allocate", f"NAME=n{oid} VN_MAD=bridge EXPLICIT_ACCESS=YES {ranges}", -1)
+        await one("vn.hold", oid, f"LEASES=[IP=10.{oid}.0.1]")
+    await one("vn.chown", 6, 2, -1)
+    assert (await admin.view(view="overview"))["data"]["attention"][-1]["name"] == "2 more"
+    (hers,) = (await alice.view(view="overview"))["data"]["attention"]
+    assert (hers["problem"], hers["name"], hers["path"]) == ("network_full", "n6", "networks/6")
+
+
+async def test_a_full_datastore_needs_attention(admin, database):
+    change(database, Datastore, 1, total_mb=100 * GB, used_mb=99 * GB, free_mb=GB)
+    (item,) = (await admin.view(view="overview"))["data"]["attention"]
+    assert (item["problem"], item["detail"]) == ("datastore_full", "1 GB of 100 GB are free.")
+
+
+async def test_disabling_a_user_warns_of_their_schedules(admin, alice):
+    assert "that they have scheduled" in (await describe(admin, "user-disable", 2))["warning"]

@@ -25,6 +25,7 @@ from oned.model.tables import attributes
 from oned.model.tables.entry import Change
 from oned.raft.types import NO_SERVER, Role
 from oned.resources.zone.restores import copies
+from oned.server.probes.identity_providers import OpenId
 from tests.oned.api.conftest import ONEADMIN, Client
 from tests.oned.console import openid
 from tests.oned.console.browser import Browser, submit
@@ -352,3 +353,13 @@ async def test_a_providers_faults_are_logged_without_secrets(
 def test_an_issuer_needs_https_unless_it_is_local(issuer, is_valid):
     config = parse_config(f'OIDC = [ ISSUER = "{issuer}" ]')
     assert (config.oidc.issuer, not config.slips) == (issuer * is_valid, is_valid)
+
+
+async def test_a_dead_provider_is_a_problem_from_its_second_failure(admin, provider):
+    probe = OpenId(admin.api.changes.services)
+    await probe.step()
+    await provider.stop()
+    await probe.step()
+    assert list(probe.judge({})) == []
+    await probe.step()
+    assert [finding.name for finding in probe.judge({})] == ["identity_provider"]

@@ -6,9 +6,9 @@ import msgspec
 import pytest
 from lxml import etree
 
-from oned.console import bundle, changed_objects, problems
+from oned.console import bundle, changed_objects
 from oned.console.views import graphs, summaries, zone
-from oned.fitness import impairments
+from oned.fitness import impairments, problems
 from oned.fitness.overview import Overview, Server, Shown, State
 from oned.model.tables import series
 from oned.model.tables.row_changes import RowChange
@@ -41,34 +41,24 @@ def report(oid, state="follower", *, silent=(), **changed):
     }
 
 
-EXPIRING = {"peer": {"not_before": "2026-01-01T00:00:00Z", "not_after": "2027-01-17T00:00:00Z"}}
+TROUBLE = problems.TROUBLE.concern("s0 is odd", server="s0")
 
 
 @pytest.mark.parametrize(
-    ("own", "others", "expected"),
+    ("concern", "status", "runbook"),
     [
-        (report(0, "leader"), {1: report(1), 2: report(2)}, ""),
-        (report(1), {}, ""),
-        (report(0, "leader"), {1: None, 2: None}, ""),  # They have no console, but replicate.
-        (report(0, "leader", silent=[2]), {1: report(1), 2: None}, "QuorumAtRisk ServerDown"),
-        (
-            report(1),
-            {0: report(0, "leader", silent=[2]), 2: report(2)},
-            "QuorumAtRisk FollowerUnreachable",
-        ),
-        (report(1), {0: None, 2: report(2)}, "NoLeader ServerDown"),
-        (report(1), {0: None, 2: None}, "QuorumLost ServerDown ServerDown"),
-        (report(0, "leader"), {1: report(1, database="full")}, "DatabaseTrouble"),
-        (report(0, "leader", certificates=EXPIRING), {}, "CertificateExpiresSoon"),
-        (report(0, "leader", floating_addresses={"a": "elsewhere"}), {}, "FloatingIPInDoubt"),
-        (report(-1, "solo", members=[]), {}, ""),
-        (report(1), {0: report(0, "leader", federation={"waiting": "why"})}, "FederationWaiting"),
-        (report(0, "leader", federation={"is_recovering": True, "waiting": ""}), {}, ""),
+        (problems.ARCHIVE.concern("It fails"), {}, "ArchiveFailing"),
+        (problems.Concern("", "of_a_later_release", "degraded", "It is new", ""), {}, "Problem"),
+        (TROUBLE, {"database": "full"}, "DatabaseTrouble"),
+        (TROUBLE, {"databases_differ": "vm_pool"}, "DatabasesDiffer"),
+        (TROUBLE, {"databases_differ": ""}, "FloatingIPInDoubt"),
     ],
 )
-def test_problems_follow_from_the_servers_reports(own, others, expected):
-    found = problems.find(zone.assemble(own, others, NOW) | {"hosts": {"error": 0}}, NOW)
-    assert [it.runbook.removeprefix("OneZone") for it in found] == expected.split()
+def test_each_problem_of_the_list_has_its_runbook(concern, status, runbook):
+    view = Overview("s0", (Server(0, "s0", True, True, State.FIT, problems=(concern,)),))
+    own = report(0, "leader", fitness=msgspec.to_builtins(view), **status)
+    (shown,) = zone.assemble(own, {}, NOW)["problems"]
+    assert (shown["text"], shown["runbook"]) == (f"{concern.text}.", f"OneZone{runbook}")
 
 
 @pytest.mark.parametrize(
@@ -87,12 +77,12 @@ def test_impairments_are_shown_under_a_leader_that_reports_none(impairment, crit
         Server(2, "s2", True, False, state, (Shown.of(impairment.found("is <b>odd</b>")),)),
     )
     own = report(1, fitness=msgspec.to_builtins(Overview("s1", servers)))
-    shown = zone.assemble(own, {0: report(0, "leader"), 2: None}, NOW) | {"hosts": {"error": 0}}
+    shown = zone.assemble(own, {0: report(0, "leader"), 2: None}, NOW)
     assert [it["fitness"]["state"] for it in shown["servers"]] == ["unknown", "fit", state]
-    assert [(it.is_critical, it.text, it.remedy) for it in problems.find(shown, NOW)] == [
+    assert [(it["is_critical"], it["text"], it["remedy"]) for it in shown["problems"]] == [
         (each, "s2 is <b>odd</b>.", impairment.remedy) for each in critical
     ]
-    assert len(problems.notices(shown)) == 1 + notices
+    assert len(shown["notices"]) == 1 + notices
 
 
 def test_an_election_is_dated_by_the_server_that_saw_it_first():

@@ -113,7 +113,7 @@ def test_the_last_release_is_upgraded_and_switched_to_https_and_back(tmp_path, s
         assert refusal.value.kind is FailureKind.REFUSED
         plain = zone.at(zone.leader(), "http").endpoint
         zone.call("one.zone.update", 0, f'ENDPOINT="{plain}"', 1)
-        assert "but its servers serve only HTTPS" in zone.onezone("check")
+        zone.until(lambda: "servers serve only HTTPS" in zone.onezone("check"), "it is listed")
         assert "document.allocate" in zone.onezone("audit")
 
         zone.roll("yes")

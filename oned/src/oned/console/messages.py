@@ -36,6 +36,7 @@ _DATE = re.compile(rf"{_PART}\w{{3}} (\w{{3}}) ([ \d]\d) (\d\d):(\d\d):(\d\d) (\
 """As ``failures.dated`` writes it."""
 _ACTION = re.compile(rf"{_PART}([A-Z][A-Z_-]{{3,30}}): ")
 _SCHEDULED = re.compile(r"SCHED_ACTION: scheduled action \d+ \(([a-z-]+)\)")
+_USER = re.compile(r"User \[(\d+)\] : ")
 _HOST_IDS = re.compile(r" on hosts: \d+(?:,\d+)*(?:,\.\.\.)?(?=;|$)")
 _STATE = re.compile(rf"(?:(?<= state )|(?<= state is ))(?:{'|'.join(State.__members__)})\b")
 
@@ -46,6 +47,7 @@ def plain(message: str) -> str:
     text = _SCHEDULED.sub(lambda it: f"The scheduled “{tasks.of_operation(it[1])}”", text)
     text = _ACTION.sub(lambda it: f"{tasks.of_operation(it[1].lower())}: ", text)
     text = _STATE.sub(lambda it: f"“{wording.state(it[0])}”", _HOST_IDS.sub("", text))
+    text = _USER.sub(r"User \1: ", text)
     for phrase, replacement in PHRASES.items():
         text = text.replace(phrase, replacement)
     return text

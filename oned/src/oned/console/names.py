@@ -56,13 +56,33 @@ class Names:
             await pause()
         return found[:NAMESAKES_MAX]
 
+    async def visible(self, noun: str, ids: list[int]) -> set[int]:
+        """Return those of these objects that the user may see."""
+        table, allowed = kinds()[noun].table, self._condition(noun)
+        sql = (
+            f"SELECT oid FROM {table} INDEXED BY {table}_access"  # noqa: S608 (constants)
+            f" WHERE oid IN (SELECT value FROM json_each(?)) AND ({allowed.sql or 1})"
+        )
+        visible: set[int] = set()
+        for start in range(0, len(ids), _STEP):
+            parameters = str(ids[start : start + _STEP]), *allowed.parameters
+            visible.update(int(oid or 0) for (oid,) in self._call.reader.rows(sql, parameters))
+            await pause()
+        return visible
+
+    def _condition(self, noun: str) -> access.Condition:
+        if (known := self._visible.get(noun)) is None:
+            call = self._call
+            known = self._visible[noun] = access.visible(
+                call.caller, kinds()[noun], call.rules, call.reader
+            )
+        return known
+
     def _select(self, noun: str, column: str, condition: str, value: str | int | None) -> list[Any]:
         call, kind = self._call, kinds()[noun]
         if not call.has(kind.level):
             return []
-        if noun not in self._visible:
-            self._visible[noun] = access.visible(call.caller, kind, call.rules, call.reader)
-        visible = self._visible[noun]
+        visible = self._condition(noun)
         sql = (
             f"SELECT {column} FROM {kind.table} WHERE {condition}"  # noqa: S608 (constants)
             f" AND ({visible.sql or 1}) ORDER BY oid DESC LIMIT {NAMESAKES_MAX}"

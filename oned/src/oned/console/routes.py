@@ -25,6 +25,7 @@ from oned.errors import StorageError
 from oned.model.calls import failures
 from oned.model.calls.failures import Failure, FailureKind
 from oned.transactions.feed import Feed
+from oned.transactions.problem_index import ProblemIndex
 
 _FOR_PEERS: dict[str, type[View]] = {"server": ServerView, "operations": LocalOperationsView}
 
@@ -36,13 +37,21 @@ class Console:
         server: the API.
         feed: the row changes that this server applies.
         report: see ``Shared``.
+        problems: the server's index, if it has one already.
     """
 
-    def __init__(self, server: ApiServer, feed: Feed, report: Callable[[], Json]) -> None:
+    def __init__(
+        self,
+        server: ApiServer,
+        feed: Feed,
+        report: Callable[[], Json],
+        problems: ProblemIndex | None = None,
+    ) -> None:
         self._api = api = server.internals
         settings = api.services.config.console
         journal, assets = Journal(feed), Assets(settings.novnc)
-        self._shared = Shared(journal, Cache(journal), peers.Survey(), assets, report)
+        problems = problems or ProblemIndex(server.changes, feed)
+        self._shared = Shared(journal, Cache(journal), peers.Survey(), assets, report, problems)
         self._logins = Logins(api)
         self._pages = Pages(api.services, self._shared)
         self._posts = {

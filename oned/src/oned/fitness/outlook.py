@@ -9,7 +9,7 @@ from oned.fitness import problems
 from oned.fitness.choice import EVERYTHING
 from oned.fitness.impairments import DATABASE, listed
 from oned.fitness.overview import Overview, Server, State
-from oned.fitness.problems import Concern as Concern  # noqa: PLC0414 (its path in release 0.5)
+from oned.fitness.problems import Concern
 
 NOTICE, DEGRADED, CRITICAL = "notice", "degraded", "critical"
 
@@ -49,12 +49,20 @@ def combine(views: Sequence[Overview]) -> Overview:
     Such a server stays unreachable: it runs, but is cut off.
     """
     own = {it.name: it for view in views for it in view.servers if it.name == view.server}
-    servers = tuple(
-        replace(it, impairments=own[it.name].impairments, problems=own[it.name].problems)
-        if it.state is State.UNREACHABLE and it.name in own
-        else it
-        for it in views[0].servers
-    )
+    # A view of release 0.5 has no problems but impairments.
+    known = {it.name: it.problems for view in reversed(views) for it in view.servers if it.problems}
+
+    def completed(server: Server) -> Server:
+        itself = own.get(server.name)
+        if server.state is not State.UNREACHABLE:
+            return replace(
+                server, problems=itself.problems if itself else known.get(server.name, ())
+            )
+        if itself:
+            return replace(server, impairments=itself.impairments, problems=itself.problems)
+        return server
+
+    servers = tuple(map(completed, views[0].servers))
     return replace(views[0], servers=servers)
 
 
@@ -62,14 +70,11 @@ def leader_of(zone: Overview) -> Server | None:
     return next((it for it in zone.servers if it.leads and it.state is not State.UNREACHABLE), None)
 
 
-def of_membership(server: Server, *, seen_by: str = "") -> Iterator[Concern]:
+def of_membership(server: Server) -> Iterator[Concern]:
     """Yield why a server could not take over, whatever its fitness."""
     name = server.name
     if server.state is State.UNREACHABLE:
-        witness = f": {seen_by} has no contact with it" if seen_by else ""
-        yield problems.UNREACHABLE.concern(
-            f"{name} is down, fenced or cut off{witness}", server=name
-        )
+        yield problems.UNREACHABLE.concern(f"{name} is down, fenced or cut off", server=name)
     elif not server.voter:
         text = f"{name} is a learner: it cannot vote or lead until it has caught up"
         yield problems.LEARNER.concern(text, server=name)

@@ -19,6 +19,7 @@ def check(content: Content) -> Iterator[Finding]:
     yield from content.orphans(_QUEUE, "vm", VM)
     yield from content.orphans(_QUEUE, "job", JOB, only="job >= 0")
     yield from content.orphans("backup_requesters", "vm", VM)
+    yield from content.orphans("backup_failures", "vm", VM)
     yield from _check_queue(content)
     begun = defaultdict[int, set[int]](set)
     images = {oid: it for oid, it in content.pools[IMAGE].items() if is_backup(it)}

@@ -13,7 +13,7 @@ import asyncio
 import os
 import ssl
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -53,6 +53,7 @@ class Material:
         client: the context for opening connections.
         fingerprint: SHA-256 of the certificate.
         authorities: SHA-256 of each trusted CA; empty if the system's CAs are used.
+        issuer: of the known CAs that the certificate depends on, the one that expires first.
     """
 
     server: ssl.SSLContext
@@ -61,6 +62,7 @@ class Material:
     not_before: datetime
     not_after: datetime
     authorities: tuple[str, ...]
+    issuer: x509.Certificate | None = None
 
 
 class Renewable(ssl.SSLContext):
@@ -115,11 +117,17 @@ class Certificates:
 
     def report(self) -> dict[str, Any]:
         """Return the certificate's section of ``/status``, which has no secrets."""
+        issuer = self._material.issuer
         return {
             "fingerprint": self._material.fingerprint,
             "not_before": self._material.not_before.strftime(_TIME_FORMAT),
             "not_after": self._material.not_after.strftime(_TIME_FORMAT),
             "authorities": list(self._material.authorities),
+            "issuer": issuer
+            and {
+                "not_before": issuer.not_valid_before_utc.strftime(_TIME_FORMAT),
+                "not_after": issuer.not_valid_after_utc.strftime(_TIME_FORMAT),
+            },
             "refused": bool(self._refused),
         }
 
@@ -231,8 +239,7 @@ def load_peer(directory: Path, name: str, zone_uuid: str | None = None) -> Mater
         _load_chain(context, certificate_path, key_path)
     # Disable session resumption, which would skip the certificate check.
     server.num_tickets = 0
-    authorities = tuple(map(pki.fingerprint, pki.read_authorities(authority_path)))
-    return _material(server, client, certificate, authorities)
+    return _material(server, client, certificate, pki.read_authorities(authority_path))
 
 
 def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None) -> Material:
@@ -246,7 +253,7 @@ def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None
     Raises:
         PeerError: a file is missing, has expired or does not match the others.
     """
-    certificate = pki.read_authorities(certificate_path)[0]
+    certificate, *chain = pki.read_authorities(certificate_path)
     if certificate.not_valid_after_utc <= datetime.now(UTC):
         end = certificate.not_valid_after_utc
         raise PeerError(f"{certificate_path} expired at {end}. {pki.clock_advice()}")
@@ -256,12 +263,12 @@ def load_api(certificate_path: Path, key_path: Path, authority_path: Path | None
     # Trust every certificate in the file, even if it is not a root. A new CA may be cross-signed by
     # its predecessor.
     client.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    authorities: tuple[str, ...] = ()
+    authorities: Sequence[x509.Certificate] = ()
     if authority_path is None:
         client.load_default_certs(ssl.Purpose.SERVER_AUTH)
     else:
-        authorities = tuple(map(pki.fingerprint, pki.read_authorities(authority_path)))
-    return _material(server, client, certificate, authorities)
+        authorities = pki.read_authorities(authority_path)
+    return _material(server, client, certificate, authorities, chain)
 
 
 def load_issuer(directory: Path) -> Material:
@@ -282,8 +289,7 @@ def load_issuer(directory: Path) -> Material:
     context.num_tickets = 0
     load_chain_from_memory(context, text + key_pem(key), directory)
     certificate = x509.load_pem_x509_certificate(text)
-    authorities = tuple(map(pki.fingerprint, authority.trusted))
-    return _material(context, context, certificate, authorities)
+    return _material(context, context, certificate, authority.trusted)
 
 
 def load_chain_from_memory(
@@ -307,7 +313,8 @@ def _material(
     server: ssl.SSLContext,
     client: ssl.SSLContext,
     certificate: x509.Certificate,
-    authorities: tuple[str, ...],
+    authorities: Sequence[x509.Certificate],
+    chain: Sequence[x509.Certificate] = (),
 ) -> Material:
     return Material(
         server=server,
@@ -315,8 +322,28 @@ def _material(
         fingerprint=pki.fingerprint(certificate),
         not_before=certificate.not_valid_before_utc,
         not_after=certificate.not_valid_after_utc,
-        authorities=authorities,
+        authorities=tuple(map(pki.fingerprint, authorities)),
+        issuer=_first_to_expire(certificate, authorities, chain),
     )
+
+
+def _first_to_expire(
+    certificate: x509.Certificate,
+    trusted: Sequence[x509.Certificate],
+    chain: Sequence[x509.Certificate],
+) -> x509.Certificate | None:
+    """Follow a certificate's issuers up to a trusted CA, and return the one that expires first.
+
+    A CA that is still trusted after a rotation, but no longer issues, does not count.
+    """
+    path = [certificate]
+    while path[-1] not in trusted and (
+        issuers := [
+            ca for ca in (*trusted, *chain) if ca not in path and pki.has_issued(ca, path[-1])
+        ]
+    ):
+        path.append(max(issuers, key=lambda ca: ca.not_valid_after_utc))
+    return min(path[1:], key=lambda ca: ca.not_valid_after_utc, default=None)
 
 
 def _build_context(protocol: int, authority_path: Path | None) -> ssl.SSLContext:

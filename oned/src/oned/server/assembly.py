@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -47,7 +47,10 @@ from oned.server import (
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.server.probes import catalogue as probes
+from oned.server.probes.conditions import Conditions
+from oned.server.probes.identity_providers import Ldap, OpenId
 from oned.server.probes.names import Names
+from oned.server.probes.objects import Objects
 from oned.storage.sample_file import SampleFile
 from oned.storage.store import Store
 from oned.telemetry import logs
@@ -55,6 +58,7 @@ from oned.telemetry import metrics as telemetry
 from oned.telemetry.admin import AdminServer
 from oned.telemetry.cloud_scrapes import CloudScrapes
 from oned.transactions.feed import Feed
+from oned.transactions.problem_index import ProblemIndex
 
 
 @dataclass(slots=True)
@@ -256,7 +260,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         samples,
         Publisher(api.changes, feed),
         archiver,
-        Console(api, feed, lambda: report() | node.roles.elections.report(time.monotonic())),
+        _build_problem_displays(node, api, feed, report),
         federation,
         follower,
         _build_auditor(api),
@@ -273,6 +277,23 @@ def _build_address_probes(
     names = Names(environment, config.listen_address, node.configuration, dialled)
     api.internals.forwarder.confirmed = names.confirmed
     return [names]
+
+
+def _build_problem_displays(
+    node: Node, api: ApiServer, feed: Feed, status: Callable[[], dict[str, object]]
+) -> Console:
+    """Add the probes of the zone's own problems. Return the console, which shares their sources."""
+
+    def report() -> dict[str, object]:
+        return status() | node.roles.elections.report(time.monotonic())
+
+    def is_readable() -> bool:
+        return node.database == "ok" and node.core.initialised
+
+    shared, index = api.changes.services, ProblemIndex(api.changes, feed)
+    node.fitness.add(Conditions(shared, report, is_readable), Objects(index, is_readable))
+    node.fitness.add(Ldap(shared), OpenId(shared))
+    return Console(api, feed, report, index)
 
 
 def _build_auditor(api: ApiServer) -> auditor.Auditor:

@@ -127,7 +127,10 @@ class EnableUser(Form):
 
 class DisableUser(EnableUser):
     NAME, TITLE = "user-disable", "Disable"
-    WARNING = "The user is logged out, and can no longer log in. Their VMs keep running."
+    WARNING = (
+        "The user is logged out, and can no longer log in. Their VMs keep running. Their backup"
+        " jobs stop, and so do the backups and other actions that they have scheduled, on any VM."
+    )
 
 
 class DeleteUser(Form):
@@ -141,7 +144,9 @@ class DeleteUser(Form):
 
     def warning(self) -> str:
         left = f" They own {counted(self._objects)}. Choose Transfer ownership first."
-        return "This deletes the user for good." + left * bool(self._objects)
+        return "This deletes the user for good, and stops what they have scheduled." + left * bool(
+            self._objects
+        )
 
     def call(self) -> ApiCall:
         return ApiCall("one.user.delete", self.id)

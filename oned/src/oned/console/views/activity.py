@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import islice
 
 from oned.console import messages, tasks
+from oned.console.cache import Column
 from oned.console.names import Names, kinds
 from oned.console.selection import Selection
 from oned.console.viewer import parse
@@ -24,6 +25,7 @@ from oned.model.tables import series
 from oned.model.tables.entry import Value
 from oned.resources.vms.model import Vm
 from oned.resources.zone import audit
+from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.fair_scheduling import pause
 
 ROWS_MAX = 1000
@@ -57,7 +59,24 @@ _REFUSALS = {
     ),
 }
 """A record has only the error's code, and most codes have several causes."""
-_BY_LAST_ERROR = replace(POOLS["vms"], sorts={"error": columns.vm_error_time})
+_ALSO_ENDED = ("one.vmpool.info", -2, -1, -1, -2)
+_ERROR_LINE = "<SEVERITY>E<"
+_VM_ID = columns.by_number("ID")
+_LINE_TIME = columns.by_number("TIME")
+
+
+@dataclass(frozen=True, slots=True)
+class _LastLoggedError:
+    """A column of VMs: the time of the last error in the log, which outlasts the VM's ERROR.
+
+    Equal instances share their cached values. A new line counts as a change of its VM.
+    """
+
+    database: ReplicatedDatabase
+
+    def __call__(self, vm: str) -> int:
+        line = series.LOG.read(self.database.reader, _VM_ID(vm), having=_ERROR_LINE, most=1)
+        return _LINE_TIME(line) if line else 0
 
 
 class ActivityView(View):
@@ -79,8 +98,14 @@ class ActivityView(View):
         def has_error(_oid: int, time: int) -> bool:
             return 0 < time <= self.viewer.services.now() + RECENT_SECONDS
 
-        filters = [(columns.vm_error_time, has_error)]
-        return Selection(self.viewer, self.shared.cache, _BY_LAST_ERROR, filters, "-error")
+        column = self._error_time()
+        pool = replace(POOLS["vms"], sorts={"error": column})
+        if self.query.group == "failed":
+            pool = replace(pool, method=_ALSO_ENDED)
+        return Selection(self.viewer, self.shared.cache, pool, [(column, has_error)], "-error")
+
+    def _error_time(self) -> Column:
+        return _LastLoggedError(self.viewer.services.database)
 
     def stamp(self) -> Hashable:
         journal, table, oid = self.shared.journal, Vm.KIND.table, self.query.id
@@ -166,7 +191,7 @@ class ActivityView(View):
 
     def _logged_errors(self, oid: int) -> Iterator[Json]:
         reader = self.viewer.services.database.reader
-        text = series.LOG.read(reader, oid, having="<SEVERITY>E<", most=ERRORS_OF_A_VM)
+        text = series.LOG.read(reader, oid, having=_ERROR_LINE, most=ERRORS_OF_A_VM)
         for at, entry in reversed(list(enumerate(parse(f"<LOG>{text}</LOG>")))):
             time = int(entry.findtext("TIME", "0"))
             if entry.findtext("SEVERITY") == "E" and time < (self.query.until or time + 1):
@@ -178,6 +203,10 @@ class RecentActivityView(Paced, ActivityView):
     """For the first page: it searches only the end of the trail, and adds the day's failures."""
 
     STEPS_MAX = 2
+
+    def _error_time(self) -> Column:
+        """Only a failure that the VM still shows needs attention."""
+        return columns.vm_error_time
 
     async def read(self) -> Json:
         shown, names = await super().read(), Names(self.viewer)

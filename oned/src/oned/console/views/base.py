@@ -16,6 +16,7 @@ from oned.console.changed_objects import Journal
 from oned.console.peers import Survey
 from oned.console.ticks import Ticks
 from oned.console.viewer import Viewer
+from oned.transactions.problem_index import ProblemIndex
 
 Json: TypeAlias = dict[str, Any]
 Id: TypeAlias = Annotated[int, Meta(ge=-1, lt=2**31)]
@@ -53,6 +54,7 @@ class Shared:
     survey: Survey
     assets: Assets
     report: Callable[[], Json]
+    problems: ProblemIndex
     ticks: Ticks = field(default_factory=Ticks)
 
 

@@ -2,29 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable
 from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
-from oned.console import capacity, messages
+from oned.console import capacity, problems
 from oned.console.capacity import Space
 from oned.console.selection import Selection
 from oned.console.views import summaries
 from oned.console.views.base import Json, Paced
 from oned.console.views.pools import POOLS
 from oned.console.views.zone import ZoneView
-from oned.model.calls import wording
 from oned.model.common.lists import Chosen
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.datastores.model import Datastore, Type
-from oned.resources.hosts.model import ERROR, MONITORED, OFFLINE, Host
+from oned.resources.hosts.model import MONITORED, Host
 
-FULL = 0.9
-"""From this part of a capacity on, it needs attention."""
-NAMED = 5
-"""Objects that are named for one kind of trouble. Further ones are counted."""
 LOAD_SECONDS = 10
 
 _VMS = replace(
@@ -39,12 +34,10 @@ _POOLS = {"vms": _VMS, **{name: POOLS[name] for name in ("hosts", "datastores", 
 class _Host(NamedTuple):
     """What the sums need of a host. All pages share it, until the host changes."""
 
-    name: str
     state: int
     cluster: int
     share: dict[str, int]
     space: Space
-    error: str
 
 
 def _host(body: str) -> _Host:
@@ -52,8 +45,7 @@ def _host(body: str) -> _Host:
     space = Space(host.share["MAX_DISK"], host.share["FREE_DISK"], host.name)
     if host.vm_mad == DUMMY:
         space = space._replace(system=host.name)
-    error = host.template.get("ERROR")
-    return _Host(host.name, host.state, host.cluster_id, host.share, space, error)
+    return _Host(host.state, host.cluster_id, host.share, space)
 
 
 def _datastore(body: str) -> tuple[Datastore, Space | None]:
@@ -69,7 +61,8 @@ class OverviewView(Paced):
         return {name: Selection(self.viewer, self.shared.cache, it) for name, it in _POOLS.items()}
 
     def changes(self) -> Hashable:
-        return *(it.stamp() for it in self._lists.values()), self.viewer.every(LOAD_SECONDS)
+        lists = [selection.stamp() for selection in self._lists.values()]
+        return *lists, self.shared.problems.version, self.viewer.every(LOAD_SECONDS)
 
     async def read(self) -> Json:
         tables = self.viewer.versions(Host.KIND.table, Datastore.KIND.table)
@@ -78,12 +71,12 @@ class OverviewView(Paced):
             await each.refresh()
         counts = {name: it.counts() for name, it in self._lists.items()}
         shown = await self._shared_hardware()
-        troubles = [*shown["attention"], *await self._troubles_of_lists(counts)]
+        await self.shared.problems.refresh()
         has_datastore = shown.pop("has_datastore")
         return shown | {
             "vms": counts["vms"],
             "hosts": counts["hosts"],
-            "attention": troubles,
+            "attention": await problems.of_objects(self.viewer, self.shared.problems.affected),
             "has": not any(counts["vms"].values()) and self._basics(counts, has_datastore),
         }
 
@@ -106,16 +99,8 @@ class OverviewView(Paced):
         disks = {oid: it for oid, it in serving.items() if it.cluster in local}
         spaces = [space for _, space in found.values() if space]
         storage = capacity.total([*spaces, *(it.space for it in disks.values())])
-        sums = self._sums(serving)
-        return sums | {
+        return self._sums(serving) | {
             "storage_mb": {"total": storage.total_mb, "used": storage.total_mb - storage.free_mb},
-            "attention": [
-                *_limited("hosts?group=error", "hosts are out of service", _host_errors(hosts)),
-                *_limited("hosts?group=offline", "offline hosts have VMs", _offline_hosts(hosts)),
-                *_limited("datastores", "datastores need attention", _store_troubles(stores)),
-                *_limited("hosts", "hosts are short of disk space", _full_disks(disks)),
-                *_bookings(sums),
-            ],
             "has_datastore": any(it.type == Type.IMAGE_DS and it.total_mb for it in stores),
         }
 
@@ -131,26 +116,6 @@ class OverviewView(Paced):
             }
             for name, tag in (("cpu", "CPU"), ("memory_kb", "MEM"))
         }
-
-    async def _troubles_of_lists(self, counts: Json) -> list[Json]:
-        found: list[Json] = []
-        for pool, group, tone, one, several, field in (
-            ("vms", "failed", "bad", "has failed", "VMs have failed", "error"),
-            ("vms", "pending", "warn", "cannot be placed", "VMs are pending", "reason"),
-            ("images", "error", "warn", "cannot be used", "images cannot be used", "error"),
-        ):
-            if not (count := counts[pool][group]):
-                continue
-            rows = await self._lists[pool].page(group, 0, NAMED)
-            # Every new VM is pending for a moment. The oldest come first.
-            named = [
-                _item(tone, f"{pool}/{it['id']}", it["name"], one, it[field])
-                for it in rows
-                if it[field] or group != "pending"
-            ]
-            path = f"{pool}?group={'waiting' if group == 'pending' else group}"
-            found += named + (_rest(tone, path, several, count - len(rows)) if named else [])
-        return found
 
     def _basics(self, counts: Json, has_datastore: bool) -> Json:
         """Tell which of the things that a first VM needs are there."""
@@ -175,67 +140,5 @@ class HealthView(ZoneView):
 
     async def read(self) -> Json:
         zone = await super().read()
-        kept = ("activation", "activation_advice", "is_disabled", "id")
-        return {name: zone[name] for name in kept} | {
-            # The page names the hosts.
-            "problems": [it for it in zone["problems"] if it["runbook"] != "OneZoneHostDown"],
-            "roles": [it["role"] for it in zone["servers"]],
-        }
-
-
-def _item(tone: str, path: str, name: str, text: str, detail: str = "") -> Json:
-    """What needs attention. Its sentence begins with ``name``, which links to ``path``."""
-    return {"tone": tone, "path": path, "name": name, "text": text, "detail": detail}
-
-
-def _rest(tone: str, path: str, text: str, count: int) -> list[Json]:
-    return [_item(tone, path, f"{count:,} more", text)] if count > 0 else []
-
-
-def _limited(path: str, text: str, items: Iterator[Json]) -> list[Json]:
-    found = sorted(items, key=lambda it: it["tone"] != "bad")
-    rest = found[NAMED:]
-    return found[:NAMED] + (_rest(rest[0]["tone"], path, text, len(rest)) if rest else [])
-
-
-def _host_errors(hosts: dict[int, _Host]) -> Iterator[Json]:
-    for oid, it in sorted(hosts.items()):
-        if it.state == ERROR:
-            cause = messages.plain(it.error.partition("\n")[0])
-            yield _item("bad", f"hosts/{oid}", it.name, "is out of service", cause)
-
-
-def _offline_hosts(hosts: dict[int, _Host]) -> Iterator[Json]:
-    for oid, it in sorted(hosts.items()):
-        if it.state == OFFLINE and (count := it.share["RUNNING_VMS"]):
-            text = f"is offline, but has {count:,} VM{'s' * (count > 1)}"
-            detail = "VMs there show their last known state until you enable the host."
-            yield _item("warn", f"hosts/{oid}", it.name, text, detail)
-
-
-def _full_disks(hosts: dict[int, _Host]) -> Iterator[Json]:
-    for oid, it in hosts.items():
-        yield from _lack_of_space(f"hosts/{oid}", it.name, it.space.total_mb, it.space.free_mb)
-
-
-def _store_troubles(stores: list[Datastore]) -> Iterator[Json]:
-    for it in sorted(stores, key=lambda it: it.oid):
-        path = f"datastores/{it.oid}"
-        if error := it.template.get("ERROR"):
-            yield _item("bad", path, it.name, "has a problem", messages.plain(error))
-        elif it.has_own_space:  # Its LIMIT_MB may leave less than is free.
-            yield from _lack_of_space(path, it.name, it.used_mb + it.available_mb, it.available_mb)
-
-
-def _lack_of_space(path: str, name: str, total_mb: int, free_mb: int) -> Iterator[Json]:
-    if total_mb and total_mb - free_mb >= FULL * total_mb:
-        left = f"{wording.size(free_mb)} of {wording.size(total_mb)} are free."
-        yield _item("warn", path, name, "is short of space", left)
-
-
-def _bookings(sums: Json) -> Iterator[Json]:
-    for name, word in (("cpu", "CPU"), ("memory_kb", "memory")):
-        total, booked = sums[name]["total"], sums[name]["booked"]
-        if total and booked >= FULL * total:
-            text = f"have {booked / total:.0%} of their {word} booked"
-            yield _item("warn", "hosts", "The hosts", text, "New VMs may find no room.")
+        roles = [server["role"] for server in zone["servers"]]
+        return {"problems": zone["problems"], "notices": zone["notices"], "roles": roles}

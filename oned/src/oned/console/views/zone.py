@@ -4,19 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 from contextlib import suppress
-from dataclasses import asdict
 from datetime import datetime
-from functools import cached_property
 from urllib.parse import urljoin
 
 import msgspec
 
 from oned.console import problems
-from oned.console.selection import Selection
 from oned.console.views.base import Json, View
-from oned.console.views.pools import POOLS
 from oned.fitness import outlook
 from oned.fitness.overview import Overview
+from oned.fitness.problems import Concern
 from oned.model.calls.failures import Failure
 from oned.resources.federation import overview
 from oned.resources.zone.maintenance import SILENCE_SECONDS_MAX
@@ -37,28 +34,15 @@ class ServerView(View):
 
 
 class ZoneView(ServerView):
-    @cached_property
-    def _hosts(self) -> Selection:
-        return Selection(self.viewer, self.shared.cache, POOLS["hosts"])
-
     async def read(self) -> Json:
         own, services = await super().read(), self.viewer.services
         others = {it["endpoint"]: it["id"] for it in own["members"] if it["id"] != own["server_id"]}
         found = await self.shared.survey.reports(self.viewer, list(others))
         reports = {oid: found[url] for url, oid in others.items() if url in found}
-        await self._hosts.refresh()
-        zone = assemble(own, reports, services.now()) | {
-            "hosts": self._hosts.counts(),
-            "activation": services.phase.value,
-            "activation_advice": own["activation_advice"],
-            "takeover": own.get("takeover", ""),
-            "is_disabled": services.zone_disabled,
-            "id": services.zone_id,
-        }
+        zone = assemble(own, reports, services.now()) | {"id": services.zone_id}
         if federation := zone["federation"]:
             zone["zones"] = [self._member(each) for each in overview.zones(federation)]
-        zone["problems"] = [it._asdict() for it in problems.find(zone, services.now())]
-        return zone | {"notices": problems.notices(zone)}
+        return zone
 
     def _member(self, member: overview.ZoneLag) -> Json:
         """Describe a zone of the federation, with the URL of its console."""
@@ -87,7 +71,7 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
     members = (leader or own)["members"] or [alone]
     servers = [_server(member, reports, own) for member in members]
     return {
-        "concerns": _add_fitness(servers, [leader or own, own, *answers]),
+        **problems.of_zone(_add_fitness(servers, [leader or own, own, *answers]), answers),
         "term": term,
         "commit": max(report["commit"] for report in answers),
         "level": (leader or own)["level"],
@@ -97,7 +81,7 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
     }
 
 
-def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Json]:
+def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Concern]:
     """Give each server its fitness, by the first report that has any. Return the concerns."""
     views = []
     for report in reports:
@@ -114,8 +98,7 @@ def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Json]:
                 "impairments": sorted({it.name for it in found.impairments}),
                 "is_kept": bool(found.despite),
             }
-    concerns = [each for server in zone.servers for each in outlook.of_fitness(server)]
-    return [asdict(each) for each in (*concerns, *outlook.of_leadership(zone, views))]
+    return outlook.standing(*views)
 
 
 def _server(member: Json, reports: dict[int, Json | None], own: Json) -> Json:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import asdict
 
 from oned.fitness import choice, impairments, outlook
 from oned.fitness.overview import Overview, Server, State
+from oned.fitness.problems import Concern
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -52,7 +54,17 @@ def overview_xml(overview: Overview) -> str:
         "recent_transfers": overview.recent_transfers,
         "leader_stays": overview.leader_stays,
     }
-    return xml.record("FITNESS", fields, f"<SERVER_POOL>{servers}</SERVER_POOL>")
+    listed = _problems_xml(outlook.standing(overview))
+    return xml.record(
+        "FITNESS", fields, f"<SERVER_POOL>{servers}</SERVER_POOL><PROBLEMS>{listed}</PROBLEMS>"
+    )
+
+
+def _problems_xml(concerns: Iterable[Concern]) -> str:
+    return "".join(
+        xml.record("PROBLEM", asdict(concern) | {"failover": int(concern.failover)})
+        for concern in concerns
+    )
 
 
 def _server_xml(server: Server) -> str:
@@ -65,9 +77,10 @@ def _server_xml(server: Server) -> str:
         "state": server.state,
         "despite": ",".join(server.despite),
         "clock_offset": "" if offset is None else offset,
+        "auto_transfer": int(server.auto_transfer),
     }
     found = "".join(xml.record("IMPAIRMENT", asdict(each)) for each in server.impairments)
-    return xml.record("SERVER", fields, found)
+    return xml.record("SERVER", fields, found + _problems_xml(server.problems))
 
 
 def _release_leader(call: Call, oid: int) -> int:

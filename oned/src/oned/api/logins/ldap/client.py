@@ -1,9 +1,10 @@
-"""Verifies a password with LDAP servers. It blocks, and is imported at the first login."""
+"""Verifies a password with LDAP servers. It blocks, and is imported at its first use."""
 
 from __future__ import annotations
 
 import warnings
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -66,7 +67,43 @@ def verify(path: Path, name: str, password: str) -> Entry | None:
     return None
 
 
+def unreachable(path: Path) -> list[str]:
+    """Return the servers of each directory of which none answers. Raises ``ConfigError``."""
+    directories = ldap.load(path)
+    silent = {
+        f"{server.host}:{server.port}"
+        for replicas in (*directories.order, *directories.by_pattern.values())
+        if not any(_answers(replica, path.parent) for replica in replicas)
+        for server in replicas
+    }
+    return sorted(silent)
+
+
+def _answers(server: ldap.Server, folder: Path) -> bool:
+    """Bind anonymously, and accept a refusal. Repeating a wrong password could lock ``:user``."""
+    try:
+        with _connected(server, folder, is_anonymous=True) as link:
+            link.bind()
+            return link.result["result"] not in (_BUSY, _UNAVAILABLE)
+    except (LDAPException, OSError):
+        return False
+
+
 def _ask(server: ldap.Server, folder: Path, name: str, password: str) -> Entry | None:
+    with _connected(server, folder) as link:
+        if not link.bind():
+            raise ConnectionError(f"the login of :user failed: {link.result['description']}")
+        entry = _find(link, server, name)
+        if entry and link.rebind(entry.dn, password.encode(), ldap3.SIMPLE):
+            return entry
+        if link.result["result"] in (_BUSY, _UNAVAILABLE):
+            raise ConnectionError(link.result["description"])
+        return None
+
+
+@contextmanager
+def _connected(server: ldap.Server, folder: Path, *, is_anonymous: bool = False) -> Iterator[Any]:
+    """Open a connection with the configured encryption. The caller binds it."""
     method, ca_file = (tls.method, tls.tls_options.ca_file) if (tls := server.tls) else ("", None)
     address = ldap3.Server(
         server.host,
@@ -78,8 +115,8 @@ def _ask(server: ldap.Server, folder: Path, name: str, password: str) -> Entry |
     )
     link = ldap3.Connection(
         address,
-        server.user,
-        server.password and server.password.encode(),
+        None if is_anonymous else server.user,
+        None if is_anonymous else server.password and server.password.encode(),
         auto_referrals=False,  # they would carry the password to another server
         receive_timeout=server.timeout,
     )
@@ -87,14 +124,7 @@ def _ask(server: ldap.Server, folder: Path, name: str, password: str) -> Entry |
         link.open()
         if method == "start_tls" and not link.start_tls():
             raise ConnectionError("StartTLS was refused")
-        if not link.bind():
-            raise ConnectionError(f"the login of :user failed: {link.result['description']}")
-        entry = _find(link, server, name)
-        if entry and link.rebind(entry.dn, password.encode(), ldap3.SIMPLE):
-            return entry
-        if link.result["result"] in (_BUSY, _UNAVAILABLE):
-            raise ConnectionError(link.result["description"])
-        return None
+        yield link
     finally:
         with suppress(LDAPException, OSError):
             link.unbind()

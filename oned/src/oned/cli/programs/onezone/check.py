@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import suppress
-from dataclasses import asdict, dataclass
-from urllib.parse import urlsplit
+from dataclasses import asdict, dataclass, replace
 
 import click
 from lxml import etree
@@ -19,8 +16,8 @@ from oned.cli.toolkit.resource import ZONE, CommandError, document_options
 from oned.cli.toolkit.session import Session
 from oned.fitness import outlook
 from oned.fitness.impairments import DATABASE
-from oned.fitness.outlook import Concern
 from oned.fitness.overview import Overview, Server, State
+from oned.fitness.problems import TROUBLE, Concern
 from oned.model.calls.failures import Code, FailureKind
 
 EXIT_PROBLEMS = 1
@@ -40,20 +37,31 @@ class _Result:
     def problems(self) -> int:
         return sum(it.severity != outlook.NOTICE for it in self.concerns)
 
+    def of_failover(self) -> _Result:
+        """Return the part that concerns a failover."""
+        return replace(self, concerns=[concern for concern in self.concerns if concern.failover])
+
 
 @click.command("check", cls=ResourceCommand)
 @argument("zoneid", required=False)
 @click.option("--strict", is_flag=True, help="Also exit with 1 for a notice or an unchecked server")
+@click.option(
+    "--all",
+    "counts_all",
+    is_flag=True,
+    help="Also exit with 1 for problems that concern no failover",
+)
 @document_options
 @connected
-def check(session: Session, zoneid: str | None, strict: bool, form: str | None) -> None:
-    """List what would go wrong in the zone's next failover, with the remedies.
+def check(
+    session: Session, zoneid: str | None, strict: bool, counts_all: bool, form: str | None
+) -> None:
+    """List the zone's standing problems, with their remedies.
 
     It changes nothing, and needs no leader. What could not be checked goes to standard error.
-    The exit code is 0 if there is no problem, 1 if there is one, and 255 if the zone could not
-    be checked. Notices are no problems: differing settings, a server of an earlier release, a
-    kept leader, automatic transfers that are turned off, a zone of one or two servers, and
-    passwords that arrive over plain HTTP.
+    The exit code is 1 if a problem concerns the next failover, 255 if the zone could not be
+    checked, and else 0. With --all, other problems count too, such as an overdue backup or a full
+    network. Notices, such as differing settings or a zone of one server, are no problems.
     """
     session, number = _enter(session, zoneid)
     zone = session.document("one.zone.info", number)
@@ -72,7 +80,8 @@ def check(session: Session, zoneid: str | None, strict: bool, form: str | None) 
             f"Zone {number} could not be checked: no server that answers reports its fitness."
             " That needs release 0.5."
         )
-    if result.problems or (strict and (result.concerns or result.skipped)):
+    counted = result if counts_all else result.of_failover()
+    if counted.problems or (strict and (counted.concerns or result.skipped)):
         raise click.exceptions.Exit(EXIT_PROBLEMS)
 
 
@@ -124,28 +133,17 @@ def _examine(session: Session, zone: etree._Element) -> _Result:
     views = survey.views([first, *rest] if first.status.get("STATE") != "0" else [first])
     combined = outlook.combine(views) if views else _without_fitness(answers)
     by_name = {name: answer for (_, name), answer in answers.items()}
-    concerns: list[Concern] = []
+    concerns = outlook.standing(*views or [combined])
+    troubled = {concern.server for concern in concerns if concern.name == TROUBLE.name}
     skipped = []
     for server in combined.servers:
         answer = by_name.get(server.name, survey.Answer())
-        concerns += outlook.of_membership(server, seen_by=combined.server or "this command")
-        concerns += [*outlook.of_fitness(server), *_of_trouble(server.name, answer)]
+        # Servers before release 0.6 tell this only in their Raft status.
+        if (trouble := answer.status.get("TROUBLE")) and server.name not in troubled:
+            concerns.append(TROUBLE.concern(f"{server.name} {trouble}", server=server.name))
         if answer.error and server.state is not State.UNREACHABLE:
             skipped.append(f"what only {server.name} itself reports. {answer.error}")
-    concerns += [*outlook.of_leadership(combined, views), *outlook.of_quorum(combined)]
-    concerns += _of_endpoint(zone, endpoints[1:])
     return _Result(combined, concerns, skipped)
-
-
-def _of_endpoint(zone: etree._Element, servers: list[str]) -> Iterator[Concern]:
-    """Find a zone's ENDPOINT that still names HTTP on the port where its servers demand HTTPS."""
-    endpoint = zone.findtext("TEMPLATE/ENDPOINT", "")
-    with suppress(ValueError):
-        own, *others = ((it.scheme, it.port) for it in map(urlsplit, (endpoint, *servers)))
-        if own[0] == "http" and ("https", own[1]) in others:
-            text = f"The zone's ENDPOINT is {endpoint}, but its servers serve only HTTPS"
-            remedy = f"Change it with 'onezone update {zone.findtext('ID')}'."
-            yield Concern("", "endpoint", outlook.NOTICE, text, remedy)
 
 
 def _without_fitness(answers: dict[tuple[int, str], survey.Answer]) -> Overview:
@@ -155,12 +153,6 @@ def _without_fitness(answers: dict[tuple[int, str], survey.Answer]) -> Overview:
         for (oid, name), it in answers.items()
     )
     return Overview("", tuple(servers))
-
-
-def _of_trouble(name: str, answer: survey.Answer) -> Iterator[Concern]:
-    if trouble := answer.status.get("TROUBLE"):
-        remedy = "Read its log, and docs/how-to/troubleshooting.md."
-        yield Concern(name, "trouble", outlook.CRITICAL, f"{name} {trouble}", remedy)
 
 
 def _print(result: _Result) -> None:
@@ -184,12 +176,15 @@ def _print_concerns(result: _Result, server: str, *, indent: str) -> None:
 def _summary(result: _Result) -> str:
     problems, notices = result.problems, len(result.concerns) - result.problems
     text = f"{problems or 'no'} {'problem' if problems == 1 else 'problems'} found"
+    if others := problems - result.of_failover().problems:
+        text += f" ({others} not about a failover)"
     return text + (f", {notices} {'notice' if notices == 1 else 'notices'}" if notices else "")
 
 
 def _document(zone: etree._Element, result: _Result) -> etree._Element:
     root = etree.Element("ZONE_CHECK")
     _fill(root, id=zone.findtext("ID"), name=zone.findtext("NAME"), problems=result.problems)
+    _fill(root, failover_problems=result.of_failover().problems)
     servers, findings, skipped = (
         etree.SubElement(root, tag) for tag in ("SERVERS", "FINDINGS", "SKIPPED")
     )
@@ -198,7 +193,10 @@ def _document(zone: etree._Element, result: _Result) -> etree._Element:
         roles = {"voter": int(it.voter), "leads": int(it is leader)}
         _fill(etree.SubElement(servers, "SERVER"), id=it.id, name=it.name, state=it.state, **roles)
     for concern in result.concerns:
-        _fill(etree.SubElement(findings, "FINDING"), **asdict(concern))
+        _fill(
+            etree.SubElement(findings, "FINDING"),
+            **asdict(concern) | {"failover": int(concern.failover)},
+        )
     for text in result.skipped:
         _fill(skipped, text=text)
     return root

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from oned.cli.client import Client, ClientError, UnknownMethodError
 from oned.cli.toolkit.session import Session
 from oned.fitness.overview import Overview, Server, Shown, State
+from oned.fitness.problems import Concern
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -101,4 +102,12 @@ def _server(found: _Element) -> Server:
             for each in found.iterfind("IMPAIRMENT")
         ),
         despite=tuple(filter(None, found.findtext("DESPITE", "").split(","))),
+        problems=tuple(map(_concern, found.iterfind("PROBLEM"))),
+        auto_transfer=found.findtext("AUTO_TRANSFER") != "0",
     )
+
+
+def _concern(problem: _Element) -> Concern:
+    fields = ("server", "name", "severity", "text", "remedy")
+    texts = {name: problem.findtext(name.upper(), "") for name in fields}
+    return Concern(**texts, failover=problem.findtext("FAILOVER") == "1")

@@ -5,7 +5,7 @@ import { KB, MB, bytes, count, duration, plural } from "../format.js";
 import { badge, card, heading, inline, link, meter, muted, toneOf } from "../widgets.js";
 import { events } from "./activity.js";
 import { quotaTiles } from "./quotas.js";
-import { healthOf, problem, standing } from "./zone.js";
+import { healthOf, notice, problem } from "./zone.js";
 
 const RECENT_ROWS = 8;
 const STEPS = {
@@ -28,14 +28,14 @@ export const overview = {
     if (!main) return heading("Overview");
     const { sees_hosts, sees_zone } = page.account;
     const items = [...main.attention, ...failures(page, recent, main.attention)].toSorted((a, b) => (b.tone === "bad") - (a.tone === "bad"));
-    const problems = zone?.problems ?? [];
-    const banners = zone ? standing(zone).filter(Boolean) : [];
+    // The zone's list has objects only by their IDs, and the items name them.
+    const unnamed = (list = []) => list.filter(({ name }) => !items.some((entry) => entry.problem === name));
+    const [problems, notices] = [unnamed(zone?.problems), unnamed(zone?.notices)];
     const isBad = items.some((it) => it.tone === "bad") || problems.some((it) => it.is_critical);
-    const verdict = isBad ? ["bad", "Needs attention"] : items.length + problems.length + banners.length ? ["warn", "Has warnings"] : ["good", "All right"];
+    const verdict = isBad ? ["bad", "Needs attention"] : items.length + problems.length ? ["warn", "Has warnings"] : ["good", "All right"];
     return [
       heading("Overview", { beside: recent && (zone || !sees_zone) && badge(...verdict) }, h("a.button.primary", { href: "#/vms/new" }, "Create VM")),
-      banners,
-      items.length + problems.length > 0 && h("ul.problems", { "aria-label": "What needs attention" }, problems.map(problem), items.map(item)),
+      items.length + problems.length + notices.length > 0 && h("ul.problems", { "aria-label": "What needs attention" }, problems.map(problem), items.map(item), notices.map(notice)),
       main.has && firstSteps(page, main.has),
       h("div.tiles", { "data-key": "counts" },
         countTile("Virtual machines", "vms", main.vms), sees_hosts && countTile("Hosts", "hosts", main.hosts), zone && servers(zone)),
@@ -56,9 +56,9 @@ const failures = (page, recent, named) =>
   (recent?.failures ?? []).filter((it) => !named.some(({ path }) => path === `vms/${it.vm}`)).map((it) =>
     ({ tone: "warn", path: `vms/${it.vm}/activity`, name: it.object.name, text: `had a failed task ${duration(page.live.now() - it.time)} ago`, detail: it.reason }));
 
-const item = ({ tone, path, name, text, detail }) =>
-  h(`li.callout.${tone}`, { "data-key": `${path} ${name}` },
-    h("div", h("p", link(path, h("bdi", name)), ` ${text}.`), detail && h("p.remedy.note", inline(detail))));
+const item = ({ problem: kind, tone, path, name, text, detail, remedy }) =>
+  h(`li.callout.${tone}`, { "data-key": `${kind} ${path} ${name}` },
+    h("div", h("p", path ? link(path, h("bdi", name)) : h("bdi", name), ` ${text}.`), detail && h("p.remedy.note", inline(detail)), remedy && h("p.remedy", remedy)));
 
 function firstSteps(page, has) {
   const steps = Object.entries(STEPS).filter(([name]) => page.account.may_create.includes(name));
@@ -78,7 +78,7 @@ function countTile(title, path, counts) {
 
 function servers({ roles, problems }) {
   const answering = roles.filter((it) => it !== "down").length;
-  const [tone, text] = healthOf(problems);
+  const [tone, text] = healthOf(problems.filter(({ failover }) => failover));
   return h("div.card.tile", muted(link("zone", "Servers")), h("b", answering < roles.length ? `${answering} of ${roles.length}` : count(answering)),
     h("small.dots", h(`span.${tone}`, text.toLowerCase())));
 }

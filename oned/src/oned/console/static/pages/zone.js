@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { count, date, duration, moment, words } from "../format.js";
 import { formButton } from "../forms.js";
-import { badge, by, callout, card, command, facts, heading, icon, link, mono, muted, wholeTable } from "../widgets.js";
+import { badge, by, card, facts, heading, icon, link, mono, muted, wholeTable } from "../widgets.js";
 
 const ROLE_TONES = { leader: "accent", solo: "accent", follower: "good", candidate: "warn", down: "bad" };
 const FITNESS = { fit: ["good", "Fit to lead"], impaired: ["warn", "Impaired"], unknown: ["plain", "Fitness unknown"] };
@@ -16,8 +16,7 @@ export const zone = {
     const { problems, level, notices = [] } = main;
     return [
       heading("Zone", { beside: badge(...healthOf(problems)) }),
-      standing(main),
-      problems.length + notices.length > 0 && h("ul.problems", problems.map(problem), notices.map((it) => h("li.callout.info", explained(it)))),
+      problems.length + notices.length > 0 && h("ul.problems", problems.map(problem), notices.map(notice)),
       h("div.tiles",
         h("div.card.tile", muted("Raft term"), h("b", count(main.term)), h("small", `${count(main.commit)} entries committed`)),
         h("div.card.tile", muted("Level"), h("b", level.zone ?? "–"),
@@ -31,23 +30,9 @@ export const zone = {
 
 export const healthOf = (problems) => (problems.some((it) => it.is_critical) ? ["bad", "Needs attention"] : problems.length ? ["warn", "Degraded"] : ["good", "Healthy"]);
 
-/** Why the zone does not work as usual, although its servers may be healthy. */
-export const standing = (it) => [
-  activation(it.activation, it.activation_advice, it.id),
-  it.is_disabled && callout("warn", "This zone is disabled", h("p", "It refuses changes until you enable it:"), command(`onezone enable ${it.id}`)),
-];
-
-function activation(phase, advice, id) {
-  if (phase === "asking") return callout("info", advice);
-  if (advice) return callout("warn", "This restored zone is not activated", h("p", advice), command(`onezone activate ${id}`));
-  if (phase === "activating") return callout("info", "This imported zone is being activated");
-  return phase === "inactive" &&
-    callout("warn", "This zone was imported, and is not activated yet",
-      h("p", "It contacts no host, and starts or changes no VM. Stop the old front-ends, check, and then activate it:"),
-      command(`onezone activate ${id} --check\nonezone activate ${id}`));
-}
-
 const explained = ({ text, remedy }) => h("div", h("p", text), remedy && h("p.remedy", remedy));
+
+export const notice = (it) => h("li.callout.info", explained(it));
 
 export const problem = (it) =>
   h(`li.callout.${it.is_critical ? "bad" : "warn"}`, explained(it), link(`runbook?name=${it.runbook}`, "Runbook"));

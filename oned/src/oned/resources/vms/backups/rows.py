@@ -61,6 +61,18 @@ class Requester(NamedTuple):
 REQUESTERS = Table("backup_requesters", Requester, level=Level.SAFEGUARDS, shared=False)
 
 
+class Failures(NamedTuple):
+    """How many of a VM's backups have failed since its last good one, and why the last did."""
+
+    vm: int
+    attempts: int
+    message: str
+
+
+FAILURES = Table("backup_failures", Failures, level=Level.SHARED_FAULTS, shared=False)
+MESSAGE_LENGTH = 1000
+
+
 def set_requester(draft: Draft, vm: int, caller: Caller) -> None:
     if draft.call.has(REQUESTERS.level):
         draft.put(REQUESTERS, Requester(vm, caller.uid, caller.egid))
@@ -76,8 +88,25 @@ def put(draft: Draft, backup: Backup) -> None:
 def end(draft: Draft, backup: Backup, error: str | None) -> None:
     """Delete a backup's row. ``error`` is empty after a success, and None if it was cancelled."""
     _delete(draft, backup.vm)
+    if error:
+        _count_failure(draft, backup, error)
+    elif error is not None:
+        _forget_failures(draft, backup.vm)
     if (job := _job(draft, backup)) and error is not None:
         record(draft, job, backup.vm, error)
+
+
+def _count_failure(draft: Draft, backup: Backup, error: str) -> None:
+    """Record a failure, unless the VM has ended or the job is not its own."""
+    vm = Vm.load(draft.call.reader, backup.vm) if draft.call.has(FAILURES.level) else None
+    if vm and vm.lifecycle_state.exists and backup.job in (-1, vm.backups.job):
+        attempts = former.attempts if (former := draft.get(FAILURES, vm.oid)) else 0
+        draft.put(FAILURES, Failures(vm.oid, attempts + 1, error[:MESSAGE_LENGTH]))
+
+
+def _forget_failures(draft: Draft, vm: int) -> None:
+    if draft.get(FAILURES, vm):
+        draft.delete(FAILURES, vm)
 
 
 def record(draft: Draft, job: BackupJob, vm: int, error: str) -> None:
@@ -100,7 +129,8 @@ def leave(draft: Draft, job: BackupJob, vm: int) -> None:
 
 
 def release(draft: Draft, vm: Vm) -> None:
-    """Take a VM that ends out of its job."""
+    """Take a VM that ends out of its job, and forget its failed backups."""
+    _forget_failures(draft, vm.oid)
     moves.settle(draft, vm)
     if vm.backups.job >= 0 and BackupJob.load(draft.call.reader, vm.backups.job):
         leave(draft, job := draft.edit(BackupJob, vm.backups.job), vm.oid)

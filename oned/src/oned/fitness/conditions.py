@@ -1,0 +1,135 @@
+"""Finds the standing problems in a server's ``/status``: see docs/reference/admin-api.md."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from datetime import datetime
+from typing import Any, TypeAlias
+from urllib.parse import urlsplit
+
+from oned.fitness import problems
+from oned.fitness.impairments import Finding, Severity, listed
+from oned.fitness.reports import FRESH_SECONDS
+
+Section: TypeAlias = Mapping[str, Any]
+
+LAG_MAX = 1000
+SILENT_MASTER_SECONDS = 60
+ARCHIVE_LAG_SECONDS = 60
+STANDBY_LAG_SECONDS = 300
+FLAPPING_ELECTIONS, FLAPPING_SECONDS = 3, 900
+CERTIFICATE_DAYS, AUTHORITY_DAYS, CRITICAL_DAYS = 30, 90, 7
+_DAY = 86400
+
+
+def of_status(status: Section) -> Iterator[Finding]:
+    """Yield the problems in ``/status``, to which the server's ``elections`` are added."""
+    yield from of_certificates(status["certificates"], status["time"])
+    yield from _of_replication(status)
+    yield from _of_copies(status["archive"], status["standby"])
+    yield from _of_federation(status["federation"] or {})
+    if advice := status["takeover"]:
+        text = "Another zone may have taken over"
+        yield problems.TAKEOVER.found(text, remedy=f"{advice}.")
+
+
+def of_certificates(certificates: Mapping[str, Section], now: float) -> Iterator[Finding]:
+    """Yield the certificates that are near their end, and the CAs behind them that are."""
+    for port, certificate in certificates.items():
+        if severity := _urgency(certificate, now, CERTIFICATE_DAYS):
+            text = f"has a certificate on its {port} port that {_ending(certificate, now)}"
+            yield problems.CERTIFICATE.found(text, severity=severity)
+        issuer = certificate["issuer"]
+        if issuer and (severity := _urgency(issuer, now, AUTHORITY_DAYS)):
+            text = f"The CA of the {port} certificates {_ending(issuer, now)}"
+            yield problems.AUTHORITY.found(text, severity=severity)
+
+
+def _urgency(validity: Section, now: float, days: int) -> Severity | None:
+    """Scale the limits with the lifetime, since short-lived certificates are renewed late."""
+    end = _seconds(validity["not_after"])
+    left, lifetime = end - now, end - _seconds(validity["not_before"])
+    if left < min(lifetime / 12, CRITICAL_DAYS * _DAY):
+        return Severity.CRITICAL
+    return Severity.DEGRADED if left < min(lifetime / 4, days * _DAY) else None
+
+
+def _ending(validity: Section, now: float) -> str:
+    end = validity["not_after"]
+    return f"{'expires' if _seconds(end) > now else 'expired'} at {end}"
+
+
+def _seconds(moment: str) -> float:
+    return datetime.fromisoformat(moment).timestamp()
+
+
+def _of_replication(status: Section) -> Iterator[Finding]:
+    if behind := [member["name"] for member in status["members"] if _lags(member)]:
+        text = f"The leader is more than {LAG_MAX:,} entries ahead of {listed(behind)}"
+        yield problems.LAGGING.found(text)
+    recent = sum(
+        election["is_exact"] and election["age_seconds"] < FLAPPING_SECONDS
+        for election in status["elections"]
+    )
+    if recent > FLAPPING_ELECTIONS:
+        text = f"The leader has changed {recent} times in {FLAPPING_SECONDS // 60} minutes"
+        yield problems.FLAPPING.found(text)
+
+
+def _lags(member: Section) -> bool:
+    """Whether a voter is far behind. A learner and a silent server are listed as such."""
+    silence = member["last_contact_seconds"]
+    answers = silence is not None and silence < FRESH_SECONDS
+    return bool(member["voter"] and answers and (member["lag"] or 0) > LAG_MAX)
+
+
+def _of_copies(archive: Section | None, standby: Section | None) -> Iterator[Finding]:
+    if archive and archive["errors"]:
+        yield problems.ARCHIVE.found("The zone's archive cannot be written")
+    elif archive and archive["lag_seconds"] > ARCHIVE_LAG_SECONDS:
+        yield problems.ARCHIVE.found("The zone's archive is more than a minute behind")
+    if standby and standby["error"]:
+        yield problems.STANDBY.found("This standby cannot follow its primary")
+    elif standby and standby["lag_seconds"] > STANDBY_LAG_SECONDS:
+        yield problems.STANDBY.found("This standby is more than five minutes behind its primary")
+
+
+def _of_federation(federation: Section) -> Iterator[Finding]:
+    if reason := federation.get("waiting"):
+        text = f"This restored master changes no shared object yet: {reason.rstrip('.')}"
+        yield problems.FEDERATION_WAITING.found(text)
+    elif federation.get("silence_seconds", 0) > SILENT_MASTER_SECONDS:
+        yield problems.FEDERATION.found("The federation's master does not answer")
+    elif (federation.get("lag") or 0) > LAG_MAX:
+        yield problems.FEDERATION.found("The zone is far behind the federation's master")
+
+
+def of_activation(phase: str, advice: str, zone_id: int, *, is_standby: bool) -> Iterator[Finding]:
+    """Yield why a zone changes no host, given ``activation`` and its advice."""
+    if phase == "active":
+        return
+    if advice:
+        text, remedy = "The zone is not activated", f"{advice}."
+    elif phase == "activating":
+        text, remedy = "This imported zone is being activated", "Wait."
+    else:
+        text = "This zone was imported, and is not activated yet: it starts or changes no VM"
+        command = f"onezone activate {zone_id}"
+        remedy = f"Stop the old front-ends, and run '{command} --check' and '{command}'."
+    severity = Severity.NOTICE if is_standby or phase != "inactive" else None
+    yield problems.INACTIVE.found(text, severity=severity, remedy=remedy)
+
+
+def of_endpoint(zone_id: int, endpoint: str, servers: Iterable[str]) -> Iterator[Finding]:
+    """Find a zone's ENDPOINT that still names HTTP on the port where its servers demand HTTPS."""
+    with suppress(ValueError):
+        own, *others = map(urlsplit, (endpoint, *servers))
+        if own.scheme == "http" and ("https", own.port) in [
+            (url.scheme, url.port) for url in others
+        ]:
+            public = f"http://{own.netloc.rpartition('@')[2]}{own.path}"
+            text = f"The zone's ENDPOINT is {public}, but its servers serve only HTTPS"
+            yield problems.ENDPOINT.found(
+                text, remedy=f"Change it with 'onezone update {zone_id}'."
+            )

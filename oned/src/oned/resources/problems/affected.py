@@ -1,0 +1,46 @@
+"""An object that has a standing problem, and the summary of all such objects."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from oned.fitness.impairments import NAMES_SHOWN, Finding, Severity
+from oned.fitness.problems import Problem
+
+ALL_HOSTS = -1
+"""As an ID: the hosts together."""
+
+_WORDS = {"vm": "VM", "vnet": "Network", "backupjob": "Backup job"}
+
+
+class Affected(NamedTuple):
+    """One object's problem.
+
+    Attributes:
+        noun: the object's type, as in audit records.
+        text: a phrase that follows its name. It is public, so it quotes nobody.
+        cause: only for those who may see the object.
+        is_expected: it counts only as a notice.
+    """
+
+    problem: Problem
+    noun: str
+    oid: int
+    text: str
+    cause: str = ""
+    is_expected: bool = False
+
+
+def summarize(objects: Sequence[Affected]) -> Finding:
+    """Describe the objects that have one problem. The result names them only by their IDs."""
+    first, *others = sorted(objects, key=lambda affected: affected.is_expected)
+    if first.oid == ALL_HOSTS:
+        text = f"The hosts {first.text}"
+    else:
+        text = f"{_WORDS.get(first.noun, first.noun.capitalize())} {first.oid} {first.text}"
+    if others:
+        text += f". Also affected: {', '.join(str(other.oid) for other in others[:NAMES_SHOWN])}"
+    if len(others) > NAMES_SHOWN:
+        text += f" and {len(others) - NAMES_SHOWN:,} more"
+    return first.problem.found(text, severity=Severity.NOTICE if first.is_expected else None)

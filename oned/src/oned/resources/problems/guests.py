@@ -1,0 +1,101 @@
+"""Judges VMs, backup jobs, images and networks, each from its stored XML and its own rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.fitness import problems
+from oned.model.calls.call import Call
+from oned.model.pools.paths import BodyFields, BodyPath
+from oned.model.vm_states import State
+from oned.resources.images import model as images
+from oned.resources.networks.lease_rows import StoredLeases
+from oned.resources.networks.model import Network
+from oned.resources.problems.affected import Affected
+from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vms.attributes.schedules import BACKUP
+from oned.resources.vms.backups.rows import FAILURES
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
+
+CAUSE_LENGTH = 1000
+"""Characters that are kept of a text that an owner can write."""
+
+FAILED_STATES = frozenset(state for state in State if state.is_failure) | {State.UNKNOWN}
+
+_HEAD = BodyFields(Vm.KIND, "ID", "STATE", "LCM_STATE")
+_ERROR = BodyPath(None, "USER_TEMPLATE/ERROR")
+_SCHED_MESSAGE = BodyPath(None, "USER_TEMPLATE/SCHED_MESSAGE")
+
+
+def of_vm_state(_call: Call, body: str) -> Iterator[Affected]:
+    oid, *codes = _HEAD.read(body)
+    state = State(tuple(codes))
+    if state in FAILED_STATES:
+        cause = _ERROR.text(body)[:CAUSE_LENGTH]
+        yield Affected(problems.VM_FAILED, "vm", oid, "has failed", cause)
+    elif state is State.PENDING and (cause := _SCHED_MESSAGE.text(body)[:CAUSE_LENGTH]):
+        yield Affected(problems.VM_UNPLACED, "vm", oid, "cannot be placed", cause)
+
+
+def of_vm_schedules(call: Call, body: str) -> Iterator[Affected]:
+    """Yield whether a VM's backups have stopped, and whether another action is refused."""
+    vm = Vm.parse(body)
+    state = vm.lifecycle_state
+    if not state.exists:
+        return
+    pending = [action for action in SCHEDULES.find(call.reader, vm=vm.oid) if action.is_pending]
+    # An action that meets another operation merely waits for its end.
+    is_busy = state.is_changing and state not in FAILED_STATES
+    refused = [action for action in pending if action.message and not is_busy]
+    if cause := next((action.message for action in refused if action.action != BACKUP), ""):
+        text = "has a scheduled action that is refused"
+        yield Affected(problems.VM_SCHEDULES, "vm", vm.oid, text, cause)
+    if cause := next((action.message for action in refused if action.action == BACKUP), ""):
+        text = "is not backed up: its scheduled backup is refused"
+        yield Affected(problems.VM_BACKUPS, "vm", vm.oid, text, cause)
+    elif call.has(FAILURES.level) and (failure := FAILURES.get(call.reader, vm.oid)):
+        is_planned = vm.backups.job >= 0 or any(action.action == BACKUP for action in pending)
+        if is_planned or (failure.attempts > 1 and vm.template.get("ERROR")):
+            last = f"{failure.attempts} backups" if failure.attempts > 1 else "backup"
+            text = f"is not backed up: its last {last} failed"
+            yield Affected(problems.VM_BACKUPS, "vm", vm.oid, text, failure.message)
+
+
+def of_backup_job(call: Call, body: str) -> Iterator[Affected]:
+    job = BackupJob.parse(body)
+    pending = [
+        action for action in JOB_SCHEDULES.find(call.reader, vm=job.oid) if action.is_pending
+    ]
+    if pending and (count := len(job.error_vms)):
+        text = f"has failed for {count:,} VM{'s' * (count > 1)}"
+        cause = job.template.get("ERROR")[:CAUSE_LENGTH]
+        yield Affected(problems.BACKUP_JOBS, "backupjob", job.oid, text, cause)
+    elif cause := next((action.message for action in pending if action.message), ""):
+        yield Affected(problems.BACKUP_JOBS, "backupjob", job.oid, "is overdue", cause)
+
+
+def of_image(_call: Call, body: str) -> Iterator[Affected]:
+    image = images.Image.parse(body)
+    if image.state == images.State.ERROR:
+        cause = image.template.get("ERROR")[:CAUSE_LENGTH]
+        yield Affected(problems.IMAGE_ERROR, "image", image.oid, "cannot be used", cause)
+
+
+def of_network(call: Call, body: str) -> Iterator[Affected]:
+    """Yield whether a network is full. Shared ranges do not count, since they never fill."""
+    network, size = Network.parse(body), 0
+    for addresses in network.ranges:
+        if not addresses.is_shared:
+            if StoredLeases(call, network.oid, addresses).count() < addresses.size:
+                return
+            size += addresses.size
+    if size:
+        yield Affected(
+            problems.NETWORK_FULL,
+            "vnet",
+            network.oid,
+            "is full: it has no free address",
+            f"Addresses that are leased, held or reserved: {size:,}.",
+            is_expected=network.is_reservation,
+        )

@@ -1,0 +1,91 @@
+"""Judges hosts and datastores. They depend on each other, so they are judged together."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
+
+from oned.fitness import problems
+from oned.model.calls import wording
+from oned.model.calls.call import Call
+from oned.resources.datastores.model import Datastore
+from oned.resources.hosts.model import ERROR, MONITORED, OFFLINE, Host
+from oned.resources.problems.affected import ALL_HOSTS, Affected
+
+FULL = 0.9
+"""From this part of a capacity on, it needs attention."""
+
+_SHORT = "is short of space"
+
+
+class HostFacts(NamedTuple):
+    """The little that is kept in memory of each host."""
+
+    oid: int
+    state: int
+    cluster: int
+    share: dict[str, int]
+    error: str
+
+
+def read_host(_call: Call, body: str) -> Iterator[HostFacts]:
+    host = Host.parse(body)
+    error = host.template.get("ERROR").partition("\n")[0]
+    yield HostFacts(host.oid, host.state, host.cluster_id, host.share, error)
+
+
+def read_datastore(_call: Call, body: str) -> Iterator[Datastore]:
+    yield Datastore.parse(body)
+
+
+def judge(hosts: Collection[HostFacts], stores: Collection[Datastore]) -> Iterator[Affected]:
+    """Yield the problems of all hosts and datastores."""
+    # Where all system datastores are shared, VMs have no use for the disks of hosts.
+    local = {cluster for store in stores if not store.has_own_space for cluster in store.clusters}
+    for host in hosts:
+        yield from _of_host(host, uses_disk=host.cluster in local)
+    for store in stores:
+        yield from _of_datastore(store)
+    yield from _of_bookings([host for host in hosts if host.state == MONITORED])
+
+
+def _of_host(host: HostFacts, *, uses_disk: bool) -> Iterator[Affected]:
+    if host.state == ERROR:
+        yield Affected(problems.HOST_DOWN, "host", host.oid, "is out of service", host.error)
+    elif host.state == OFFLINE and (count := host.share["RUNNING_VMS"]):
+        text = f"is offline, but has {count:,} VM{'s' * (count > 1)}"
+        cause = "VMs there show their last known state until you enable the host."
+        yield Affected(problems.HOST_OFFLINE, "host", host.oid, text, cause)
+    elif (
+        host.state == MONITORED
+        and uses_disk
+        and (left := _shortage(host.share["MAX_DISK"], host.share["FREE_DISK"]))
+    ):
+        yield Affected(problems.HOST_DISK_FULL, "host", host.oid, _SHORT, left)
+
+
+def _of_datastore(store: Datastore) -> Iterator[Affected]:
+    available_mb = store.available_mb  # Its LIMIT_MB may leave less than is free.
+    if error := store.template.get("ERROR"):
+        yield Affected(problems.DATASTORE_ERROR, "datastore", store.oid, "has a problem", error)
+    elif store.has_own_space and (left := _shortage(store.used_mb + available_mb, available_mb)):
+        yield Affected(problems.DATASTORE_FULL, "datastore", store.oid, _SHORT, left)
+
+
+def _shortage(total_mb: int, free_mb: int) -> str:
+    """Say how much is free if that is little, and else return ""."""
+    if total_mb and total_mb - free_mb >= FULL * total_mb:
+        return f"{wording.size(free_mb)} of {wording.size(total_mb)} are free."
+    return ""
+
+
+def _of_bookings(hosts: Collection[HostFacts]) -> Iterator[Affected]:
+    scarce = []
+    for tag, word in (("CPU", "CPU"), ("MEM", "memory")):
+        total = sum(host.share[f"MAX_{tag}"] for host in hosts)
+        booked = sum(host.share[f"{tag}_USAGE"] for host in hosts)
+        if total and booked >= FULL * total:
+            scarce.append(f"{booked / total:.0%} of their {word}")
+    if scarce:
+        text = f"have {' and '.join(scarce)} booked"
+        yield Affected(problems.HOSTS_BOOKED, "host", ALL_HOSTS, text, "New VMs may find no room.")

@@ -1,0 +1,102 @@
+"""Declares the rows from which the problems of objects follow."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import TypeAlias
+
+from oned.fitness import problems
+from oned.model.calls.call import Call
+from oned.model.pools.objects import Kind
+from oned.model.pools.paths import BodyPath
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.datastores.model import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.images import model as images
+from oned.resources.networks.lease_rows import LEASES
+from oned.resources.networks.model import Network
+from oned.resources.problems import guests, hardware
+from oned.resources.problems.affected import Affected
+from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vms.backups.rows import FAILURES
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
+
+# ruff: noqa: S608  # the statements are made of constants
+
+Fact: TypeAlias = Affected | hardware.HostFacts | Datastore
+
+_AMONG = "IN (SELECT value FROM json_each(?1))"
+_IMAGE_ERROR = BodyPath(images.Image.KIND, "STATE").written(int(images.State.ERROR))
+_VM_CODES = ", ".join(sorted(str(state.value) for state in {*guests.FAILED_STATES, State.PENDING}))
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Source:
+    """One way to examine the objects of a pool.
+
+    Attributes:
+        read: returns what is kept of an object, given its stored XML.
+        parts: further tables that ``read`` uses, each with its column for the object's ID.
+        suspects: queries that narrow a list of IDs to those worth reading, by the zone level that
+            each needs. Without any, all are read.
+    """
+
+    kind: Kind
+    read: Callable[[Call, str], Iterable[Fact]]
+    parts: Mapping[str, str] = field(default_factory=dict)
+    suspects: Mapping[Level, str] = field(default_factory=dict)
+
+    def narrow(self, call: Call, ids: list[int]) -> set[int]:
+        """Return those of these objects that may have a problem."""
+        if not self.suspects:
+            return set(ids)
+        queries = [sql for level, sql in self.suspects.items() if call.has(level)]
+        return {int(oid or 0) for sql in queries for (oid,) in call.reader.rows(sql, (str(ids),))}
+
+
+ALL = (
+    Source(Host.KIND, hardware.read_host),
+    Source(Datastore.KIND, hardware.read_datastore),
+    Source(Network.KIND, guests.of_network, {LEASES.name: "network_id"}),
+    Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),
+    Source(
+        images.Image.KIND,
+        guests.of_image,
+        suspects={
+            Level.VMS: f"SELECT oid FROM image_pool WHERE oid {_AMONG}"
+            f" AND instr(body, '{_IMAGE_ERROR}')"
+        },
+    ),
+    Source(
+        Vm.KIND,
+        guests.of_vm_state,
+        suspects={
+            Level.VMS: f"SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE oid {_AMONG}"
+            f" AND (+state, +lcm_state) IN (VALUES {_VM_CODES})"
+        },
+    ),
+    Source(
+        Vm.KIND,
+        guests.of_vm_schedules,
+        {SCHEDULES.name: "vm", FAILURES.name: "vm"},
+        {
+            SCHEDULES.level: f"SELECT vm FROM {SCHEDULES.name} WHERE vm {_AMONG} AND message != ''",
+            FAILURES.level: f"SELECT vm FROM {FAILURES.name} WHERE vm {_AMONG}",
+        },
+    ),
+)
+
+
+def conclude(facts: list[Fact]) -> dict[str, list[Affected]]:
+    """Return the affected objects by problem, in the order of declarations and then of IDs."""
+    hosts = [fact for fact in facts if isinstance(fact, hardware.HostFacts)]
+    stores = [fact for fact in facts if isinstance(fact, Datastore)]
+    objects = [fact for fact in facts if isinstance(fact, Affected)]
+    objects += hardware.judge(hosts, stores)
+    by_problem: dict[str, list[Affected]] = {name: [] for name in problems.ALL}
+    for affected in sorted(objects, key=lambda affected: affected.oid):
+        by_problem[affected.problem.name].append(affected)
+    return {name: group for name, group in by_problem.items() if group}

@@ -1,0 +1,57 @@
+"""Reports the standing problems that follow from this server's status and settings."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+from oned.fitness import conditions, problems
+from oned.fitness.impairments import Finding
+from oned.fitness.probe import Probe
+from oned.model import activation
+from oned.model.zones import Zone
+from oned.transactions.services import TransactionServices
+
+
+class Conditions(Probe[None]):
+    """Runs ``oned.fitness.conditions``.
+
+    Args:
+        services: of this server.
+        report: returns ``/status``, and the elections that this server has seen.
+        is_readable: whether this server has the zone's tables, and can read them.
+    """
+
+    name = "conditions"
+
+    def __init__(
+        self,
+        services: TransactionServices,
+        report: Callable[[], Mapping[str, Any]],
+        is_readable: Callable[[], bool],
+    ) -> None:
+        self._services, self._report, self._is_readable = services, report, is_readable
+
+    def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        if troubles := self._services.database.troubles():
+            yield problems.TROUBLE.found("; ".join(troubles))
+        if not self._services.audit.is_enabled:
+            yield problems.AUDIT_OFF.found("has its audit trail disabled")
+        status = self._report()
+        yield from conditions.of_status(status)
+        if self._is_readable():
+            yield from self._of_tables(status)
+
+    def _of_tables(self, status: Mapping[str, Any]) -> Iterator[Finding]:
+        services = self._services
+        zone_id, reader = services.zone_id, services.database.reader
+        if services.zone_disabled:
+            remedy = f"When the maintenance is over, run 'onezone enable {zone_id}'."
+            text = "The zone is disabled: it refuses changes, and runs no schedules"
+            yield problems.ZONE_DISABLED.found(text, remedy=remedy)
+        yield from conditions.of_activation(
+            services.phase, activation.advice(reader), zone_id, is_standby=services.is_read_only
+        )
+        if zone := Zone.load(reader, zone_id):
+            servers = [member["endpoint"] for member in status["members"]]
+            yield from conditions.of_endpoint(zone_id, zone.template.get("ENDPOINT"), servers)

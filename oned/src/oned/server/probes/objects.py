@@ -1,0 +1,35 @@
+"""Reports the problems of hosts, datastores, networks, VMs and their backups."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping
+
+from oned.fitness.impairments import Finding
+from oned.fitness.probe import Probe
+from oned.fitness.reports import INTERVAL_SECONDS
+from oned.resources.problems.affected import summarize
+from oned.transactions.problem_index import ProblemIndex
+
+
+class Objects(Probe[None]):
+    """Refreshes the index, and reports one finding for each kind of problem in it."""
+
+    name = "objects"
+
+    def __init__(self, index: ProblemIndex, is_readable: Callable[[], bool]) -> None:
+        self._index, self._is_readable = index, is_readable
+        self._version = 0
+        self._findings: list[Finding] = []
+
+    async def run(self) -> None:
+        while True:
+            if self._is_readable():
+                await self._index.refresh()
+            await asyncio.sleep(INTERVAL_SECONDS)
+
+    def judge(self, _peers: Mapping[str, None]) -> list[Finding]:
+        if self._version != self._index.version:
+            self._version = self._index.version
+            self._findings = [summarize(objects) for objects in self._index.affected.values()]
+        return self._findings if self._is_readable() else []

@@ -1,0 +1,130 @@
+"""Keeps the problems of objects current, on leaders and followers alike.
+
+It reads each pool once, and afterwards only the objects whose rows have changed. Nothing is stored.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+import structlog
+
+from oned.errors import StorageError
+from oned.model.calls.call import Call
+from oned.model.tables import rows
+from oned.model.tables.row_changes import RowChange
+from oned.resources.problems import sources
+from oned.resources.problems.affected import Affected
+from oned.resources.problems.sources import Fact, Source
+from oned.transactions.changes import Changes
+from oned.transactions.fair_scheduling import pause
+from oned.transactions.feed import Feed
+
+BATCH = 500
+SLICE_SECONDS = 0.002
+"""How long it works before it yields to the event loop."""
+
+_RARELY_CHANGED = "db_versioning"
+_log = structlog.get_logger()
+
+
+class ProblemIndex:
+    """The objects that have a standing problem, whoever owns them.
+
+    Attributes:
+        affected: by the problem's name, as of the last ``refresh``.
+        version: grows when ``affected`` changes.
+    """
+
+    def __init__(self, changes: Changes, feed: Feed) -> None:
+        self.affected: dict[str, list[Affected]] = {}
+        self.version = 0
+        self._changes, self._database = changes, changes.services.database
+        self._facts: dict[tuple[Source, int], list[Fact]] = {}
+        self._stale: dict[Source, set[int]] = {source: set() for source in sources.ALL}
+        self._readers: dict[str, list[tuple[Source, str]]] = defaultdict(list)
+        for source in sources.ALL:
+            for table, column in {source.kind.table: "oid", **source.parts}.items():
+                self._readers[table].append((source, column))
+        self._content: int | None = None
+        self._has_news = False
+        self._lock = asyncio.Lock()
+        feed.subscribe(self._note, self._readers)
+
+    async def refresh(self) -> None:
+        """Read what has changed. If it is cancelled or fails, the next call resumes."""
+        async with self._lock:
+            pause_at = time.monotonic() + SLICE_SECONDS
+            for _ in self._steps():
+                if time.monotonic() >= pause_at:
+                    await pause()
+                    pause_at = time.monotonic() + SLICE_SECONDS
+
+    def _note(self, changes: Sequence[RowChange]) -> None:
+        for change in changes:
+            if row := change.after or change.before:
+                for source, column in self._readers[change.table]:
+                    self._stale[source].add(int(row[column] or 0))
+
+    def _steps(self) -> Iterator[None]:
+        # A snapshot reports no rows, but raises the versions of all tables.
+        if (content := self._database.table_version(_RARELY_CHANGED)) != self._content:
+            self._facts, self._has_news = {}, True
+            for source in sources.ALL:
+                yield from self._list(source)
+            self._content = content
+        for source, stale in self._stale.items():
+            ids = list(stale)
+            for start in range(0, len(ids), BATCH):
+                yield from self._examine(source, ids[start : start + BATCH])
+        if self._has_news:
+            affected = sources.conclude([fact for facts in self._facts.values() for fact in facts])
+            self.version += affected != self.affected
+            self.affected, self._has_news = affected, False
+
+    def _list(self, source: Source) -> Iterator[None]:
+        """Examine all objects of a pool."""
+        table, last = source.kind.table, -1
+        if self._changes.services.level < source.kind.level:
+            return
+        sql = (
+            f"SELECT oid FROM {table} INDEXED BY {table}_access WHERE oid > ? ORDER BY oid LIMIT ?"  # noqa: S608
+        )
+        while ids := [int(oid or 0) for (oid,) in self._database.reader.rows(sql, (last, BATCH))]:
+            last = ids[-1]
+            yield from self._examine(source, ids)
+
+    def _examine(self, source: Source, ids: list[int]) -> Iterator[None]:
+        suspects = self._changes.read(source.narrow, ids)
+        for oid in set(ids) - suspects:
+            self._keep(source, oid, [])
+        yield
+        for oid in suspects:
+            self._keep(source, oid, self._changes.read(self._read, source, oid))
+            yield
+
+    def _read(self, call: Call, source: Source, oid: int) -> list[Fact]:
+        """Read one object, without pushing those of calls out of the store's cache."""
+        table = source.kind.table
+        bodies = self._database.reader.rows(*rows.select(table, "body", by="oid")(oid))
+        try:
+            return [fact for (body,) in bodies for fact in source.read(call, str(body))]
+        except StorageError:
+            raise
+        except Exception as error:  # noqa: BLE001 (a damaged object must not hide the others)
+            _log.warning(
+                "an object cannot be checked for problems",
+                table=table,
+                id=oid,
+                error=type(error).__name__,
+            )
+            return []
+
+    def _keep(self, source: Source, oid: int, facts: list[Fact]) -> None:
+        self._stale[source].discard(oid)
+        self._has_news |= self._facts.pop((source, oid), []) != facts
+        if facts:
+            self._facts[source, oid] = facts

@@ -1,0 +1,51 @@
+"""Builds the page of standing problems from their declarations."""
+
+from __future__ import annotations
+
+from oned.fitness import impairments
+from oned.fitness.problems import ALL, Problem, Subject
+
+_HEAD = """\
+# Standing problems
+
+A problem is listed for as long as it lasts. `onezone check`, the console's overview, `/status`, the
+metric `oned_problem` and a OneZone's status show the same list: see
+[Monitor a zone](../how-to/monitor.md#check-the-next-failover). Every server has the whole list,
+also without a leader. Servers that are cut off from each other differ in what they know.
+
+A problem that concerns a *failover* makes `onezone check` exit with 1; the others do so only with
+`--all`. A *notice* may be intended, and counts only with `--strict`.
+"""
+
+_SECTIONS = {
+    Subject.SERVER: "## Of a server\n\nEvery [impairment](impairments.md) is listed too, and"
+    " concerns a failover. Those below never move the leader.",
+    Subject.ZONE: "## Of the zone",
+    Subject.OBJECTS: "## Of objects\n\nThe list has one entry for each kind, with the first IDs and"
+    " no names. The console adds names and causes.\nTenants see only these problems, and only for"
+    " the objects that they may see.",
+}
+_COLUMNS = "| name | severity | failover | when it is listed | remedy |\n|---|---|---|---|---|\n"
+
+
+def build_problems() -> str:
+    """Return the page, with a table for each subject."""
+    declared = [problem for problem in ALL.values() if problem.name not in impairments.ALL]
+    page = _HEAD
+    for subject, heading in _SECTIONS.items():
+        rows = [_row(problem) for problem in declared if problem.subject is subject]
+        page += f"\n{heading}\n\n{_COLUMNS}{''.join(rows)}"
+    return page
+
+
+def _row(problem: Problem) -> str:
+    lasting = f", for {problem.after_seconds:g} s" if problem.after_seconds else ""
+    runbook = f" [Runbook](../runbooks/{problem.runbook}.md)" if problem.runbook else ""
+    cells = (
+        f"`{problem.name}`",
+        problem.severity.name.lower(),
+        "yes" if problem.failover else "no",
+        f"{problem.when}{lasting}.",
+        problem.remedy + runbook,
+    )
+    return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |\n"
