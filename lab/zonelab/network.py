@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 
 BLOCK_BYTES = 1 << 16
@@ -23,7 +23,7 @@ class Network:
     def __init__(self, processes: Callable[[], Mapping[str, int]]) -> None:
         self._processes = processes
         self._cut: set[tuple[str, str]] = set()
-        self._delay = 0.0
+        self._delays: dict[str, float] = {}
         self._changed = asyncio.Event()
         self._servers: list[asyncio.Server] = []
         self._connections: set[asyncio.Task[None]] = set()
@@ -49,13 +49,17 @@ class Network:
         """Hold everything that ``source`` sends to ``target``."""
         self._cut.add((source, target))
 
-    def slow(self, seconds: float) -> None:
-        """Delay every block by this much."""
-        self._delay = seconds
+    def passes(self, one: str, other: str) -> bool:
+        """Whether neither direction between two servers is cut."""
+        return not {(one, other), (other, one)} & self._cut
+
+    def slow(self, seconds: float, names: Iterable[str] = ()) -> None:
+        """Delay every block from or to these servers, by default all, by this much."""
+        self._delays = dict.fromkeys(names or self._processes(), seconds)
 
     def heal(self) -> None:
         self._cut.clear()
-        self._delay = 0.0
+        self._delays.clear()
         self._changed.set()
         self._changed = asyncio.Event()
 
@@ -94,8 +98,8 @@ class Network:
     ) -> None:
         with contextlib.suppress(OSError):
             while block := await reader.read(BLOCK_BYTES):
-                if self._delay:
-                    await asyncio.sleep(self._delay)
+                if delay := self._delays.get(source) or self._delays.get(target):
+                    await asyncio.sleep(delay)
                 await self._passable(source, target)
                 writer.write(block)
                 await writer.drain()

@@ -1,4 +1,4 @@
-"""Injects disk and clock faults into a server's process, with a preloaded library."""
+"""Injects disk, clock and resolver faults into a server's process, with a preloaded library."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from dataclasses import astuple, dataclass
 from pathlib import Path
 
 SOURCE = Path(__file__).with_name("trouble.c")
-_LAYOUT = struct.Struct("=5q")
+_LAYOUT = struct.Struct("=7q")
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +23,8 @@ class Trouble:
         broken: syncs fail.
         ahead_seconds: offset of the wall clock; negative for behind.
         stuck: syncs block until this is cleared.
+        jitter_ms: each sync is faster than ``slow_ms`` by a random part of this.
+        dns_fails_ms: unless 0, the lookup of any host name fails after this time.
     """
 
     slow_ms: int = 0
@@ -30,6 +32,8 @@ class Trouble:
     broken: bool = False
     ahead_seconds: int = 0
     stuck: bool = False
+    jitter_ms: int = 0
+    dns_fails_ms: int = 0
 
 
 class Machine:

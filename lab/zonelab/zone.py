@@ -35,10 +35,15 @@ class ProxiedServer(LocalServer):
 
     proxy_port: int = 0
     machine: Machine | None = None
+    host: str = ADDRESS
+
+    @property
+    def endpoint(self) -> str:
+        return f"{self.config.api_scheme}://{self.host}:{self.config.port}/RPC2"
 
     @property
     def peer_endpoint(self) -> str:
-        return f"{ADDRESS}:{self.proxy_port}"
+        return f"{self.host}:{self.proxy_port}"
 
     def environment(self, *, auth_file: Path, zone_endpoint: str, bootstrap: str) -> dict[str, str]:
         # slots=True recreates the class, which breaks super() without arguments.
@@ -56,11 +61,17 @@ class Zone:
     """The servers, and what can be done to them.
 
     With ``databases``, each has one of these. With ``cables``, the leader holds a floating IP.
+    They know each other by ``host``: with ``localhost``, they depend on their resolvers.
     """
 
     def __init__(
-        self, directory: Path, databases: Sequence[MariaDB] = (), cables: Cables | None = None
+        self,
+        directory: Path,
+        databases: Sequence[MariaDB] = (),
+        cables: Cables | None = None,
+        host: str = ADDRESS,
     ) -> None:
+        self._host = host
         self.databases, self.cables = databases, cables
         self.local = LocalZone(directory)
         self.network = Network(self.processes)
@@ -75,7 +86,11 @@ class Zone:
         return self.local.auth_file.read_text(encoding="utf-8").strip()
 
     def endpoints(self) -> dict[str, str]:
-        return {name: server.endpoint for name, server in self.local.servers.items()}
+        """Return the URLs for clients, which need no resolver."""
+        return {
+            name: server.endpoint.replace(self._host, ADDRESS)
+            for name, server in self.local.servers.items()
+        }
 
     def processes(self) -> dict[str, int]:
         return {name: entry.pid for name, entry in self.local.entries.items()}
@@ -105,6 +120,7 @@ class Zone:
                 server.config,
                 proxy_port=port,
                 machine=self.machines.get(name),
+                host=self._host if library else ADDRESS,
             )
         if fill:
             await asyncio.to_thread(fill, self.local)

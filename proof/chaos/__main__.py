@@ -26,6 +26,7 @@ from proof.chaos.clients import Caller, Client, Keys, Records
 from proof.chaos.nemesis import DEFAULT_FAULTS, FAULTS, Nemesis
 from proof.chaos.table import write_table
 from proof.linearizability import Outcome, told
+from proof.scope import Scope
 
 WORK = ("register", "set", "allocation", "register", "set", "register")
 KEYS = 3
@@ -48,6 +49,7 @@ class Report:
     elections: int
     healed_seconds: float
     wrong: list[str]
+    possible: frozenset[str] = frozenset()
 
     def line(self) -> str:
         told = ", ".join(f"{self.outcomes[o]} {o.value}" for o in Outcome)
@@ -96,6 +98,7 @@ async def run(
     seconds: float,
     seed: int,
     faults: list[str],
+    scopes: Sequence[Scope] = tuple(Scope),
     databases: Sequence[MariaDB] = (),
     cables: Cables | None = None,
 ) -> Report:
@@ -104,12 +107,12 @@ async def run(
     Raises:
         ServerFailed: the zone did not come up.
     """
-    zone, records = Zone(directory / "zone", databases, cables), Records()
+    zone, records = Zone(directory / "zone", databases, cables, "localhost"), Records()
     wrong: list[str] = []
     healed, elections = 0.0, 0
     try:
         await zone.found(servers)
-        nemesis = Nemesis(zone, faults, seed, say)
+        nemesis = Nemesis(zone, faults, seed, say, scopes)
         caller = Caller(zone.endpoints(), zone.session)
         try:
             await _under_fire(caller, records, nemesis, seconds=seconds, seed=seed)
@@ -136,7 +139,16 @@ async def run(
     if outcomes[Outcome.OK] < seconds * ACKNOWLEDGED_PER_SECOND_MIN:
         wrong.append(f"only {outcomes[Outcome.OK]} calls were acknowledged")
     return Report(
-        seed, servers, seconds, outcomes, nemesis.counts, records.texts, elections, healed, wrong
+        seed,
+        servers,
+        seconds,
+        outcomes,
+        nemesis.counts,
+        records.texts,
+        elections,
+        healed,
+        wrong,
+        nemesis.possible,
     )
 
 
@@ -181,6 +193,14 @@ def main() -> int:
     parser.add_argument(
         "--faults", default=",".join(DEFAULT_FAULTS), help=f"of {' '.join(FAULTS)}, comma separated"
     )
+    parser.add_argument(
+        "--scopes",
+        type=Scope,
+        choices=list(Scope),
+        nargs="+",
+        default=list(Scope),
+        help="whom they hit",
+    )
     parser.add_argument("--mariadb", action="store_true", help="one for each server, with faults")
     parser.add_argument("--keep", type=Path, default=None, help="directory to keep all in")
     parser.add_argument("--write-table", action="store_true", help="into proof/results")
@@ -212,6 +232,7 @@ def main() -> int:
                         seconds=seconds,
                         seed=seed,
                         faults=faults,
+                        scopes=given.scopes,
                         databases=databases,
                         cables=cables,
                     )
@@ -230,11 +251,14 @@ def main() -> int:
             say(
                 f"again: python -m proof.chaos --seconds {seconds:g} --servers {servers}"
                 f" --seed {seed} --faults {given.faults}{' --mariadb' if given.mariadb else ''}"
+                f" --scopes {' '.join(given.scopes)}"
             )
         elif given.keep is None:
             shutil.rmtree(directory.parent)
     if given.write_table:
         write_table(commit, [report.row() for report in reports], with_mariadb=given.mariadb)
+    if missed := reports[0].possible.difference(*(report.faults for report in reports)):
+        say(f"no time was left for: {' '.join(sorted(missed))}")
     say(summary(reports))
     return 1 if any(report.wrong for report in reports) else 0
 

@@ -75,10 +75,12 @@ class Calls(Protocol):
 class Caller:
     """One connection pool, and the calls made over it."""
 
-    def __init__(self, endpoints: Mapping[str, str], session: str) -> None:
+    def __init__(
+        self, endpoints: Mapping[str, str], session: str, seconds: float = DEADLINE_SECONDS
+    ) -> None:
         self.endpoints = list(endpoints.values())
         self._credentials = session
-        self._http = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=DEADLINE_SECONDS))
+        self._http = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=seconds))
 
     async def close(self) -> None:
         await self._http.close()

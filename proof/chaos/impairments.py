@@ -1,4 +1,4 @@
-"""Faults that leave the leader alive. Each lasts until a fit server leads, and transfers stop."""
+"""Faults that leave servers alive. If only the leader has one, a fit server must replace it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from lab.zonelab.trouble import Trouble
-from proof.chaos.fault import Fault
+from proof.chaos.fault import Fault, Unmet
+from proof.scope import Scope
 
 HAND_OVER_SECONDS = 30.0
 """The promise is ten seconds; the rest is for a busy machine."""
@@ -22,24 +23,24 @@ SLOW_MS = (150, 400)
 STOPPED_SECONDS, RUNNING_SECONDS = 0.54, 0.06
 
 
-class Unmet(Exception):
-    """The zone has not done what it must about an impairment."""
-
-
 class Impairment(Fault):
-    """Impairs the leader of a zone whose servers are all fit."""
+    """Impairs its victims. To hit only the leader, it first waits until all servers are fit."""
 
-    def impair(self, leader: str) -> set[str]:
-        """Return the servers that are impaired now."""
+    def impair(self) -> set[str]:
+        """Impair the victims, and return all servers that are impaired now."""
         raise NotImplementedError
 
     async def start(self) -> str:
-        """Raise Unmet unless the zone hands over, once."""
+        """Raise Unmet unless a leader that is the only victim hands over, once."""
+        if self.scope not in (None, Scope.ONE):
+            self.impair()
+            return "impaired"
         await self._until_all_are_fit()
         if any(it["recent_transfers"] >= TRANSFERS_MAX for it in await self._views()):
             await self._forget_transfers()
         leader, began = await self.leader(), time.monotonic()
-        impaired = self.impair(leader)
+        self.victims = [leader]
+        impaired = self.impair()
 
         async def is_replaced() -> bool:
             return await self.zone.leader() not in (None, *impaired)
@@ -93,10 +94,10 @@ class ClockJump(Impairment):
     name = "clock-jump"
     needs_machine = True
 
-    def impair(self, leader: str) -> set[str]:
+    def impair(self) -> set[str]:
         days = self.random.choice((-1, 1)) * self.random.randint(*DAYS)
-        self.zone.machines[leader].suffer(Trouble(ahead_seconds=days * 86_400))
-        return {leader}
+        self.afflict(Trouble(ahead_seconds=days * 86_400))
+        return set(self.victims)
 
 
 class Limp(Impairment):
@@ -105,15 +106,15 @@ class Limp(Impairment):
     name = "limp"
     _task: asyncio.Task[None] | None = None
 
-    def impair(self, leader: str) -> set[str]:
-        self._task = asyncio.create_task(self._limp(leader))
-        return {leader}
+    def impair(self) -> set[str]:
+        self._task = asyncio.create_task(self._limp())
+        return set(self.victims)
 
-    async def _limp(self, name: str) -> None:
+    async def _limp(self) -> None:
         while True:
-            self.zone.signal(name, signal.SIGSTOP)
+            self.signal(signal.SIGSTOP)
             await asyncio.sleep(STOPPED_SECONDS)
-            self.zone.signal(name, signal.SIGCONT)
+            self.signal(signal.SIGCONT)
             await asyncio.sleep(RUNNING_SECONDS)
 
     def release(self) -> None:
@@ -123,19 +124,22 @@ class Limp(Impairment):
 
 class SlowLeaderDisk(Impairment):
     name = "slow-leader-disk"
+    is_scoped = False
     needs_machine = True
 
-    def impair(self, leader: str) -> set[str]:
-        self.zone.machines[leader].suffer(Trouble(slow_ms=self.random.randint(*SLOW_MS)))
-        return {leader}
+    def impair(self) -> set[str]:
+        self.afflict(Trouble(slow_ms=self.random.randint(*SLOW_MS)))
+        return set(self.victims)
 
 
 class OneWayLink(Impairment):
     """One direction is cut between the leader and one follower."""
 
     name = "one-way-link"
+    is_scoped = False
 
-    def impair(self, leader: str) -> set[str]:
+    def impair(self) -> set[str]:
+        (leader,) = self.victims
         pair = self.random.sample([leader, self.other(leader)], 2)
         self.zone.network.cut(*pair)
         return set(pair)
@@ -145,8 +149,10 @@ class PartialPartition(Impairment):
     """The leader and one follower lose each other, and keep all other servers."""
 
     name = "partial-partition"
+    is_scoped = False
 
-    def impair(self, leader: str) -> set[str]:
+    def impair(self) -> set[str]:
+        (leader,) = self.victims
         other = self.other(leader)
         self.zone.network.cut(leader, other)
         self.zone.network.cut(other, leader)
@@ -159,10 +165,11 @@ class ClientLink(Impairment):
     name = "client-link"
     needs_cables = True
 
-    def impair(self, leader: str) -> set[str]:
+    def impair(self) -> set[str]:
         assert self.zone.cables is not None
-        self.zone.cables.pull(leader)
-        return {leader}
+        for victim in self.victims:
+            self.zone.cables.pull(victim)
+        return set(self.victims)
 
 
 IMPAIRMENTS = (ClockJump, Limp, SlowLeaderDisk, OneWayLink, PartialPartition, ClientLink)

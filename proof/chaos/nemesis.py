@@ -7,93 +7,86 @@ import random
 import signal
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from itertools import permutations
 from typing import ClassVar
 
 from lab.zonelab.trouble import Trouble
 from lab.zonelab.zone import Zone
 from oned.errors import OnedError
-from proof.chaos import damage
+from proof.availability import SYNC_SECONDS_MAX
+from proof.chaos import damage, watch
 from proof.chaos.clients import Caller
-from proof.chaos.fault import Fault
-from proof.chaos.impairments import IMPAIRMENTS, Unmet
+from proof.chaos.fault import Fault, Unmet
+from proof.chaos.impairments import IMPAIRMENTS
+from proof.scope import Scope
 
 HOLD_SECONDS = (0.5, 5.0)
+HOLD_SYNCS = 2
+"""A fault lasts this many of its syncs longer."""
+
 CALM_SECONDS = (0.5, 3.0)
 READY_SECONDS = 20.0
 SLOW_SECONDS = (0.02, 0.3)
-SLOW_DISK_MS = (20, 1500)
+SLOW_DISK_MS = (20, int(SYNC_SECONDS_MAX * 1000))
+DNS_FAILS_MS = (1, 10_000)
+SMALL_ZONE = 3
 HAND_OVERS = (3, 10)
 CLOCK_STEP_SECONDS = 86_400
 
 
 class Kill(Fault):
-    """SIGKILL for some servers, even for a majority."""
-
     name = "kill"
+    stops_process = True
 
     async def start(self) -> str:
-        victims = self.some(self.random.randint(1, len(self.zone.names)))
-        for victim in victims:
-            self.zone.signal(victim, signal.SIGKILL)
-        return " ".join(victims)
+        self.signal(signal.SIGKILL)
+        return "SIGKILL"
 
 
-class KillLeader(Fault):
+class KillLeader(Kill):
     name = "kill-leader"
+    is_scoped = False
 
-    async def start(self) -> str:
-        victim = await self.leader()
-        self.zone.signal(victim, signal.SIGKILL)
-        return victim
+    async def choose_victims(self) -> None:
+        self.victims = [await self.leader()]
 
 
 class Pause(Fault):
-    """SIGSTOP: time passes, and the server resumes with stale state."""
+    """Time passes, and the server resumes with stale state."""
 
     name = "pause"
+    stops_process = True
 
     async def start(self) -> str:
-        victims = {await self.leader(), *self.some(self.minority)}
-        if self.random.random() < 0.5:  # noqa: PLR2004 (a coin)
-            victims = set(self.some(self.minority))
-        for victim in victims:
-            self.zone.signal(victim, signal.SIGSTOP)
-        return " ".join(sorted(victims))
+        self.signal(signal.SIGSTOP)
+        return "SIGSTOP"
 
 
 class Partition(Fault):
-    """Isolates a minority, which includes the leader half of the time."""
+    """Cuts the victims off from the rest, and also from each other unless they are a minority."""
 
     name = "partition"
 
     async def start(self) -> str:
-        group = set(self.some(self.minority))
-        if self.random.random() < 0.5:  # noqa: PLR2004 (a coin)
-            group = {await self.leader(), *list(group)[1:]}
-        for source, target in permutations(self.zone.names, 2):
-            if (source in group) != (target in group):
-                self.zone.network.cut(source, target)
-        return f"{' '.join(sorted(group))} | the rest"
+        stay_together = self.scope is Scope.MINORITY
+        for pair in permutations(self.zone.names, 2):
+            hit = set(pair) & set(self.victims)
+            if hit and not (stay_together and hit == set(pair)):
+                self.zone.network.cut(*pair)
+        return "together" if stay_together else "alone"
 
 
 class OneWay(Fault):
-    """Cuts one server's outgoing or incoming traffic, or random directions."""
+    """Cuts the victims' outgoing or incoming traffic, or random directions."""
 
     name = "one-way"
 
     async def start(self) -> str:
-        victim = await self.leader()
-        others = [name for name in self.zone.names if name != victim]
-        match self.random.randrange(3):
-            case 0:
-                cuts = [(victim, other) for other in others]
-            case 1:
-                cuts = [(other, victim) for other in others]
-            case _:
-                pairs = list(permutations(self.zone.names, 2))
-                cuts = self.random.sample(pairs, len(pairs) // 3)
+        outgoing = [pair for pair in permutations(self.zone.names, 2) if pair[0] in self.victims]
+        incoming = [(target, source) for source, target in outgoing]
+        both = sorted({*outgoing, *incoming})
+        cuts = self.random.choice((outgoing, incoming, self.random.sample(both, len(both) // 3)))
         for source, target in cuts:
             self.zone.network.cut(source, target)
         return " ".join(f"{source}>{target}" for source, target in cuts)
@@ -103,6 +96,7 @@ class Bridge(Fault):
     """Splits the zone into two halves that only one server connects."""
 
     name = "bridge"
+    is_scoped = False
 
     async def start(self) -> str:
         bridge, *others = self.some(len(self.zone.names))
@@ -118,7 +112,7 @@ class SlowNetwork(Fault):
 
     async def start(self) -> str:
         seconds = self.random.uniform(*SLOW_SECONDS)
-        self.zone.network.slow(seconds)
+        self.zone.network.slow(seconds, self.victims)
         return f"{seconds * 1000:.0f} ms"
 
 
@@ -126,6 +120,7 @@ class RollingRestart(Fault):
     """Every server is stopped as an administrator does, and started again."""
 
     name = "rolling-restart"
+    is_scoped = False
 
     async def start(self) -> str:
         order = self.some(len(self.zone.names))
@@ -146,6 +141,7 @@ class Transfer(Fault):
     """Transfers leadership repeatedly, even to servers that cannot take over."""
 
     name = "transfer"
+    is_scoped = False
 
     async def start(self) -> str:
         caller = Caller(self.zone.endpoints(), self.zone.session)
@@ -165,31 +161,42 @@ class Transfer(Fault):
 
 
 class SlowDisk(Fault):
-    """Every sync of some servers takes long."""
+    """Syncs suddenly take up to three seconds: all equally long, or jittering."""
 
     name = "slow-disk"
     needs_machine = True
 
     async def start(self) -> str:
-        victims = self.some(self.random.randint(1, len(self.zone.names)))
-        trouble = Trouble(slow_ms=self.random.randint(*SLOW_DISK_MS))
-        for victim in victims:
-            self.zone.machines[victim].suffer(trouble)
-        return f"{trouble.slow_ms} ms a sync, {' '.join(victims)}"
+        return self.slow_down(self.victims)
+
+    def slow_down(self, names: Sequence[str]) -> str:
+        slow_ms = self.random.choice((max(SLOW_DISK_MS), self.random.randint(*SLOW_DISK_MS)))
+        jitter_ms = self.random.choice((0, slow_ms // 2))
+        self.afflict(Trouble(slow_ms=slow_ms, jitter_ms=jitter_ms), names)
+        return f"{slow_ms - jitter_ms} to {slow_ms} ms a sync"
+
+
+class SlowElection(SlowDisk):
+    """All disks become slow, and the victims are killed and started: a failover or a cold start."""
+
+    name = "slow-election"
+
+    async def start(self) -> str:
+        slowness = self.slow_down(self.zone.names)
+        await self.restart()
+        return f"restarted, with {slowness} everywhere"
 
 
 class FullDisk(Fault):
-    """The leader's database, or that of a minority, cannot grow."""
+    """The database cannot grow."""
 
     name = "full-disk"
-    needs_machine = True
+    needs_machine = stops_disk = True
     trouble: ClassVar[Trouble] = Trouble(full=True)
 
     async def start(self) -> str:
-        victims = {await self.leader(), *self.some(self.minority)[1:]}
-        for victim in victims:
-            self.zone.machines[victim].suffer(self.trouble)
-        return " ".join(sorted(victims))
+        self.afflict(self.trouble)
+        return "cannot write"
 
 
 class BrokenDisk(FullDisk):
@@ -210,41 +217,54 @@ class CorruptDatabase(Fault):
     """Kills a server and damages its database, but never while an earlier victim has no vote."""
 
     name = "corrupt-database"
+    is_scoped = False
+    stops_process = True
 
     async def start(self) -> str:
         if not await self.zone.is_whole(READY_SECONDS):
             return "left out, the zone is not whole"
         victim = self.random.choice([await self.leader(), *self.zone.names])
+        self.victims = [victim]
         await self.zone.kill(victim)
-        return f"{victim}, {damage.do(self.zone.database(victim), self.random)}"
+        return damage.do(self.zone.database(victim), self.random)
 
 
 class ClockStep(Fault):
-    """The wall clocks of some servers jump, by up to a day, and back."""
+    """The wall clocks jump by up to a day, together or each by its own step, and back."""
 
     name = "clock-step"
     needs_machine = True
 
     async def start(self) -> str:
-        steps = {}
-        for victim in self.some(self.random.randint(1, len(self.zone.names))):
-            steps[victim] = self.random.randint(-CLOCK_STEP_SECONDS, CLOCK_STEP_SECONDS)
-            self.zone.machines[victim].suffer(Trouble(ahead_seconds=steps[victim]))
-        return " ".join(f"{victim} {step:+d} s" for victim, step in steps.items())
+        steps = [self.random.randint(-CLOCK_STEP_SECONDS, CLOCK_STEP_SECONDS) for _ in self.victims]
+        steps = self.random.choice((steps, steps[:1] * len(steps)))
+        for victim, step in zip(self.victims, steps, strict=True):
+            self.zone.machines[victim].suffer(Trouble(ahead_seconds=step))
+        return " ".join(f"{step:+d} s" for step in steps)
+
+
+class DeadResolver(Fault):
+    """Lookups fail, at once or after a timeout. The victims restart, and so lose their links."""
+
+    name = "dead-resolver"
+    needs_machine = True
+
+    async def start(self) -> str:
+        fails_ms = self.random.choice(DNS_FAILS_MS)
+        self.afflict(Trouble(dns_fails_ms=fails_ms))
+        await self.restart()
+        return f"restarted, lookups fail after {fails_ms} ms"
 
 
 class KillMariaDB(Fault):
-    """SIGKILL for the database of the leader, and of some others."""
-
     name = "kill-mariadb"
     needs_mariadb = True
     number: ClassVar[signal.Signals] = signal.SIGKILL
 
     async def start(self) -> str:
-        victims = {await self.leader(), *self.some(self.random.randint(0, self.minority))}
-        for victim in victims:
+        for victim in self.victims:
             await asyncio.to_thread(self.zone.mariadb(victim).kill, self.number)
-        return " ".join(sorted(victims))
+        return self.number.name
 
 
 class PauseMariaDB(KillMariaDB):
@@ -267,11 +287,13 @@ FAULTS: dict[str, type[Fault]] = {
         RollingRestart,
         Transfer,
         SlowDisk,
+        SlowElection,
         FullDisk,
         BrokenDisk,
         StuckDisk,
         CorruptDatabase,
         ClockStep,
+        DeadResolver,
         KillMariaDB,
         PauseMariaDB,
         *IMPAIRMENTS,
@@ -281,62 +303,96 @@ FAULTS: dict[str, type[Fault]] = {
 DEFAULT_FAULTS = list(FAULTS)
 
 
+def label(kind: type[Fault], scope: Scope | None) -> str:
+    return f"{kind.name}/{scope}" if scope else kind.name
+
+
+def plan_round(
+    kinds: Sequence[type[Fault]], scopes: Sequence[Scope], servers: int, chance: random.Random
+) -> list[tuple[type[Fault], Scope | None]]:
+    """Return each kind once in each scope, and every kind before any comes again.
+
+    Zones of three begin with one server and all, and larger zones with the other scopes, so that a
+    run of both covers them soon.
+    """
+    early = (Scope.ONE, Scope.ALL) if servers <= SMALL_ZONE else (Scope.MINORITY, Scope.MAJORITY)
+    passes: list[list[tuple[type[Fault], Scope | None]]] = [[] for _ in scopes]
+    for kind in kinds:
+        order = sorted(scopes, key=lambda scope: (scope not in early, chance.random()))
+        for faults, scope in zip(passes, order if kind.is_scoped else [None], strict=False):
+            faults.append((kind, scope))
+    return [fault for faults in passes for fault in chance.sample(faults, len(faults))]
+
+
 class Nemesis:
     """Injects random faults until stopped, and every kind once before it repeats any.
 
     Attributes:
-        wrong: what the zone has failed to do about impairments.
+        wrong: what the zone has failed to do about them.
+        possible: the labels of all faults that can come.
     """
 
     def __init__(
-        self, zone: Zone, faults: list[str], seed: int, say: Callable[[str], None]
+        self,
+        zone: Zone,
+        faults: list[str],
+        seed: int,
+        say: Callable[[str], None],
+        scopes: Sequence[Scope] = tuple(Scope),
     ) -> None:
+        self._scopes = scopes
         self._zone = zone
         self._plan = random.Random(f"nemesis of {seed}")
-        # Seeded for each fault: what one draws depends on the zone, and must not shift the next.
-        self._random = random.Random()
-        self._faults = []
+        self._faults: list[type[Fault]] = []
         for name in faults:
             if FAULTS[name].needs_machine and not zone.machines:
                 say(f"{name} is left out: there is no C compiler (cc) to build it with")
             elif FAULTS[name].needs_cables and not zone.cables:
                 say(f"{name} is left out: it needs root and ip, for a network namespace")
             elif zone.databases or not FAULTS[name].needs_mariadb:
-                self._faults.append(FAULTS[name](zone, self._random))
+                self._faults.append(FAULTS[name])
         if not self._faults:
             raise OnedError("none of these faults is possible here: see --faults and --mariadb")
         self._say = say
+        self.possible = frozenset(label(*fault) for fault in self._round())
         self.counts: Counter[str] = Counter()
         self.wrong: list[str] = []
 
     async def run(self, seconds: float) -> None:
         """Inject faults for this long. The caller heals the last one."""
-        try:
-            await self._run(seconds)
-        finally:
-            for fault in self._faults:
-                fault.release()
-
-    async def _run(self, seconds: float) -> None:
         started = time.monotonic()
         end = started + seconds
-        while time.monotonic() < end:
-            for fault in self._plan.sample(self._faults, len(self._faults)):
+        while True:
+            for kind, scope in self._round():
                 if time.monotonic() >= end:
                     return
-                self._random.seed(self._plan.random())
-                term = await self._zone.term()
-                try:
-                    did = await fault.start()
-                except Unmet as error:
-                    did = "FAIL"
-                    self.wrong.append(f"{fault.name}: {error}")
-                self.counts[fault.name] += 1
-                hold = self._plan.uniform(*HOLD_SECONDS)
-                at = time.monotonic() - started
-                self._say(f"{at:7.1f} s  term {term}  {fault.name}: {did}, {hold:.1f} s")
-                await asyncio.sleep(hold)
+                # Seeded for each fault: its draws depend on the zone, and must not shift the next.
+                fault = kind(self._zone, random.Random(self._plan.random()), scope)
+                heading = f"{time.monotonic() - started:7.1f} s  term {await self._zone.term()}"
+                self._say(f"{heading}  {await self._inject(fault)}")
                 if time.monotonic() >= end:
                     return
-                await fault.stop()
+                await self._zone.heal()
                 await asyncio.sleep(self._plan.uniform(*CALM_SECONDS))
+
+    def _round(self) -> list[tuple[type[Fault], Scope | None]]:
+        return plan_round(self._faults, self._scopes, len(self._zone.names), self._plan)
+
+    async def _inject(self, fault: Fault) -> str:
+        """Start a fault, hold it until the zone has coped or failed, and describe that."""
+        name = label(type(fault), fault.scope)
+        self.counts[name] += 1
+        seconds = self._plan.uniform(*HOLD_SECONDS)
+        began = time.monotonic()
+        events = []
+        try:
+            await fault.choose_victims()
+            events.append(await fault.start())
+            events.append(await watch.hold(fault, seconds + HOLD_SYNCS * fault.sync_seconds))
+        except Unmet as error:
+            events.append("FAIL")
+            self.wrong.append(f"{name}: {error}")
+        finally:
+            fault.release()
+        subject = " ".join((name, *fault.victims))
+        return f"{subject}: {'; '.join(events)}, {time.monotonic() - began:.1f} s"

@@ -24,6 +24,7 @@ from proof.chaos.clients import ALLOCATIONS, Caller, Client, Records
 from proof.chaos.impairments import IMPAIRMENTS
 from proof.chaos.nemesis import DEFAULT_FAULTS
 from proof.linearizability import Operation, Outcome
+from proof.scope import Scope
 
 SECONDS = 60.0
 LASTING = [fault.name for fault in IMPAIRMENTS]
@@ -46,7 +47,15 @@ async def test_three_servers_under_every_fault_tell_their_clients_the_truth(
 def test_a_fit_server_replaces_an_impaired_leader_and_transfers_stop(tmp_path: Path) -> None:
     with own_network() as cables:
         report = asyncio.run(
-            run(tmp_path, servers=3, seconds=SECONDS, seed=1, faults=LASTING, cables=cables)
+            run(
+                tmp_path,
+                servers=3,
+                seconds=SECONDS,
+                seed=1,
+                faults=LASTING,
+                scopes=[Scope.ONE],
+                cables=cables,
+            )
         )
     assert not report.wrong, "\n".join(report.wrong)
     assert report.elections >= report.faults.total() > 1
