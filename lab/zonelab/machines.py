@@ -20,6 +20,10 @@ from lab.zonelab.distance import Distance, Router
 FLOATING = "198.51.100.100"
 """A free address in the clients' network."""
 
+_PREFIX_IPV6 = "2001:db8::"
+FLOATING_IPV6 = f"{_PREFIX_IPV6}100"
+"""The same after ``Site.add_ipv6``."""
+
 _CLIENT = "198.51.100.200"
 _CLONE_NEWNET = 0x40000000
 _OWN = "/proc/thread-self/ns/net"
@@ -135,6 +139,16 @@ class Site:
 
     def address(self, name: str, network: Network) -> str:
         return f"{network.value}.{list(self.machines).index(name) + 1}"
+
+    def add_ipv6(self) -> None:
+        """Give the client and each machine an IPv6 address in the clients' network."""
+        card = Network.clients.name
+        self.client.ip(f"address add {_PREFIX_IPV6}200/64 dev {card} nodad")
+        for name, machine in self.machines.items():
+            machine.ip(f"address add {self.ipv6_address(name)}/64 dev {card} nodad")
+
+    def ipv6_address(self, name: str) -> str:
+        return f"{_PREFIX_IPV6}{list(self.machines).index(name) + 1}"
 
     def drop_packets(self, name: str) -> None:
         """Lose all packets to and from a machine, as if it had died. Its links stay up."""
