@@ -30,6 +30,7 @@ SUCCESSORS = {
     "oned.console.plain": "oned.model.calls.wording",
     "oned.controller.accounting_repair": "oned.compat.accounting",
     "oned.hooks.announcement": "oned.leader_hooks.neighbours",
+    "oned.leader_hooks.beacon": "oned.leader_hooks.inquiry",
     "oned.lifecycle": "",
     "oned.methods": "",
     "oned.model.pools.plain_bodies": "oned.model.pools.paths",

@@ -361,6 +361,41 @@ async def test_vip_sh_is_resident_unless_installed(made, var):
     assert (var / "log").read_text() == "script\n"
 
 
+@pytest.mark.parametrize(
+    ("line", "sudo_code", "is_stood_in_for"),
+    [
+        ("sudo ip address add $3 dev $2", 1, True),
+        ('if ! sudo -n ip address add "$3" dev "$2"; then exit 1; fi', 1, True),
+        ("sudo -n /sbin/ip -6 addr replace $3 dev $2", 1, True),
+        ("sudo -n ip address add $3 dev $2", 0, False),
+        ("# sudo -n ip address add $3 dev $2", 1, False),
+        ("sudo -n systemctl start mine; true", 1, False),
+    ],
+)
+async def test_vip_stands_in_for_a_script_that_lacks_sudo(
+    made, var, monkeypatch, *, line, sudo_code, is_stood_in_for
+):
+    script(var, "sudo", f"exit {sudo_code}")
+    monkeypatch.setenv("PATH", str(var / "remotes" / "hooks"))
+    command = script(var, "raft/vip.sh", f"echo script > {var}/log\n{line}")
+    resident = Resident()
+    runner, outcomes = made((command, "leader no-card 192.0.2.9/24"), residents={"vip": resident})
+    runner.became_leader(1)
+    assert await until_exists(var / "log") == "script\n"
+    if not is_stood_in_for:
+        assert await outcomes.next() == ("leader", "success")
+    assert bool(resident.events) == is_stood_in_for
+
+
+async def test_a_hook_that_has_not_added_its_address_runs_again(made, var, monkeypatch):
+    monkeypatch.setattr(runner_module, "RERUN_SECONDS", 0.0)
+    runner, outcomes = made(script(var, "idle", "true"))
+    runner.became_leader(1)
+    assert await outcomes.next() == ("leader", "success")
+    runner.note_result(is_missing=True)
+    assert await outcomes.next() == ("leader", "success")
+
+
 async def test_wrong_arguments_of_a_resident_hook_stop_the_start(made):
     with pytest.raises(ConfigError, match="RAFT_LEADER_HOOK: say something"):
         made("vip", residents={"vip": Resident()})

@@ -233,6 +233,7 @@ MODULES = {
     "oned.importing.secrets": "oned.importing.key_check",
     "oned.importing.services": "oned.importing.service_documents",
     "oned.importing.steps.placing": "oned.importing.steps.placements",
+    "oned.leader_hooks.beacon": "oned.leader_hooks.inquiry",
     "oned.lifecycle": "",
     "oned.lifecycle.states": "oned.model.vm_states",
     "oned.lifecycle.table": "oned.resources.vms.lifecycle",

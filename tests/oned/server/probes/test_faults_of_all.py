@@ -26,12 +26,13 @@ class Route:
     """A kubernetes hook that notices the API server's state only when it is made to ask."""
 
     addresses, writes_route, is_suspended = (), True, False
+    is_prolonged = False
 
     def __init__(self, leads):
         self.leads, self.is_down, self.seen = leads, False, False
 
     def prolong_failure(self):
-        pass
+        self.is_prolonged = True
 
     async def obstacle(self, *, afresh):
         if self.leads or afresh or self.seen:
@@ -110,6 +111,16 @@ async def test_an_api_server_that_is_down_for_all_does_not_move_the_leader(route
         hook.is_down = False
         assert not any(await zone.run(1))
     assert not any(zone.found)
+
+
+async def test_former_leaders_remember_their_failures_only_while_the_leader_fails(routes):
+    hooks, zone = routes
+    hooks[1].is_down = hooks[1].seen = True
+    await zone.run(3)
+    assert not any(hook.is_prolonged for hook in hooks)
+    hooks[0].is_down = True
+    await zone.run(3)
+    assert [hook.is_prolonged for hook in hooks] == [False, True, True]
 
 
 async def test_a_leader_that_alone_fails_reports_it_when_its_peers_have_tried(routes):

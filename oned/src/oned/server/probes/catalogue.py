@@ -15,7 +15,7 @@ from oned.server.probes.api_port import ApiPort
 from oned.server.probes.cleartext import Cleartext
 from oned.server.probes.keys import Keys
 from oned.server.probes.mysql import MySQLCopy
-from oned.server.probes.network import Network
+from oned.server.probes.network import Network, roles_of
 from oned.server.probes.scheme import Scheme
 from oned.server.probes.scripts import Scripts
 from oned.server.probes.settings import Settings
@@ -37,12 +37,14 @@ def build(
     scripts = environment.var / "remotes" / "hooks"
     cleartext = Cleartext(node.sources.now)
     api.on_cleartext = cleartext.note
+    name = environment.server_name
+    network = Network(name, hooks, lambda: roles_of(node, name))
     return [
         machine.Cpu(),
         machine.Disk(node.store.path),
         Address(hooks, leads),
         ApiPort(environment.server_name, node.configuration),
-        Network(hooks, leads),
+        *([network] if config.raft.floating_ip_check else []),
         Keys(api.changes.services, api.certificates, environment, leads, is_readable),
         Scripts(lambda: api.changes.outbox.hooks.value if is_readable() else {}, scripts, leads),
         Settings(config),

@@ -1,133 +1,74 @@
-"""Finds a server that has a link, but is cut off from the floating IP's network behind it.
-
-It hears no peer's beacon there, while a majority hear each other. Since a network may filter the
-beacons, questions for the floating IP itself must also go unanswered.
-"""
+"""Asks the floating IP's network who has the address. ``oned.fitness.floating_ip`` judges that."""
 
 from __future__ import annotations
 
 import asyncio
-import secrets
 import time
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
-from oned.fitness.impairments import ADDRESS, Finding, listed
-from oned.fitness.probe import Probe
-from oned.leader_hooks.addresses import Floating
-from oned.leader_hooks.beacon import TOKEN_BYTES, Beacon
-from oned.leader_hooks.interfaces import Interfaces
+from oned.fitness.floating_ip import ROUND_SECONDS, FloatingIpProbe, Roles, Round, View
+from oned.fitness.impairments import Finding
+from oned.leader_hooks.inquiry import Inquiry
 from oned.leader_hooks.runner import HookRunner
-
-BEACON_SECONDS = 0.4
-SILENT_ROUNDS = 4
-"""A peer is no longer heard after this many rounds without its beacon."""
-
-QUESTIONS = 2
-"""This many questions in a row must go unanswered."""
-
-WARM_UP_SECONDS = 3.0
-"""How long it takes until the peers' facts mention a server that has begun to send."""
+from oned.node import Node
 
 
-@dataclass(frozen=True, slots=True)
-class View:
-    """What a server notices on the network of one floating IP.
-
-    Attributes:
-        token: that of its own beacon.
-        is_unanswered: it asks who has the floating IP, and nobody answers.
-    """
-
-    token: bytes
-    hears: tuple[bytes, ...] = ()
-    is_unanswered: bool = False
-
-    def meets(self, other: View) -> bool:
-        return other.token in self.hears and self.token in other.hears
+def roles_of(node: Node, server: str) -> Roles:
+    """Return who leads and who votes, as the node of ``server`` knows it."""
+    core = node.core
+    voters = [member.name for member in core.configuration.members if member.voter]
+    if core.is_leading:
+        return Roles(server if core.serving else "", voters)
+    leader = core.configuration.get(core.leader_id)
+    return Roles(leader.name if leader else "", voters)
 
 
-def witnesses(own: View, peers: Mapping[str, View], *, leads: bool) -> list[str]:
-    """Return the majority that this server is cut off from, if there is one."""
-    connected = {name: it for name, it in peers.items() if any(map(it.meets, peers.values()))}
-    if any(map(own.meets, peers.values())) or 2 * len(connected) <= len(peers) + 1:
-        return []
-    asking = connected.values() if leads else [own]
-    return list(connected) if all(it.is_unanswered for it in asking) else []
+class Network(FloatingIpProbe):
+    """Checks the floating IPs that the leader hook's arguments name, while hooks run."""
 
-
-@dataclass(slots=True)
-class _Watch:
-    """The state for one floating IP. ``silent`` counts the rounds since each token was heard."""
-
-    since: float | None = None
-    silent: dict[bytes, int] = field(default_factory=dict)
-    misses_a_peer: bool = False
-    unanswered: int = 0
-
-
-class Network(Probe[dict[str, View]]):
-    """Shares a view for each floating IP."""
-
-    name = "network"
-    shares = dict[str, View]
-
-    def __init__(self, hooks: HookRunner, leads: Callable[[], bool]) -> None:
-        self._hooks, self._leads = hooks, leads
-        self._token = secrets.token_bytes(TOKEN_BYTES)
-        self._watches = {it: _Watch() for it in hooks.addresses or ()}
-        self._interfaces = Interfaces()
+    def __init__(self, server: str, hooks: HookRunner, roles: Callable[[], Roles]) -> None:
+        addresses = {str(floating.address.ip): floating for floating in hooks.addresses or ()}
+        interfaces = {ip: floating.interface for ip, floating in addresses.items()}
+        super().__init__(server, interfaces, roles, time.monotonic)
+        self._server = server
+        self._hooks = hooks
+        self._inquiries = {ip: Inquiry(floating) for ip, floating in addresses.items()}
+        # Its own thread neither delays the address's renewal nor queues behind a stuck disk.
+        self._thread = ThreadPoolExecutor(1, thread_name_prefix="inquiry")
         self._has_peers = False
+        self._is_observing = False
+        self._repairs = hooks.repairs
 
     async def run(self) -> None:
-        async with asyncio.TaskGroup() as tasks:
-            for floating, watch in self._watches.items():
-                tasks.create_task(self._listen(floating, watch))
-                tasks.create_task(self._ask(floating, watch))
-
-    async def _listen(self, floating: Floating, watch: _Watch) -> None:
-        beacon = Beacon(floating.interface, self._token)
         try:
-            while True:
-                is_on = self._has_peers and not self._hooks.is_suspended
-                heard = await self._interfaces.run(beacon.exchange) if is_on else None
-                older = {it: n + 1 for it, n in watch.silent.items() if n + 1 < SILENT_ROUNDS}
-                watch.silent = older | dict.fromkeys((heard or set()) - {self._token}, 0)
-                watch.since = None if heard is None else watch.since or time.monotonic()
-                await asyncio.sleep(BEACON_SECONDS)
+            while self._inquiries:
+                for ip, inquiry in self._inquiries.items():
+                    self.record(ip, await self._observe(inquiry))
+                self._is_observing = not self._hooks.is_suspended
+                await asyncio.sleep(ROUND_SECONDS)
         finally:
-            await self._interfaces.run(beacon.close)
+            self._is_observing = False
+            for inquiry in self._inquiries.values():
+                self._thread.submit(inquiry.close)
 
-    async def _ask(self, floating: Floating, watch: _Watch) -> None:
-        while True:
-            if watch.misses_a_peer and watch.since is not None and not self._leads():
-                is_answered = bool(await self._interfaces.others(floating))
-                watch.unanswered = 0 if is_answered else watch.unanswered + 1
-            else:
-                watch.unanswered = 0
-            await asyncio.sleep(BEACON_SECONDS / 2)
+    async def _observe(self, inquiry: Inquiry) -> Round:
+        if self._hooks.is_suspended:
+            return Round()
+        leads = self._roles().leader == self._server
+        observe = partial(inquiry.observe, leads=leads, has_peers=self._has_peers)
+        return await asyncio.get_running_loop().run_in_executor(self._thread, observe)
 
     def facts(self) -> dict[str, View] | None:
-        views = {
-            str(floating.address.ip): View(self._token, (*it.silent,), it.unanswered >= QUESTIONS)
-            for floating, it in self._watches.items()
-            if it.since is not None
-        }
-        return views if self._watches else None
+        return super().facts() if self._is_observing else None
 
     def judge(self, peers: Mapping[str, dict[str, View]]) -> Iterator[Finding]:
-        self._has_peers, views, details = bool(peers), self.facts() or {}, []
-        for floating, watch in self._watches.items():
-            if watch.since is None:
-                continue
-            ip = str(floating.address.ip)
-            theirs = {name: it[ip] for name, it in peers.items() if ip in it}
-            is_split = not all(map(views[ip].meets, theirs.values()))
-            watch.misses_a_peer = is_split and any(it.hears for it in theirs.values())
-            is_warm = time.monotonic() - watch.since >= WARM_UP_SECONDS
-            if is_warm and (others := witnesses(views[ip], theirs, leads=self._leads())):
-                details.append(
-                    f"has a link on {floating.interface}, but does not reach the network of the"
-                    f" floating IP {ip}, in which {listed(others)} reach each other"
-                )
-        return map(ADDRESS.found, details[:1])
+        self._has_peers = bool(peers)
+        if not self._is_observing or self._repairs != self._hooks.repairs:
+            self._repairs = self._hooks.repairs
+            for watch in self.watches.values():
+                watch.forget_failure()
+        if self._is_observing:
+            yield from super().judge(peers)
+        self._hooks.note_result(is_missing=any(watch.is_missing for watch in self.watches.values()))
