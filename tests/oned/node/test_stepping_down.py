@@ -1,7 +1,5 @@
 """A leader that steps down logs the reason, once."""
 
-import time
-
 import pytest
 from structlog.testing import capture_logs
 
@@ -38,12 +36,10 @@ async def fill_disk(zone, leader):
 
 
 async def miss_deadline(zone, leader):
-    def hang():
-        while leader.core.is_leading:
-            time.sleep(0.01)
-        time.sleep(0.2)
-
-    await leader.commits.exclusively(hang, syncs=1)
+    with leader.commits.pause():
+        await until(lambda: not leader.commits.is_writing)
+        leader._status.begin_wait()
+        await until(lambda: not leader.core.is_leading)
 
 
 async def restart(zone, leader):

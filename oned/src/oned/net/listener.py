@@ -229,6 +229,11 @@ class Listener:
         self._sockets = []
 
     @property
+    def sockets(self) -> tuple[socket.socket, ...]:
+        """The listening sockets."""
+        return tuple(self._sockets)
+
+    @property
     def port(self) -> int:
         """The bound port, even if the system chose it."""
         return int(self._sockets[0].getsockname()[1])

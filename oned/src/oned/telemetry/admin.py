@@ -15,6 +15,7 @@ from oned.errors import ConfigError
 from oned.net.listener import Listener
 from oned.telemetry import cloud_scrapes
 from oned.telemetry.loop_lag import LagMonitor
+from oned.telemetry.stand_in import StandIn
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -74,6 +75,8 @@ class AdminServer:
 
     Attributes:
         cloud: if it is set before ``start``, it answers ``/metrics/cloud``.
+        disk_wait: if it is set before ``start``, a ``StandIn`` answers while the disk blocks the
+            event loop.
     """
 
     def __init__(
@@ -93,6 +96,8 @@ class AdminServer:
         self._listener: Listener | None = None
         self._lag_monitor = LagMonitor(metrics.late)
         self.cloud: cloud_scrapes.CloudScrapes | None = None
+        self.disk_wait: Callable[[], float] | None = None
+        self._stand_in: StandIn | None = None
 
     async def start(self) -> None:
         """Start listening.
@@ -133,10 +138,15 @@ class AdminServer:
             ) from error
         self._runner, self._listener = runner, listener
         self._lag_monitor.start()
+        if self.disk_wait is not None:
+            self._stand_in = StandIn(listener.sockets, self._status, self.disk_wait)
+            self._stand_in.start()
 
     async def stop(self) -> None:
         """Stop listening. Safe to call without ``start``."""
         self._lag_monitor.stop()
+        if self._stand_in is not None:
+            self._stand_in.stop()
         runner, self._runner = self._runner, None
         if runner is not None:
             if self._listener is not None:
