@@ -21,7 +21,7 @@ from oned.leader_hooks.floating import FloatingAddresses
 from oned.net import event_loop, pki
 from oned.net.listener import raise_descriptor_limit
 from oned.node import Metrics, Node
-from oned.server import assembly, database, identity, stopping, stored_settings
+from oned.server import assembly, copy_detection, database, identity, stopping, stored_settings
 from oned.server.fence_file import FenceFile, fenced_report
 from oned.server.stopping import StopEvents
 from oned.storage.store import Store
@@ -94,6 +94,8 @@ def init(config: Config, environment: Environment) -> int:
         if not config.federation.solo:
             certificate = config.peer.directory / f"{environment.server_name}.crt"
             zone_uuid = pki.identity(certificate).zone_uuid
+        if not store.state.initialised:
+            copy_detection.settle(store, solo=config.federation.solo)
         database.bootstrap(store, config, environment, zone_uuid=zone_uuid)
     finally:
         store.close()
