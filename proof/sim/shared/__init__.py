@@ -2,6 +2,8 @@
 
 faults      each fault of a server, in each scope
 watch       applies the rules of ``proof.availability`` to the true state of the world
+floating_ip the network of the floating IP
+trial       wires these together
 scenarios   what a zone must do beyond those rules
 run         one seed: a scenario, or one lasting fault with brief ones beside it
 """

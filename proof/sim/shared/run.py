@@ -12,8 +12,8 @@ from proof.sim.faults import set_clocks
 from proof.sim.run import Result, run_world
 from proof.sim.shared.faults import KINDS
 from proof.sim.shared.scenarios import SCENARIOS
-from proof.sim.shared.watch import Watch
-from proof.sim.trial import Fault, Trial
+from proof.sim.shared.trial import SharedTrial
+from proof.sim.trial import Fault
 from proof.sim.world import World
 
 WARM_UP_SECONDS = 4.0
@@ -50,7 +50,7 @@ def simulate(
     if not scenario and seed % 2 == 0:
         scenario = list(SCENARIOS)[seed // 2 % len(SCENARIOS)]
 
-    def live(trial: Trial) -> None:
+    def live(trial: SharedTrial) -> None:
         world = trial.world
         chance = world.chance("scenario")
         set_clocks(trial)
@@ -58,30 +58,25 @@ def simulate(
             machine.release = Options
         world.run(WARM_UP_SECONDS)
         trial.converge()
-        watch = Watch(trial)
+        trial.watch.start()
         world.run(1 + chance.random())
         if scenario:
             world.note(f"scenario {scenario}")
-            SCENARIOS[scenario](trial, watch.availability, chance)
+            SCENARIOS[scenario](trial, chance)
         else:
             trial.crowd.start(WORK)
             kept = [fault for fault in plan(seed) if keep is None or fault.number in keep]
             trial.suffer(kept, KINDS, plan(seed)[0].seconds + 1)
         trial.heal()
-        healed_at = world.agenda.now
-        trial.wait(
-            resume_seconds(SYNC_SECONDS_MAX),
-            lambda: watch.availability.written_at > healed_at,
-            "a healed zone takes writes",
-        )
-        watch.stop()
+        trial.wait_until_written()
+        trial.watch.stop()
         trial.settle()
         trial.judge()
 
     servers = random.Random(f"{seed} servers").choice((3, 3, 5))
     _, result = run_world(
         seed,
-        lambda directory: Trial(World(seed, servers, directory, tells=notes or verbose)),
+        lambda directory: SharedTrial(World(seed, servers, directory, tells=notes or verbose)),
         live,
         verbose=verbose,
     )

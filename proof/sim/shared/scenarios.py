@@ -9,49 +9,32 @@ from functools import partial
 from proof.availability import (
     REPORT_SECONDS,
     SYNC_SECONDS_MAX,
-    WRITES_GO_ON,
-    Availability,
-    resume_seconds,
 )
 from proof.scope import Scope
+from proof.sim.fitness.transfers import HAND_OVER_SECONDS, QUIET_SECONDS
 from proof.sim.machine import Machine
 from proof.sim.shared.faults import in_scope, slow_syncs, stuck_disk
-from proof.sim.situations import another_leads
-from proof.sim.trial import Trial
+from proof.sim.shared.trial import SharedTrial
+from proof.sim.shared.watch import problems
+from proof.sim.situations import another_leads, others
 
-Scenario = Callable[[Trial, Availability, random.Random], None]
+Scenario = Callable[[SharedTrial, random.Random], None]
 
 STEP_DOWN_SECONDS = 2.0
 STEADY_SECONDS = 25.0
 NO_ELECTION = "equally slow disks cause no election"
 
 
-def _expect_same_leader(trial: Trial, seconds: float, rule: str) -> None:
-    leader = trial.leader()
-    if trial.world.run(seconds, lambda: not trial.leads(leader)):
-        trial.world.rules.broken(rule, f"{leader.name} steps down; {trial.describe()}")
-
-
-def _wait_until_written(trial: Trial, availability: Availability) -> None:
-    availability.note_fault()
-    trial.world.run(0.1)  # for the answers that are on their way
-    before = availability.written_at
-    seconds = resume_seconds(SYNC_SECONDS_MAX)
-    trial.wait(seconds, lambda: availability.written_at > before, WRITES_GO_ON)
-
-
-def equally_slow_disks(trial: Trial, availability: Availability, chance: random.Random) -> None:
+def equally_slow_disks(trial: SharedTrial, chance: random.Random) -> None:
     """The leader stays while all disks suddenly become slow, and when they recover."""
     stop = in_scope(slow_syncs, Scope.ALL, trial, chance)
-    _expect_same_leader(trial, STEADY_SECONDS, NO_ELECTION)
-    _wait_until_written(trial, availability)
+    trial.expect_same_leader(STEADY_SECONDS, NO_ELECTION)
+    trial.wait_until_written()
     stop()
-    _expect_same_leader(trial, 2 * SYNC_SECONDS_MAX, NO_ELECTION)
+    trial.expect_same_leader(2 * SYNC_SECONDS_MAX, NO_ELECTION)
 
 
-def election_on_slow_disks(
-    scope: Scope, trial: Trial, availability: Availability, chance: random.Random
-) -> None:
+def election_on_slow_disks(scope: Scope, trial: SharedTrial, chance: random.Random) -> None:
     """Slow disks elect a leader and keep it, also if no server has yet seen a slow sync."""
     in_scope(slow_syncs, Scope.ALL, trial, chance)
     world = trial.world
@@ -62,11 +45,11 @@ def election_on_slow_disks(
         end(world.machines[name])
         if scope is Scope.ALL:
             world.later(chance.random(), world.machines[name].start)
-    _wait_until_written(trial, availability)
-    _expect_same_leader(trial, STEADY_SECONDS / 2, NO_ELECTION)
+    trial.wait_until_written()
+    trial.expect_same_leader(STEADY_SECONDS / 2, NO_ELECTION)
 
 
-def leaders_disk_stuck(trial: Trial, availability: Availability, chance: random.Random) -> None:
+def leaders_disk_stuck(trial: SharedTrial, chance: random.Random) -> None:
     """A leader whose disk alone is stuck steps down in time, also soon after all were slow."""
     if chance.random() < 0.5:
         stop = in_scope(slow_syncs, Scope.ALL, trial, chance)
@@ -78,15 +61,48 @@ def leaders_disk_stuck(trial: Trial, availability: Availability, chance: random.
     trial.burst(leader, 1)
     trial.wait(STEP_DOWN_SECONDS, lambda: not trial.leads(leader), "a stuck leader steps down")
     another_leads(trial, leader)
-    _wait_until_written(trial, availability)
+    trial.wait_until_written()
 
 
-def all_disks_stuck(trial: Trial, availability: Availability, chance: random.Random) -> None:
+def all_disks_stuck(trial: SharedTrial, chance: random.Random) -> None:
     """A zone that cannot sync says so, and writes again as soon as it can."""
     stop = in_scope(stuck_disk, Scope.ALL, trial, chance)
     trial.world.run(REPORT_SECONDS + 2)
     stop()
-    _wait_until_written(trial, availability)
+    trial.wait_until_written()
+
+
+def leaders_site_cut_off(trial: SharedTrial, _chance: random.Random) -> None:
+    """The floating IP leaves a site that has a minority, in one switchover."""
+    leader = trial.leader()
+    site = [leader, *others(trial, leader)][: len(trial.world.machines) // 2]
+    trial.lan.sites = {machine.name: "small" for machine in site}
+    rule = "the floating IP moves to the majority"
+    trial.wait(HAND_OVER_SECONDS, lambda: trial.has_leader() and not trial.leads(leader), rule)
+    if trial.leader() in site:
+        trial.world.rules.broken(rule, f"{trial.leader().name} is cut off, too")
+    trial.expect_same_leader(QUIET_SECONDS, "transfers stop")
+    trial.lan.sites = {}
+
+
+def routed_sites(trial: SharedTrial, _chance: random.Random) -> None:
+    """Servers that have never shared the floating IP's network cause no switchover."""
+    trial.lan.sites = {name: name for name in trial.world.machines}
+    trial.restart_all()
+    rule = "routed sites are no fault"
+    trial.expect_same_leader(REPORT_SECONDS, rule)
+    trial.watch.expect_no_problem(rule)
+
+
+def idle_hooks(trial: SharedTrial, _chance: random.Random) -> None:
+    """If no server's hook adds the floating IP, all say so, and writes go on."""
+    trial.lan.idle_hooks = set(trial.world.machines)
+    trial.world.run(REPORT_SECONDS)
+    for machine, node in trial.world.nodes():
+        if not {"address", "floating_ip"}.intersection(problems(node)):
+            trial.world.rules.broken("a missing floating IP is reported", f"not by {machine.name}")
+    trial.lan.idle_hooks = set()
+    trial.restart_all()
 
 
 SCENARIOS: dict[str, Scenario] = {
@@ -95,4 +111,7 @@ SCENARIOS: dict[str, Scenario] = {
     "cold-start-on-slow-disks": partial(election_on_slow_disks, Scope.ALL),
     "leaders-disk-stuck": leaders_disk_stuck,
     "all-disks-stuck": all_disks_stuck,
+    "leaders-site-cut-off": leaders_site_cut_off,
+    "routed-sites": routed_sites,
+    "idle-hooks": idle_hooks,
 }

@@ -33,19 +33,25 @@ def _longest_sync(machine: Machine) -> float:
 
 
 class Watch:
-    """Writes to a zone and judges it, from now until ``stop``."""
+    """Writes to a zone and judges it, from ``start`` to ``stop``."""
 
     def __init__(self, trial: Trial) -> None:
         self._trial = trial
         self._world = world = trial.world
         self.availability = Availability(lambda: world.agenda.now)
         self._faults = 0
-        for machine, node in world.nodes():  # or any outage would pass as reported
-            if names := problems(node):
-                world.rules.broken("a healthy zone lists no problem", f"{machine.name}: {names}")
-        caller = SimCaller(world, SESSION, PATIENCE_SECONDS)
-        self._writer = world.outside.create_task(self.availability.keep_writing(caller))
+
+    def start(self) -> None:
+        self.expect_no_problem("a healthy zone lists no problem")  # or any outage would be reported
+        self.availability.note_fault()
+        caller = SimCaller(self._world, SESSION, PATIENCE_SECONDS)
+        self._writer = self._world.outside.create_task(self.availability.keep_writing(caller))
         self._look()
+
+    def expect_no_problem(self, rule: str) -> None:
+        for machine, node in self._world.nodes():
+            if names := problems(node):
+                self._world.rules.broken(rule, f"{machine.name} lists {' '.join(names)}")
 
     def stop(self) -> None:
         self._writer.cancel()
