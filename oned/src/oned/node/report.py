@@ -8,6 +8,7 @@ from typing import Any
 from oned import __version__
 from oned.fitness import stalls
 from oned.model import activation, takeover
+from oned.model.tables import backup_report
 from oned.node.corruption import CorruptionCheck
 from oned.node.levels import Levels
 from oned.node.membership import Membership
@@ -128,5 +129,6 @@ class Report:
             "activation": activation.phase(self._replica.store).value if serves else None,
             "activation_advice": activation.advice(self._replica.store) if serves else "",
             "takeover": takeover.advice(self._replica.store) if serves else "",
+            "backup": backup_report.read(self._replica.store)._asdict() if serves else None,
             "members": self._membership.report(now),
         }
