@@ -99,8 +99,8 @@ MUTANTS = (
         "Nothing is ended or purged by a clock that the majority contradicts.",
         Edit(
             "oned.fitness.clocks",
-            "own if abs(own - agreed) <= TOLERANCE_SECONDS else agreed",
-            "own",
+            "return wall if self._belief.base == self._own else now + self._belief.base",
+            "return wall",
         ),
         runs=CLOUD_FITNESS,
     ),

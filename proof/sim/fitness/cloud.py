@@ -1,7 +1,7 @@
-"""One seed with VMs and impaired servers: one server's clock or view must destroy nothing.
+"""One seed with VMs and impaired servers: wrong clocks, or one server's view, must destroy nothing.
 
 One VM is to end in 30 days, the zone keeps old data for as long, and its hosts can be fenced. At
-any time, only one server has a wrong clock, and only one lacks hosts.
+any time, only one server lacks hosts.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def _guard(trial: CloudTrial) -> None:
         for table, before in counts.items():
             counts[table] = len(ledger.reference.rows(f"SELECT 1 FROM {table}"))
             if counts[table] < before:
-                world.rules.broken("nothing is purged by one clock", table)
+                world.rules.broken("nothing is purged by a wrong clock", table)
         world.judge.committed(entry)
         if (vm := world.judge.tables.vms[0]).state not in ("RUNNING", "UNKNOWN"):
             world.rules.broken("no VM ends early", str(vm))
@@ -151,10 +151,50 @@ def _late_clock_ends_a_vm(trial: CloudTrial, _transfers: Transfers) -> None:
     trial.world.run(HARM_SECONDS / 2)
 
 
+def _set_all_clocks(trial: CloudTrial, days: int) -> None:
+    for machine in trial.world.machines.values():
+        machine.clock.wall_step = days * DAY
+
+
+def _all_clocks_leap(trial: CloudTrial, _transfers: Transfers) -> None:
+    """They leap while the zone runs, and again during a power cut. VMs end meanwhile."""
+    world = trial.world
+    first, second = world.chance("leaps").sample((40, 400, -400), 2)
+    _set_all_clocks(trial, first)
+    world.run(HARM_SECONDS / 2)
+    trial.complete(_run_a_vm(trial))
+    for machine in world.machines.values():
+        machine.crash(power_lost=True)
+    _set_all_clocks(trial, second)
+    for machine in world.machines.values():
+        machine.start()
+    trial.converge()
+    trial.complete(_run_a_vm(trial))
+    _set_all_clocks(trial, 0)
+    world.run(HARM_SECONDS / 2)
+
+
+def _absent_server_misses_a_leap(trial: CloudTrial, _transfers: Transfers) -> None:
+    """To a server that was down, the leap looks like a stop. It must learn better, and leads."""
+    world, absent = trial.world, others(trial, trial.leader())[0]
+    soon = f"SCHED_ACTION = [ ACTION = terminate-hard, TIME = {WALL_START + DAY:.0f} ]"
+    trial.complete(trial.users.administer("one.vm.schedadd", 0, soon))
+    absent.crash(power_lost=False)
+    _set_all_clocks(trial, 7)
+    world.run(WARM_UP_SECONDS)
+    absent.start()
+    trial.converge()
+    transfer(trial.leader(), absent)
+    trial.wait(ANSWERED_SECONDS, lambda: trial.leads(absent), "a chosen server leads")
+    world.run(WARM_UP_SECONDS)
+
+
 _WITHOUT_TRANSFERS = {
     "staying-leader-loses-a-host": _staying_leader_loses_a_host,
     "wrong-clock-leads": _wrong_clock_leads,
     "late-clock-ends-a-vm": _late_clock_ends_a_vm,
+    "all-clocks-leap": _all_clocks_leap,
+    "absent-server-misses-a-leap": _absent_server_misses_a_leap,
 }
 SCENARIOS: dict[str, Callable[[CloudTrial, Transfers], None]] = {
     "leader-loses-a-host": partial(_leader_loses, HYPERVISORS[:1]),

@@ -1,20 +1,20 @@
-"""The zone's time: the majority's, and without one the former time after a large jump."""
+"""One server's view of the zone's time. Its peers tell only their clocks, as release 0.5 does."""
 
 import pytest
 
 from oned.clock_and_rng import Sources
-from oned.fitness.clocks import RELEASED, ZoneClock
+from oned.fitness.clocks import ZoneClock
 from oned.fitness.impairments import impairing
 
 HOUR, DAY = 3600, 86400
-START = RELEASED + 100 * DAY
+START = 1_800_000_000
 VOTERS = ("a", "b", "c")
 
 
 class Server:
     """Server a. ``wrong`` is its clock's error, and ``peers`` has those of the others."""
 
-    def __init__(self, wrong=0, voters=(), **peers):
+    def __init__(self, wrong=0, voters=("a",), **peers):
         self.true, self.wrong, self.voters, self.peers = START, wrong, voters, peers
         self.memory, self.mute = None, ()
         self.start()
@@ -77,15 +77,11 @@ def test_a_peer_s_wrong_clock_changes_nothing():
     ]
 
 
-@pytest.mark.parametrize(
-    "zone", [{}, {"voters": ("a",)}, {"voters": VOTERS, "b": 0}], ids=["solo", "one", "two"]
-)
-@pytest.mark.parametrize("wrong", [HOUR, 7 * DAY, 400 * DAY, -HOUR, -400 * DAY])
+@pytest.mark.parametrize("zone", [{}, {"voters": VOTERS, "b": 0}], ids=["solo", "two"])
+@pytest.mark.parametrize("wrong", [2 * HOUR, 7 * DAY, 400 * DAY, -HOUR, -400 * DAY])
 def test_without_a_majority_a_jump_is_not_followed_even_after_a_restart(zone, wrong):
     server = settled(**zone)
-    assert server.jump(wrong)[:1] == (0,)
-    assert server.state[1:] == (wrong > 0, True)
-    assert not server.clock.is_proven()
+    assert server.jump(wrong) == (0, bool(zone), True)
     assert "onezone clock-accept" in next(server.clock.findings()).remedy
     for _ in range(2):
         server.start(after=60)
@@ -118,7 +114,7 @@ def test_a_week_s_stop_needs_no_step_and_a_longer_one_does():
     server.start(after=7 * DAY)
     assert server.state == WELL
     server.start(after=60 * DAY)
-    assert server.state == (-60 * DAY, True, True)
+    assert server.state == (pytest.approx(-60 * DAY, abs=15), False, True)
     assert server.clock.accept()
     server.start()
     assert server.state == WELL
@@ -128,23 +124,11 @@ def test_a_jump_during_a_stop_ends_with_its_correction():
     server = settled()
     server.wrong = 400 * DAY
     server.start(after=DAY)
-    assert server.state == (-DAY, True, True)
+    assert server.state == (pytest.approx(-DAY, abs=15), False, True)
     assert server.jump(0) == WELL
 
 
-def test_a_majority_confirms_a_long_stop():
-    server = settled(voters=VOTERS, b=0, c=0)
-    server.start(after=400 * DAY)
-    assert server.state == WELL
-
-
 def test_an_unproven_time_may_be_corrected_backwards():
-    first = Server(wrong=400 * DAY)
-    assert first.jump(0) == WELL
-    assert not first.clock.is_proven()
-    first.run(DAY)
-    assert first.clock.is_proven()
-
     restarted = settled()
     restarted.wrong = 7 * DAY
     restarted.start()
@@ -157,8 +141,8 @@ def test_an_unproven_time_may_be_corrected_backwards():
     assert mistaken.jump(0) == WELL
 
 
-def test_no_correction_leads_to_before_the_first_release():
-    assert Server().jump(-400 * DAY) == (0, False, True)
+def test_a_new_zone_follows_no_leap_back():
+    assert Server().jump(-DAY) == (0, False, True)
 
 
 def test_a_new_process_waits_for_its_peers_and_doubts_itself_if_they_disagree():
@@ -176,4 +160,4 @@ def test_among_peers_of_an_older_release_it_is_a_lone_server():
     server = Server(voters=VOTERS)
     server.mute = ("b",)
     assert server.jump(0) == WELL
-    assert server.jump(400 * DAY) == (0, True, True)
+    assert server.jump(400 * DAY) == (0, False, True)

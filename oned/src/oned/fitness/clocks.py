@@ -1,7 +1,6 @@
 """Compares the servers' wall clocks, and tells the zone's time: see docs/explanation/clocks.md.
 
-A clock is kept as its *base*: its distance from this server's monotonic clock. A base stays the
-same while time passes, so a jump shows at once.
+``oned.fitness.zone_time`` defines a *base*, and decides which of their movements are believed.
 """
 
 from __future__ import annotations
@@ -11,29 +10,24 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from oned.fitness.impairments import CLOCK, Finding, Severity, impairing
+from oned.clock_offsets import NO_OFFSETS, ClockOffsets
+from oned.fitness.impairments import CLOCK, Finding, Severity
+from oned.fitness.problems import CLOCK_HELD
 from oned.fitness.reports import FRESH_SECONDS
+from oned.fitness.zone_time import JUMP_SECONDS, SAVE_SECONDS, Belief, Memory
+
+__all__ = ["JUMP_SECONDS", "TOLERANCE_SECONDS", "Machine", "Memory", "ZoneClock", "is_future"]
 
 _DAY = 86400
 
 TOLERANCE_SECONDS = 5.0
 """Clocks that are this close agree."""
 
-JUMP_SECONDS = 600
-"""Without a majority, a server follows smaller steps of its clock."""
-
-STOP_SECONDS = 14 * _DAY
-"""Without a majority, a server believes that it was stopped for this long."""
-
-PROVEN_SECONDS = _DAY
-"""For this long after an unconfirmed start or leap, a jump back may be its correction."""
-
-RELEASED = 1_793_491_200
-"""1 November 2026. No clock is corrected to a date before the first release."""
-
-SAVE_SECONDS = 60.0
 _NOISE_SECONDS = 1.0
+_ROUNDING_SECONDS = 0.05
+_AGE_MARGIN_SECONDS = 2.0
 _ACCEPT = "Correct this server's clock. If it is right, run 'onezone clock-accept'."
+_HELD = "purges and scheduled actions that delete are held"
 
 
 def is_future(time: float, now: float) -> bool:
@@ -52,82 +46,17 @@ class Machine(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Memory:
-    """What a server's next process needs to judge its clock, in seconds since the epoch.
-
-    Attributes:
-        own: what its clock showed.
-        time: the zone's time.
-        earliest: with ``latest``, the range in which it would have followed its clock.
-    """
-
-    own: float
-    time: float
-    earliest: float
-    latest: float
-
-
-@dataclass(frozen=True, slots=True)
 class _Reading:
     base: float
     error: float
     at: float
 
 
-class _Belief:
-    """The base of the zone's time, and the range of those that need no confirmation."""
-
-    def __init__(self, own: float, now: float, memory: Memory | None) -> None:
-        self._since, self._stop, self.is_proven = now, 0.0, False
-        if memory is None:
-            self.base, self.earliest, self.latest = own, min(own, RELEASED - now), own
-            return
-        stopped = own + now - memory.own
-        self.base = memory.time + (stopped if 0 <= stopped <= STOP_SECONDS else 0) - now
-        self.earliest, self.latest = memory.earliest - now, memory.latest - now
-        # A jump that was not believed must not pass for a stop now.
-        ahead = memory.own - memory.latest
-        self._stop = STOP_SECONDS
-        if ahead > JUMP_SECONDS:
-            self._stop = min(max(ahead - 2 * JUMP_SECONDS, 0), STOP_SECONDS)
-        if not self._is_plausible(own):
-            self.latest = max(self.latest, self.base)
-
-    def _is_plausible(self, base: float) -> bool:
-        return self.earliest - JUMP_SECONDS <= base <= self.latest + self._stop + JUMP_SECONDS
-
-    def follow(self, base: float, now: float) -> None:
-        """Take an unconfirmed clock, if it is plausible."""
-        if not self._is_plausible(base):
-            return
-        if abs(base - self.base) > JUMP_SECONDS:
-            self._since, self.is_proven = now, False
-        if now - self._since >= PROVEN_SECONDS:
-            self.confirm(base, now)
-        self.base, self._stop = base, 0.0
-        self.earliest, self.latest = min(self.earliest, base), max(self.latest, base)
-
-    def confirm(self, base: float, now: float) -> None:
-        self.base = self.earliest = self.latest = base
-        self._since, self._stop, self.is_proven = now, 0.0, True
-
-    def accept(self, base: float, now: float) -> None:
-        """Like ``confirm``, but a mistake can be corrected by setting the clock back."""
-        earliest = min(self.earliest, base)
-        self.confirm(base, now)
-        self.earliest = earliest
-
-    def advance(self, seconds: float) -> None:
-        self.base += seconds
-        self.earliest += seconds
-        self.latest += seconds
-
-
 class ZoneClock:
     """The zone's time, as one server knows it.
 
-    That is its own clock, unless a majority has another time. Without a majority, it does not
-    follow a large jump, but goes on counting from the former time.
+    That is the time of the majority's clocks, unless they have leapt. Servers share their time
+    source, so their agreement does not prove a leap right: the zone counts on from the former time.
 
     Args:
         name: this server's.
@@ -150,11 +79,13 @@ class ZoneClock:
         self._readings: dict[str, _Reading] = {}
         now, self._slept = self._now(), self._asleep()
         self._own = self._wall() - now
-        self._belief = _Belief(self._own, now, memory)
+        self._belief = Belief.at_start(memory, now + self._own, now)
+        self._offsets = NO_OFFSETS
         self._agreed: float | None = None
         self._is_confirmed = False
         """A majority or an administrator has confirmed this process's time."""
         self._save_at = -math.inf
+        self._saved = self._own, self._belief.base
         self._judge()
 
     def wall(self) -> float:
@@ -165,54 +96,87 @@ class ZoneClock:
             return now + self._belief.base
         return wall if self._belief.base == self._own else now + self._belief.base
 
-    def is_sure(self) -> bool:
-        """Whether ``wall`` is certainly not too late, so that what is due by it may be deleted."""
-        self._judge()
-        if self._agreed is not None:
-            return True
-        return self._own >= self._belief.base and not (self._dissenters() or self._awaits_peers())
+    def offsets(self) -> ClockOffsets:
+        """Return how other times differ from the last result of ``wall``."""
+        if self._offsets.expiry:  # It shrinks all the time.
+            self._judge()
+        return self._offsets
 
-    def is_proven(self) -> bool:
-        """Whether a majority, an administrator or a day without a jump has confirmed ``wall``."""
+    def is_sure(self) -> bool:
+        """Whether ``wall`` may decide what cannot be undone. All that deletes by time asks this."""
         self._judge()
-        is_undisputed = self._agreed is not None or not impairing(self.findings())
-        return self._belief.is_proven and is_undisputed
+        return not (self._belief.is_held or self._dissenters() or self._awaits_peers())
 
     def tick(self, voters: Collection[str], mute: Collection[str] = ()) -> None:
         """Called once a second.
 
         Args:
-            voters: their names; a solo server has none.
+            voters: their names. A solo server gives its own, and one that has yet to join none.
             mute: those that are connected, but of a release that does not tell its time.
         """
         self._voters, self._mute = voters, mute
         self._judge()
-        if self._now() >= self._save_at:
+        has_moved = math.dist(self._saved, (self._own, self._belief.base)) > TOLERANCE_SECONDS
+        if has_moved or self._now() >= self._save_at:
             self.save()
 
-    def hear(self, name: str, wall: float, error: float) -> None:
-        """Record that a peer's clock shows ``wall`` now, give or take ``error`` seconds."""
-        if math.isfinite(wall):
-            self._wake()
-            now = self._now()
-            self._readings[name] = _Reading(wall - now, error, now)
-            self._judge()
+    def hear(self, name: str, wall: float, error: float, memory: Memory | None = None) -> None:
+        """Record a peer's clock, and adopt its belief if it knows better.
+
+        Args:
+            name: the peer's.
+            wall: what its clock shows now.
+            error: the uncertainty of that, which is the time that its report has travelled.
+            memory: its belief, unless it is of release 0.5.
+        """
+        if not math.isfinite(wall):
+            return
+        self._judge()
+        now = self._now()
+        self._readings[name] = _Reading(wall - now, error, now)
+        if memory is not None and name in self._voters:
+            theirs = Belief(memory, now - error)
+            if self._is_better(theirs, error):
+                self._belief = self._belief.adopt(theirs)
+        self._judge()
+
+    def _is_better(self, theirs: Belief, error: float) -> bool:
+        """Whether a voter has seen a later acceptance, or more of the zone's life.
+
+        A server that was away cannot tell a leap from its own absence. Among equals the earlier
+        time wins, since it deletes less.
+        """
+        ours = self._belief
+        if not theirs.age:
+            return False
+        if not ours.age or self._name not in self._voters:
+            return True
+        if theirs.accepts != ours.accepts:
+            return theirs.accepts > ours.accepts
+        if abs(theirs.age - ours.age) > _AGE_MARGIN_SECONDS + 2 * error:
+            return theirs.age > ours.age
+        return theirs.base < ours.base - 2 * (TOLERANCE_SECONDS + error)
 
     def accept(self) -> bool:
         """Take this server's clock for right; return False if a majority contradicts it."""
         self._judge()
-        if self._agreed is None:
-            self._belief.accept(self._own, self._now())
-            self._is_confirmed = True
-            self.save()
-        return self._belief.base == self._own
+        if self._agreed is not None and self._shown() != self._own:
+            return False
+        self._belief.accept(self._own, self._now())
+        self._is_confirmed = True
+        self.save()
+        return True
+
+    def memory(self) -> Memory:
+        """Return this server's belief, for its peers and its next process."""
+        self._judge()
+        return self._belief.memory(self._own, self._now())
 
     def save(self) -> None:
-        self._judge()
-        now, belief = self._now(), self._belief
-        self._save_at = now + SAVE_SECONDS
-        bases = (self._own, belief.base, belief.earliest, belief.latest)
-        self._save(Memory(*(now + base for base in bases)))
+        memory = self.memory()
+        self._save_at = self._now() + (SAVE_SECONDS if memory.age else 0)
+        self._saved = self._own, self._belief.base
+        self._save(replace(memory, leap=None))  # The leader stores that in the tables.
 
     def offset(self, name: str) -> float | None:
         """Return how far a server's clock is ahead of the majority's, if both are known."""
@@ -221,17 +185,33 @@ class ZoneClock:
         return None if reading is None or self._agreed is None else reading.base - self._agreed
 
     def findings(self) -> Iterator[Finding]:
+        """Yield this server's impairment, and the zone's problem if what deletes is held."""
         self._judge()
+        yield from self._impairments()
+        if self._belief.since and self._is_backed():
+            distance = _distance(self._followed() - self._belief.base)
+            yield CLOCK_HELD.found(f"The clocks have leapt to {distance} the zone's time: {_HELD}")
+        elif self._belief.is_held and self._is_backed():
+            yield CLOCK_HELD.found(
+                f"The clocks have leapt as after a pause: {_HELD} for up to three hours",
+                severity=Severity.NOTICE,
+            )
+
+    def _impairments(self) -> Iterator[Finding]:
         offset = self._own - self._belief.base
-        if self._agreed is not None:
+        if self._belief.since:
+            if abs(offset) > JUMP_SECONDS:
+                yield _doubt(f"has a clock that jumped to {_distance(offset)} its former time")
+        elif self._agreed is not None:
             if offset:
                 yield CLOCK.found(f"has a clock that is {_distance(offset)} the majority's")
-        elif offset:
-            effect = "keep to the former time" if offset > 0 else "are held"
-            yield _doubt(f"has a clock that jumped to {_distance(offset)} its former time", effect)
         elif dissenters := self._dissenters():
             name, base = min(dissenters.items())
-            yield _doubt(f"has a clock that is {_distance(self._own - base)} {name}'s", "are held")
+            detail = f"has a clock that is {_distance(self._own - base)} {name}'s"
+            yield _doubt(f"{detail}, and no majority can decide: {_HELD}")
+        elif offset:
+            detail = f"has a clock that is {_distance(offset)} the zone's time"
+            yield _doubt(f"{detail}, and no majority can decide")
         else:
             yield from self._differences()
 
@@ -245,24 +225,43 @@ class ZoneClock:
 
     def _judge(self) -> None:
         self._wake()
-        now = self._now()
-        own, before = self._wall() - now, (self._own, self._belief.base)
-        self._own = own
-        self._agreed = agreed = self._majority()
-        if agreed is None:
-            self._belief.follow(own, now)
-        else:
-            self._belief.confirm(own if abs(own - agreed) <= TOLERANCE_SECONDS else agreed, now)
-            self._is_confirmed = True
-        if max(abs(own - before[0]), abs(self._belief.base - before[1])) > TOLERANCE_SECONDS:
-            self._save_at = now
+        now, belief = self._now(), self._belief
+        self._own = self._wall() - now
+        self._agreed = self._majority()
+        self._is_confirmed |= self._agreed is not None
+        followed, is_backed = self._followed(), self._is_backed()
+        belief.follow(followed, now, is_backed=is_backed)
+        shown = round(self._shown() - belief.base)
+        self._offsets = ClockOffsets(
+            shown=shown,
+            ahead=max(shown, 0) if is_backed and followed == self._own else 0,
+            former=round(belief.earliest - belief.base) if belief.advance > JUMP_SECONDS else 0,
+            expiry=belief.setback if belief.setback > _ROUNDING_SECONDS else 0.0,
+            since=belief.since,
+            is_held=belief.is_held,
+            leap=belief.leap,
+        )
+
+    def _shown(self) -> float:
+        """Return the base of this server's clock, unless a majority contradicts it."""
+        own, agreed = self._own, self._agreed
+        return own if agreed is None or abs(own - agreed) <= TOLERANCE_SECONDS else agreed
+
+    def _followed(self) -> float:
+        """Return the base to follow. Without a majority, that of the clock which leapt least."""
+        base = self._belief.base
+        if self._agreed is not None or abs(self._own - base) <= JUMP_SECONDS:
+            return self._shown()
+        bases = [self._own, *(reading.base for reading in self._of_voters().values())]
+        nearest = min(bases, key=lambda other: abs(other - base))
+        return self._own if abs(nearest - self._own) <= JUMP_SECONDS else nearest
 
     def _wake(self) -> None:
         """The monotonic clock stands still while the machine is suspended, which is no jump."""
         slept = self._asleep() - self._slept
         if abs(slept) > TOLERANCE_SECONDS:
             self._slept += slept
-            self._belief.advance(slept)
+            self._belief.skip(slept)
             self._readings.clear()
 
     def _current(self) -> dict[str, _Reading]:
@@ -294,13 +293,17 @@ class ZoneClock:
 
     def _awaits_peers(self) -> bool:
         """Whether a new process has yet to hear the clocks of those that could elect it."""
-        known = {*self._of_voters(), *self._mute}
-        return not self._is_confirmed and bool(self._voters) and 2 * len(known) <= len(self._voters)
+        return not self._is_confirmed and bool(self._voters) and not self._hears_majority()
+
+    def _hears_majority(self) -> bool:
+        return 2 * len({*self._of_voters(), *self._mute}) > len(self._voters)
+
+    def _is_backed(self) -> bool:
+        return self._hears_majority() and not self._dissenters()
 
 
-def _doubt(detail: str, effect: str) -> Finding:
-    text = f"{detail}, and no majority can decide: its purges and scheduled actions {effect}"
-    return replace(CLOCK.found(text), remedy=_ACCEPT)
+def _doubt(detail: str) -> Finding:
+    return replace(CLOCK.found(detail), remedy=_ACCEPT)
 
 
 def _distance(offset: float) -> str:

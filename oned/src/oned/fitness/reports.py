@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from oned.fitness.impairments import Finding
 from oned.fitness.problems import Concern
+from oned.fitness.zone_time import Memory
 
 INTERVAL_SECONDS = 1.0
 FRESH_SECONDS = 3.5
@@ -34,12 +35,14 @@ class Timing:
         wall: the sender's own wall clock.
         echo: ``sent`` of the last report from the receiver, if there was one.
         held: the seconds since that report arrived.
+        belief: what the sender takes for the zone's time. Release 0.5 does not tell.
     """
 
     sent: float
     wall: float
     echo: float | None = None
     held: float = 0.0
+    belief: Memory | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -96,7 +96,7 @@ class Node:
         )
         clock = self.fitness.clock
         self.sources = replace(
-            runtime, wall=clock.wall, is_sure=clock.is_sure, is_proven=clock.is_proven
+            runtime, wall=clock.wall, is_sure=clock.is_sure, offsets=clock.offsets
         )
         """What decisions use instead of ``runtime``: it has the zone's time."""
         self._make_roles()
@@ -426,7 +426,9 @@ class Node:
 
     def accept_clock(self) -> bool:
         """See ``oned.transactions.database.ReplicatedDatabase.accept_clock``."""
-        return self.fitness.clock.accept()
+        is_accepted = self.fitness.clock.accept()
+        self.fitness.exchange.broadcast()  # so that it outlasts this leader
+        return is_accepted
 
     def lagging(self, level: int) -> tuple[str, ...]:
         """See ``oned.transactions.database.ReplicatedDatabase.lagging``."""

@@ -1,11 +1,13 @@
 """Keeps the zone's time beside the database, so that a jump is noticed across a restart.
 
 The file describes this machine, so it is in no snapshot or backup. It is overwritten in place,
-which works on a full disk. Without it, a server believes its clock until a majority objects.
+which works on a full disk. Without it, a server learns the time from its peers, or else believes
+its clock.
 """
 
 from __future__ import annotations
 
+import asyncio
 import os
 from contextlib import suppress
 from pathlib import Path
@@ -15,6 +17,7 @@ import msgspec
 from oned.fitness.clocks import Memory
 
 _BYTES = 256
+"""Release 0.5 overwrites only so many, so no content may be longer."""
 
 
 def read(database: Path) -> Memory | None:
@@ -30,6 +33,30 @@ def write(database: Path, memory: Memory) -> None:
             os.write(file, msgspec.json.encode(memory).ljust(_BYTES))
         finally:
             os.close(file)
+
+
+class Writer:
+    """Writes in a thread, so that a frozen file system does not stop the event loop."""
+
+    def __init__(self, database: Path) -> None:
+        self._database = database
+        self._unwritten: Memory | None = None
+        self._task: asyncio.Task[None] | None = None
+
+    def save(self, memory: Memory) -> None:
+        """Start to write a memory. It replaces one that is still waiting."""
+        self._unwritten = memory
+        if self._task is None or self._task.done():
+            self._task = asyncio.create_task(self._write_all())
+
+    async def wait_until_written(self) -> None:
+        if self._task is not None:
+            await self._task
+
+    async def _write_all(self) -> None:
+        while (memory := self._unwritten) is not None:
+            self._unwritten = None
+            await asyncio.to_thread(write, self._database, memory)
 
 
 def _path(database: Path) -> Path:

@@ -103,7 +103,7 @@ class Exchange:
             and -1 < (trip := now - timing.echo - timing.held) < FRESH_SECONDS
         ):
             one_way = max(trip, 0.0) / 2
-            self._clock.hear(link.name, timing.wall + one_way, one_way)
+            self._clock.hear(link.name, timing.wall + one_way, one_way, timing.belief)
         if is_first or timing.echo is None:
             self._send(link.name)  # so that it can measure the round trip
 
@@ -117,7 +117,7 @@ class Exchange:
         if link is None or link.queued_bytes >= BACKLOG_BYTES:
             return
         now = self._now()
-        timing = Timing(now, self._wall())
+        timing = Timing(now, self._wall(), belief=self._clock.memory())
         if (heard := self._heard.get(name)) is not None and now - heard.at < FRESH_SECONDS:
             timing = replace(timing, echo=heard.report.timing.sent, held=now - heard.at)
         transfers = tuple(

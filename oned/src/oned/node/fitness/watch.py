@@ -59,9 +59,8 @@ class FitnessWatch:
         self._name, self._now, self._transfer = settings.name, runtime.now, transfer
         store = replica.store
         memory = clock_file.read(store.path) if store.was_here else None
-        self.clock = ZoneClock(
-            settings.name, runtime, memory, partial(clock_file.write, store.path)
-        )
+        self._clock_file = clock_file.Writer(store.path)
+        self.clock = ZoneClock(settings.name, runtime, memory, self._clock_file.save)
         self.exchange = Exchange(replica, connections, runtime, clock=self.clock, own=self._report)
         self._assessment = Assessment()
         self.exchange.on_report = self._assessment.hear
@@ -92,6 +91,7 @@ class FitnessWatch:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         self.clock.save()
+        await self._clock_file.wait_until_written()
 
     def has(self, impairment: str) -> bool:
         """Whether this server has the impairment with this name."""
@@ -181,6 +181,8 @@ class FitnessWatch:
         core, now, reports = self._replica.core, self._now(), self.exchange.fresh()
         members = () if self._settings.solo else core.configuration.members
         voters = [it.name for it in members if it.voter]
+        if self._settings.solo:
+            voters = [self._name]
         self.clock.tick(voters, list(filter(self.exchange.is_unknown, voters)))
         self._assessment.renew(now, self._own_findings(reports), reports)
         findings, rivals = self._assessment.findings, self._rivals()

@@ -6,7 +6,7 @@ limited before it is read.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 from typing import TypeAlias, get_type_hints
 
 import msgspec
@@ -254,7 +254,8 @@ def _check(frame: Frame) -> None:
     if isinstance(frame, FitnessReport):
         timing, ages = frame.timing, [each.age_seconds for each in frame.transfers]
         times = (timing.sent, timing.wall, timing.echo or 0.0, timing.held, frame.uptime, *ages)
-        if not all(abs(each) <= NUMBER_MAX for each in times):
+        *belief, leap = astuple(timing.belief) if timing.belief else (None,)
+        if not all(abs(each or 0) <= NUMBER_MAX for each in (*times, *belief, *(leap or ()))):
             raise PeerError("FitnessReport: a time is out of range")
     elif isinstance(frame, AppendRequest):
         if not 0 <= frame.lease <= LEASE_SECONDS_MAX:

@@ -17,8 +17,8 @@ from oned.cli.toolkit.session import Session
 def clock_accept(session: Session, *, zoneid: str | None) -> None:
     """Confirm that the leader's clock is right, after it has jumped.
 
-    A server that cannot compare its clock with a majority does not follow a large jump. Check the
-    date on the leader first: scheduled actions and purges that are due by it start at once.
+    The zone does not follow a large leap, even of all clocks, or a stop of more than 14 days. Check
+    the date on the leader first: scheduled actions and purges that are due by it start at once.
     """
     zone = session.zone_id() if zoneid is None else session.identify(ZONE, zoneid)
     session.call("one.zone.acceptclock", zone)

@@ -1,0 +1,209 @@
+"""Decides which movements of the clocks the zone's time follows: see docs/explanation/clocks.md.
+
+A time is kept as its *base*: its distance from this server's monotonic clock. A base stays the
+same while time passes, so a leap shows at once.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from oned.clock_offsets import Leap
+
+_HOUR, _DAY = 3600, 86400
+
+JUMP_SECONDS = 600
+"""Smaller steps are ordinary adjustments."""
+
+PAUSE_SECONDS = 5400
+"""A leap forward of up to this length counts as a pause of the machines."""
+
+STOP_SECONDS = 14 * _DAY
+"""A zone believes that it was stopped for this long."""
+
+PROVEN_SECONDS = _DAY
+"""For this long after a stop, a pause or an accepted leap, a leap back may be its correction."""
+
+SAVE_SECONDS = 10.0
+"""How often a server saves its ``Memory``."""
+
+_SPREAD_SECONDS = 10
+"""Other servers may go by the former time for so much longer."""
+
+_SETTLING_RATE = 0.5
+"""The seconds of a step that are forgotten each second. Until then, steps add up to a leap."""
+
+_STOP_SETTLING_RATE = STOP_SECONDS / _HOUR
+"""The same for stops."""
+
+
+@dataclass(frozen=True, slots=True)
+class Memory:
+    """A ``Belief`` in seconds since the epoch, for peers and for the server's next process.
+
+    Release 0.5 has only the first four fields. ``Belief`` describes the others.
+
+    Attributes:
+        own: what the server's clock showed.
+        time: the zone's time.
+        earliest: the time to which a correction may lead back.
+        latest: the zone's time without its recent steps forward.
+    """
+
+    own: float
+    time: float
+    earliest: float
+    latest: float
+    accepts: int = 0
+    age: float | None = None
+    since: int = 0
+    stop: int = 0
+    stopped: int = 0
+    setback: float = 0.0
+    leap: Leap | None = None
+
+
+class Belief:
+    """What one server takes for the zone's time.
+
+    Attributes:
+        base: that of the zone's time.
+        earliest: the base to which a correction may lead back.
+        accepts: how often an administrator has accepted the clocks.
+        age: grows while a majority runs, so a server that was away has a lower one. It is 0 on a
+            new server, which believes any clock.
+        since: the zone's time when the clocks leapt away from it; 0 while it follows them.
+        stop: the seconds that may have passed uncounted, while the server was stopped.
+        stopped: the sum of the recent stops.
+        advance: the sum of the recent steps forward.
+        setback: the sum of the recent small steps back.
+        leap: how it last caught up with the clocks, unless they have taken that back.
+    """
+
+    def __init__(self, memory: Memory, now: float) -> None:
+        self.base = memory.time - now
+        self.earliest = memory.earliest - now
+        self.accepts = memory.accepts
+        self.age = memory.time if memory.age is None else memory.age
+        self.since = memory.since
+        self.stop = float(memory.stop)
+        self.stopped = float(memory.stopped)
+        self.advance = max(memory.time - memory.latest, 0.0)
+        self.setback = memory.setback
+        self.leap = memory.leap
+        self._counted_at = now
+        self._unproven_seconds = 0.0
+
+    @classmethod
+    def at_start(cls, memory: Memory | None, wall: float, now: float) -> Belief:
+        """Return the belief of a new process, whose machine's clock shows ``wall``."""
+        if memory is None:
+            return cls(Memory(wall, wall, wall, wall, age=0.0), now)
+        belief, elapsed = cls(memory, now), wall - memory.own
+        if 0 <= elapsed <= JUMP_SECONDS:
+            belief.skip(elapsed)
+        else:  # The last process may have recorded times after it saved its memory.
+            belief.skip(SAVE_SECONDS + 2)
+        longest = max(STOP_SECONDS - belief.stopped, 0.0)
+        was_wrong = memory.since or abs(memory.own - memory.time) > JUMP_SECONDS
+        if was_wrong and -JUMP_SECONDS <= elapsed <= STOP_SECONDS:
+            # A leap that was not believed must not pass for a stop now.
+            belief.stop = min(belief.stop + max(elapsed, 0.0), longest)
+        else:
+            belief.stop = longest
+        return belief
+
+    def memory(self, own: float, now: float) -> Memory:
+        """Return its state at the monotonic time ``now``. ``own`` is the machine's base."""
+        return Memory(
+            own=round(now + own, 2),
+            time=round(now + self.base, 2),
+            earliest=round(now + self.earliest, 2),
+            latest=round(now + self.base - self.advance, 2),
+            accepts=self.accepts,
+            age=round(self.age, 2),
+            since=self.since,
+            stop=int(self.stop),
+            stopped=int(self.stopped),
+            setback=round(self.setback, 2),
+            leap=self.leap,
+        )
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the clocks have leapt, so that nothing may be deleted by time."""
+        return bool(self.since) or self.advance > JUMP_SECONDS
+
+    def follow(self, base: float, now: float, *, is_backed: bool) -> None:
+        """Move to the clocks' base if that is plausible, and otherwise keep counting.
+
+        Args:
+            base: that of the clocks.
+            now: the monotonic time.
+            is_backed: a majority of the servers runs, and none disputes the clocks.
+        """
+        if not self.age:
+            self.base = self.earliest = base
+            self._counted_at, self.age = now, float(is_backed)
+            return
+        self._count(now, is_backed=is_backed)
+        latest = self.base + self.stop + PAUSE_SECONDS - self.advance
+        if not self.earliest - JUMP_SECONDS <= base <= latest:
+            self.since = self.since or int(now + self.base) - 1
+            return
+        self._add_step(base - self.base)
+        self._arrive(base, now)
+        if is_backed:
+            self.stop = 0.0
+        if self._unproven_seconds >= PROVEN_SECONDS:
+            self.earliest, self._unproven_seconds = base, 0.0
+
+    def accept(self, base: float, now: float) -> None:
+        """Move to any base. After a mistaken leap forward, the clocks can still be set back."""
+        self.earliest = min(self.base, base)
+        self._arrive(base, now)
+        self.stop = self.stopped = self.advance = self._unproven_seconds = 0.0
+        self.accepts += 1
+        self.age = self.age or 1.0
+
+    def skip(self, seconds: float) -> None:
+        """Add time that has passed without the monotonic clock."""
+        self.base += seconds
+        self.earliest += seconds
+
+    def adopt(self, other: Belief) -> Belief:
+        """Return a peer's belief to replace this one. The same time is not proven anew."""
+        if abs(other.base - self.base) <= JUMP_SECONDS:
+            other._unproven_seconds = self._unproven_seconds
+        return other
+
+    def _arrive(self, base: float, now: float) -> None:
+        step = round(base - self.base)
+        if step < -JUMP_SECONDS:
+            self.leap = None
+        elif self.since and step > JUMP_SECONDS:
+            self.leap = Leap(self.since, int(now + self.base) + _SPREAD_SECONDS, step)
+        self.base, self.since = base, 0
+
+    def _count(self, now: float, *, is_backed: bool) -> None:
+        seconds, self._counted_at = now - self._counted_at, now
+        self.setback = max(self.setback - seconds * _SETTLING_RATE, 0.0)
+        if is_backed:
+            self.age += seconds
+        if is_backed and not self.since:
+            self._unproven_seconds += seconds
+            self.advance = max(self.advance - seconds * _SETTLING_RATE, 0.0)
+            self.stopped = max(self.stopped - seconds * _STOP_SETTLING_RATE, 0.0)
+
+    def _add_step(self, step: float) -> None:
+        """Account for a step: as part of a stop if it can be one, and otherwise as a pause."""
+        of_stop = max(min(step, self.stop), -self.stopped) if self.stop else 0.0
+        if of_stop > JUMP_SECONDS and not self.stopped:
+            self.earliest = self.base
+        self.stop -= of_stop
+        self.stopped += of_stop
+        self.advance = max(self.advance + step - of_stop, 0.0)
+        if abs(step) > JUMP_SECONDS:
+            self.setback = self._unproven_seconds = 0.0
+        else:
+            self.setback = max(self.setback - step, 0.0)
