@@ -136,6 +136,9 @@ class Database:
             if any(table in statement.sql for statement in change.statements):
                 self.versions[table] += 1
 
+    async def wait_until_mirrored(self) -> None:
+        pass
+
     async def read_barrier(self) -> None:
         self.barriers += 1
         if self.state.role not in (Role.LEADER, Role.SOLO):

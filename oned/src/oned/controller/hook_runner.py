@@ -74,6 +74,7 @@ class HookRunner:
 
     async def _finish(self, hook: Hook, queued: Queued) -> None:
         if queued.oid not in self._unrecorded:  # A refused write must not repeat the command.
+            await self._database.wait_until_mirrored()  # The command may query MySQL.
             self._unrecorded[queued.oid] = await self._run(hook, queued)
         await self._changes.decide(log.record, queued, self._unrecorded[queued.oid])
         if code := self._unrecorded.pop(queued.oid).code:

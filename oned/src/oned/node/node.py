@@ -33,6 +33,7 @@ from oned.node.lineage import Lineage
 from oned.node.mailbox import Mailbox
 from oned.node.membership import Membership
 from oned.node.metrics import Metrics
+from oned.node.mirror_wait import MirrorWait
 from oned.node.peer_handler import PeerHandler
 from oned.node.pending_proposals import PendingProposals
 from oned.node.pending_reads import READ_SECONDS, PendingReads
@@ -112,6 +113,8 @@ class Node:
         """Create the parts that depend on leadership: proposals, reads and notifications."""
         self._proposals = PendingProposals(self._now)
         self._reads = PendingReads()
+        store = self._replica.store
+        self._mirror = store.mirror and MirrorWait(store.mirror, lambda: store.state.applied)
         self.roles = RoleChanges(
             self._replica,
             self._status,
@@ -342,6 +345,8 @@ class Node:
         core = self._replica.core
         if is_confirmed and not (core.applied >= core.commit and core.lease_read(self._now())):
             return False
+        if is_confirmed and self._mirror and self._mirror.is_needed:
+            return False
         is_leading = core.is_leading and core.serving
         return is_leading and self._status.trouble is None and not self._removal.is_removed
 
@@ -374,10 +379,19 @@ class Node:
         data = encode(change, self.observers.stamp()) if change.statements else b""
         done = self._proposals.add(data, configuration, term)
         self._steps.schedule()
-        return done
+        return self._mirror.after(done) if self._mirror else done
+
+    async def wait_until_mirrored(self) -> None:
+        """See ``oned.transactions.database.ReplicatedDatabase.wait_until_mirrored``."""
+        if self._mirror:
+            await self._mirror.copied()
 
     async def read_barrier(self) -> None:
         """See ``oned.transactions.database.ReplicatedDatabase.read_barrier``."""
+        await self._confirm_read()
+        await self.wait_until_mirrored()
+
+    async def _confirm_read(self) -> None:
         now, core = self._now(), self._replica.core
         if core.lease_read(now):
             if core.leadership is not None and core.applied < core.commit:

@@ -66,6 +66,13 @@ class ReplicatedDatabase(Protocol):
         """
         ...
 
+    async def wait_until_mirrored(self) -> None:
+        """Return once a healthy copy in MySQL has what is applied here. This never fails.
+
+        ``propose`` and ``read_barrier`` include this wait.
+        """
+        ...
+
     async def read_barrier(self) -> None:
         """Return once ``reader`` shows every change acknowledged anywhere before this call.
 
