@@ -234,7 +234,12 @@ def build_environment() -> str:
         parts.append("")
     parts += [
         "## oned\n",
-        "Each variable is optional; oned.conf holds everything else.\n",
+        (
+            "Each variable is optional; oned.conf holds everything else. The service, `oned` and"
+            " `onedb` also read the `oned.env` beside oned.conf, in the format of systemd's"
+            " `EnvironmentFile`. A command's own variables win, and with its own login for S3 it"
+            " takes no `AWS_*` from the file.\n"
+        ),
         "| variable | meaning |\n|---|---|",
     ]
     meanings = _attributes(inspect.getdoc(Environment) or "")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
 import sys
 from contextlib import aclosing
@@ -12,10 +13,11 @@ import pytest
 
 from oned.agent.protocol import wire
 from oned.controller.drivers.dummy import DummyDriver
-from oned.controller.drivers.interface import LoginRefused, Unreachable
+from oned.controller.drivers.interface import LoginRefused, NotAttempted, Silent, Unreachable
 from oned.controller.drivers.ssh import replies
 from oned.controller.drivers.ssh.login import Login
 from oned.controller.drivers.ssh.uploads import open_permitted
+from oned.net.resolver import Resolver
 
 
 @pytest.fixture
@@ -138,3 +140,33 @@ async def test_ssh_files_may_come_from_a_windows_editor(tmp_path, encoding):
         (tmp_path / "config").write_bytes(b"# gr\xfcn\nPort %d" % server.get_port())
         with pytest.raises(Unreachable, match="config: line 1 is not valid UTF-8"):
             await login.connect("127.0.0.1")
+
+
+async def test_known_host_is_reached_without_dns_but_its_silence_proves_nothing(
+    tmp_path, monkeypatch
+):
+    records = {"host.test": ("127.0.0.1",)}
+
+    def ask(host):
+        if host not in records:
+            raise socket.gaierror(socket.EAI_AGAIN, "DNS is down")
+        return records[host]
+
+    monkeypatch.setattr("oned.controller.drivers.ssh.login.HOSTS", Resolver(1, ask))
+    key, login = asyncssh.generate_private_key("ssh-ed25519"), Login(tmp_path)
+    key.write_private_key(tmp_path / "id_ed25519")
+    public = key.export_public_key().decode()
+    authorized = asyncssh.import_authorized_keys(public)
+    async with asyncssh.listen(
+        "127.0.0.1", 0, server_host_keys=[key], authorized_client_keys=authorized, gss_host=None
+    ) as server:
+        (tmp_path / "known_hosts").write_text(f"[host.test]:{server.get_port()} {public}")
+        (tmp_path / "config").write_text(f"Port {server.get_port()}\n")
+        for _ in range(2):
+            async with await login.connect("host.test"):
+                records.clear()
+    with pytest.raises(NotAttempted, match="Cannot resolve"):
+        await login.connect("host.test")
+    records["host.test"] = ("127.0.0.1",)
+    with pytest.raises(Silent):
+        await login.connect("host.test")

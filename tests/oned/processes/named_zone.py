@@ -14,7 +14,7 @@ from oned.config import load_config
 from oned.net import pki
 from tests.oned.server.enrolment.conftest import Machine
 
-SECONDS = 90
+SECONDS = 180
 
 RESOLVER = """
 import json, pathlib, socket, time

@@ -89,7 +89,7 @@ class Server:
         except Stale as error:
             self._send({"id": number, "fenced": str(error)})
         except (AgentError, OSError) as error:
-            self._send({"id": number, "error": str(error)})
+            self._send({"id": number, "error": str(error) or type(error).__name__})
         except Exception as error:  # noqa: BLE001 (a bug in one call must not end other orders)
             # Without its text, which may quote an order's secrets.
             place = traceback.extract_tb(error.__traceback__)[-1]

@@ -24,6 +24,7 @@ from oned.api.clients import CLIENT_HEADER
 from oned.model.calls import replies
 from oned.model.calls.failures import Code, Failure, FailureKind, lost, transient
 from oned.model.calls.values import with_warnings
+from oned.net import descriptors
 from oned.net.resolver import ServerResolver
 from oned.template import warnings
 
@@ -208,16 +209,32 @@ class Forwarder:
                         f"Cannot process request, the leader answered HTTP {response.status}"
                     )
                 raise lost(f"the leader answered HTTP {response.status}", writes=writes)
-        except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.InvalidURL):
+        except (
+            aiohttp.ClientConnectorError,
+            aiohttp.ConnectionTimeoutError,
+            aiohttp.InvalidURL,
+        ) as error:
             # No connection: the call cannot have reached the leader.
             cls = Unsent if attempt.is_abandoned else Failure
-            raise cls(Code.INTERNAL, _UNREACHABLE, kind=FailureKind.TRANSIENT) from None
+            raise cls(Code.INTERNAL, _unreachable(error), kind=FailureKind.TRANSIENT) from None
         except TimeoutError:
             if attempt.is_abandoned and attempt.is_unsent:
                 raise Unsent(Code.INTERNAL, _UNREACHABLE, kind=FailureKind.TRANSIENT) from None
             raise lost("the leader did not answer in time", writes=writes) from None
         except aiohttp.ClientError:
             raise lost("the connection to the leader was lost", writes=writes) from None
+
+
+def _unreachable(error: Exception) -> str:
+    """Describe a failure to connect, with its cause if that is not the network."""
+    if descriptors.is_exhaustion(error):
+        return f"{_UNREACHABLE}: this server has run out of file descriptors"
+    if isinstance(error, aiohttp.ClientConnectorCertificateError):
+        reason = getattr(error.certificate_error, "verify_message", "it is not trusted")
+        return f"{_UNREACHABLE}: its certificate is refused ({reason})"
+    if isinstance(error, aiohttp.ClientConnectorDNSError):
+        return f"{_UNREACHABLE}: its name cannot be resolved"
+    return _UNREACHABLE
 
 
 def _with_headers(body: bytes, response: aiohttp.ClientResponse) -> bytes:

@@ -21,7 +21,7 @@ from oned.api.bodies import read_short
 from oned.api.leader import Leader
 from oned.api.logins.authenticator import NeedsToken, TooManyGuesses
 from oned.api.services import Services
-from oned.errors import ProposalError, StorageError
+from oned.errors import ProposalError, StorageError, describe
 from oned.model.access.callers import SERVER
 from oned.model.accounts import users
 from oned.model.calls import failures
@@ -165,7 +165,7 @@ def _verify(path: Path, session: str) -> Entry | Failure | None:
 
         return client.verify(path, unquote(name), password)
     except Exception as error:  # noqa: BLE001 - the root of a thread
-        return _unavailable(str(error))
+        return _unavailable(describe(error))
 
 
 def _unavailable(reason: str) -> Failure:

@@ -13,7 +13,7 @@ import structlog
 
 from oned.agent.protocol import SUCCEEDED, Query, Result, Token
 from oned.controller.drivers.interface import Connection, Driver, TokenRejected, Unreachable
-from oned.errors import OnedError
+from oned.errors import OnedError, describe
 from oned.model import activation, takeover
 from oned.model.activation import Phase
 from oned.resources.zone.activation import batches
@@ -141,7 +141,7 @@ async def run(changes: Changes) -> None:
         except Exception as error:  # noqa: BLE001  # one odd object must not keep the zone down
             if limit == 1:
                 _log.exception("an object cannot be adopted")
-                await changes.decide(batches.skip, str(error))
+                await changes.decide(batches.skip, describe(error))
             limit = max(limit // 2, 1)
         else:
             limit = min(2 * limit, batches.OBJECTS)

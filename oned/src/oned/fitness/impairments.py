@@ -80,6 +80,13 @@ DATABASE = Impairment(
     counts_as="disk_space",
 )
 
+DESCRIPTORS = Impairment(
+    "descriptors",
+    Severity.CRITICAL,
+    "It has run out of file descriptors within the last ten seconds",
+    "See what holds them in /proc/PID/fd, or raise LimitNOFILE and restart this server.",
+)
+
 NO_HOSTS = Impairment(
     "no_hosts",
     Severity.CRITICAL,
@@ -166,7 +173,7 @@ ALL = {
     each.name: each
     for each in (
         *(ADDRESS, API_PORT, DATABASE, NO_HOSTS, HOSTS, CLOCK, PEERS, CPU),
-        *(DISK_SPEED, DISK_SPACE, KEY, HOOK_SCRIPT, SETTINGS, CLEARTEXT),
+        *(DISK_SPEED, DISK_SPACE, KEY, HOOK_SCRIPT, SETTINGS, CLEARTEXT, DESCRIPTORS),
     )
 }
 

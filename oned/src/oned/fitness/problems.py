@@ -251,14 +251,6 @@ SERVER_ENDPOINT = Problem(
     " docs/how-to/change-addresses.md.",
 )
 
-DESCRIPTORS = Problem(
-    "descriptors",
-    Severity.CRITICAL,
-    Subject.SERVER,
-    "It has run out of file descriptors",
-    "Find what holds its connections open, or raise LimitNOFILE and restart it.",
-    failover=True,
-)
 
 TROUBLE = Problem(
     "trouble",

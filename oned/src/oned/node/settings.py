@@ -9,7 +9,7 @@ from oned.config import Config
 from oned.model.tables.entry import Stamp
 from oned.model.tables.row_changes import RowChange
 from oned.raft.timing import Options
-from oned.raft.types import ServerId, Term
+from oned.raft.types import Configuration, ServerId, Term
 from oned.resources.catalogue import LATEST
 
 
@@ -30,6 +30,11 @@ class Settings:
     """The minimum duration of a pass of the corruption check; 0 disables it."""
     config: Config = field(default_factory=Config)
     """For the objects that a zone gets with a new level."""
+    relocated: Callable[[Configuration], Configuration] = lambda registered: registered
+    """Gives members the addresses from ``oned move`` that the log does not have yet.
+
+    It returns the same object until something changes.
+    """
 
 
 @dataclass(slots=True)

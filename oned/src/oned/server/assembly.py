@@ -46,6 +46,7 @@ from oned.server import (
 )
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
+from oned.server.moves.mover import Mover
 from oned.server.probes import catalogue as probes
 from oned.server.probes.conditions import Conditions
 from oned.server.probes.identity_providers import Ldap, OpenId
@@ -276,7 +277,9 @@ def _build_address_probes(
     dialled = peers.dialled if peers else lambda _name: []
     names = Names(environment, config.listen_address, node.configuration, dialled)
     api.internals.forwarder.confirmed = names.confirmed
-    return [names]
+    mover = Mover(node, api.changes, environment)
+    node.settings.relocated = mover.relocated
+    return [names, mover]
 
 
 def _build_problem_displays(

@@ -19,11 +19,13 @@ from oned.errors import (
     ForeignDatabase,
     StorageError,
 )
+from oned.fitness.problems import SERVER_ENDPOINT
 from oned.model.federation import membership
 from oned.model.zones import Zone
 from oned.net import pki, tls
 from oned.raft.types import Configuration, ServerId
 from oned.server import forced_bootstrap, stored_settings
+from oned.server.moves import plan as moves
 from oned.storage import durability_note, server_state
 from oned.storage.inspection import Frozen, frozen, has_table, read_only
 from oned.storage.server_state import ServerState
@@ -171,8 +173,22 @@ def warnings(config: Config, environment: Environment) -> list[str]:
     with contextlib.suppress(StorageError, ValueError):  # damage is for ``check`` and fsck
         if read(path) is not None:
             with frozen(path) as tables:
-                return list(stored_settings.warnings(tables, config, environment))
+                texts = list(stored_settings.warnings(tables, config, environment))
+            if detail := moves.contradiction(members(environment), environment):
+                texts.append(f"{environment.server_name} {detail}. {SERVER_ENDPOINT.remedy}")
+            return texts
     return []
+
+
+def members(environment: Environment) -> Configuration:
+    """Return the members in this machine's database, at their addresses after any pending move.
+
+    Raises:
+        OnedError: the database or the file of moves cannot be read.
+    """
+    owner = read(environment.var / "one.db")
+    registered = Configuration() if owner is None else owner.configuration
+    return moves.applied(registered, moves.read(environment.var))
 
 
 def refuse_to_lose(path: Path, *, solo: bool) -> None:

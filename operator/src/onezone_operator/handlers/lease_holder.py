@@ -162,7 +162,7 @@ class LeaseHolder:
                     return None
                 held = found
             except (KubeError, TimeoutError) as error:
-                log.warning("the lease was not renewed", reason=str(error))
+                log.warning("the lease was not renewed", reason=str(error) or "timed out")
                 await asyncio.sleep(min(RETRY_SECONDS, max(left, 0)))
             else:
                 self._renewed = sent
@@ -187,7 +187,7 @@ async def _release(lease: LeaseClient, held: LeaseFacts) -> None:
         async with asyncio.timeout(RELEASE_SECONDS):
             await lease.release(held)
     except (KubeError, TimeoutError) as error:
-        log.info("the lease was not given back", reason=str(error))
+        log.info("the lease was not given back", reason=str(error) or "timed out")
     else:
         log.info("gave the lease back")
 

@@ -16,7 +16,7 @@ from aiohttp import web
 
 from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.services import Services
-from oned.errors import StorageError
+from oned.errors import StorageError, describe
 from oned.model.audit import describing
 from oned.model.calls.failures import Code
 from oned.storage.export import Export
@@ -108,7 +108,7 @@ async def _send(
         await _write(response, file, export.size)
     except (OSError, TimeoutError) as error:
         # The headers are already sent, so aborting is the only way to report the error.
-        _log.warning("a backup was not sent to its end", error=str(error))
+        _log.warning("a backup was not sent to its end", error=describe(error))
         response.force_close()
         with suppress(OSError):
             if request.transport is not None:

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from oned.cli.command import exit_code, run, version_text
-from oned.cli.settings import default_path, settings
+from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
 from oned.config import (
     default_text,
@@ -29,6 +29,11 @@ def _default_ca() -> Path:
     return default_path().with_name("ca")
 
 
+def _adopt_variables(_context: click.Context, _option: click.Parameter, path: Path) -> Path:
+    adopt_server_variables(path)
+    return path
+
+
 config_option = click.option(
     "-c",
     "--config",
@@ -36,6 +41,8 @@ config_option = click.option(
     type=click.Path(path_type=Path, dir_okay=False),
     default=default_path,
     show_default="/etc/one/oned.conf",
+    callback=_adopt_variables,
+    is_eager=True,  # The defaults of other options depend on the variables.
     help="The server's oned.conf",
 )
 
@@ -202,6 +209,28 @@ def join(address: str, config_path: Path, *, force: bool, no_start: bool) -> Non
     enrolment.join(address, config_path, force=force, start=not no_start)
 
 
+@oned.command()
+@click.argument("addresses", nargs=-1, metavar="NAME=ADDRESS...")
+@config_option
+@click.option(
+    "--peer",
+    "peers",
+    multiple=True,
+    metavar="NAME=HOST:PORT",
+    help="A server's new peer port, if that is not at the host of its API; may be repeated",
+)
+def move(addresses: tuple[str, ...], config_path: Path, peers: tuple[str, ...]) -> None:
+    """Give servers of this zone new addresses. This needs no quorum.
+
+    Stop the servers that move, run the same command on every server of the zone, and start them.
+    ADDRESS is a host name, an IP address, or the whole URL of the API. The command can be repeated,
+    also to correct an address.
+    """
+    from oned.cli.server import moving  # noqa: PLC0415
+
+    moving.move(*settings(config_path), _default_ca(), addresses, peers)
+
+
 @oned.group("pki")
 def certificates() -> None:
     """Manage the CA and the certificates of a zone."""
@@ -284,7 +313,8 @@ def serve_ca(config_path: Path, port: int) -> None:
 def renew(config_path: Path, address: str | None) -> None:
     """Renew this server's certificates if they are due. Run this once a day.
 
-    They are due in the last third of their validity, and after each stage of "rotate". A running
+    They are due in the last third of their validity, and after each stage of "rotate". The API's is
+    also due if it lacks this server's address, the floating IP or the zone's endpoint. A running
     server loads the new ones without a restart.
     """
     from oned.cli.server import enrolment  # noqa: PLC0415

@@ -35,6 +35,7 @@ from oned.model.federation.messages import (
     Untrusted,
 )
 from oned.model.federation.successions import Successions
+from oned.net.pki import date_trouble
 from oned.net.resolver import ServerResolver
 from oned.printable import printable
 
@@ -238,8 +239,8 @@ async def _exchange(
             is_ok = response.status == HTTPStatus.OK
             limit = wire.SUCCESSIONS_BYTES if path == wire.SUCCESSIONS else MESSAGE_MAX
             answer = await wire.read(response.content, limit if is_ok else _ERROR_BYTES)
-    except aiohttp.ClientConnectorCertificateError:
-        raise Untrusted(f"{address}: {_FOREIGN}") from None
+    except aiohttp.ClientConnectorCertificateError as error:
+        raise Untrusted(f"{address}: {date_trouble(error) or _FOREIGN}") from None
     except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
         raise LinkError(f"{address}: {_cause(error)}", may_have_run=False) from None
     except (aiohttp.ClientError, OSError):

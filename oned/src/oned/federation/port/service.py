@@ -11,7 +11,7 @@ from typing import Any
 import aiohttp
 import structlog
 
-from oned.errors import OnedError
+from oned.errors import OnedError, describe
 from oned.federation import Federation, joins
 from oned.federation.port import client
 from oned.federation.port.server import Server
@@ -112,7 +112,7 @@ class Port:
             try:
                 error = await self._listen_if_needed()
             except (OnedError, OSError, ValueError) as failed:  # of the database, or a certificate
-                error = str(failed)
+                error = describe(failed)
             if error and error != self._error:
                 _log.warning("other zones cannot call this one", error=error)
             self._error = error

@@ -152,10 +152,17 @@ def named_hosts(authority: Authority, text: str) -> tuple[str, ...]:
     """Return the hosts in an API certificate, or none if this CA did not issue it."""
     try:
         certificate = x509.load_pem_x509_certificate(text.encode())
+    except ValueError:
+        return ()
+    is_own = any(has_issued(trusted, certificate) for trusted in authority.trusted)
+    return hosts_in(certificate) if is_own else ()
+
+
+def hosts_in(certificate: x509.Certificate) -> tuple[str, ...]:
+    """Return the DNS names and IP addresses for which a certificate is valid."""
+    try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, x509.ExtensionNotFound):
-        return ()
-    if not any(has_issued(each, certificate) for each in authority.trusted):
         return ()
     addresses = map(str, names.get_values_for_type(x509.IPAddress))
     return (*names.get_values_for_type(x509.DNSName), *addresses)

@@ -63,12 +63,22 @@ def read_server(
         )
     for path, each in ((authority_path, issuer), (certificate_path, certificate)):
         if each.not_valid_after_utc <= datetime.now(UTC):
+            advice = reissue_advice(name) if each is certificate else clock_advice()
             raise PeerError(
-                f"{path} expired at {each.not_valid_after_utc}: issue a new one. {clock_advice()}"
+                f"{path} expired at {each.not_valid_after_utc}: issue a new one. {advice}"
             )
     if load_key(key_path).public_key() != certificate.public_key():
         raise PeerError(f"{key_path} is not the key of {certificate_path}")
     return certificate, peer
+
+
+def reissue_advice(name: str) -> str:
+    """Say how to replace a server's certificate that the CA's port no longer accepts."""
+    return (
+        f"On the machine with the CA's key, run 'oned pki server {name} --out DIRECTORY'. Copy the"
+        " three files into this server's PEER/DIRECTORY (/etc/one/peers), readable by oneadmin, and"
+        f" run 'oned pki renew' here. On Kubernetes, the operator does this. {clock_advice()}"
+    )
 
 
 def clock_advice() -> str:

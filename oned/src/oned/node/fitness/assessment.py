@@ -52,12 +52,14 @@ class Assessment:
         self, now: float, known: Iterable[Finding], peers: Mapping[str, FitnessReport]
     ) -> None:
         """Ask all probes, and add their findings to those that are ``known``."""
-        found, self.facts = list(known), {}
+        probed: list[Finding] = []
+        self.facts = {}
         for probe in self.probes:
             with self._guarded(probe):
                 if (facts := probe.facts()) is not None:
                     self._share(probe, msgspec.msgpack.encode(facts))
-                found += probe.judge(_decoded(probe, peers))
+                probed += probe.judge(_decoded(probe, peers))
+        found = [*known, *self._credible(probed)]
         self._since = {it.name: self._since.get(it.name, now) for it in found}
         lasting = [
             it for it in found if now - self._since[it.name] >= problems.ALL[it.name].after_seconds
@@ -69,6 +71,14 @@ class Assessment:
         self.findings = tuple(own[:FINDINGS_MAX])
         self._log_changes(before)
         self._set_problems(tuple(others[:PROBLEMS_MAX]))
+
+    def _credible(self, probed: list[Finding]) -> list[Finding]:
+        """Drop new findings while descriptors are short: no probe can open a file or a socket."""
+        shortage = impairments.DESCRIPTORS.name
+        if all(finding.name != shortage for finding in probed):
+            return probed
+        earlier = {shortage, *(finding.name for finding in (*self.findings, *self.problems))}
+        return [finding for finding in probed if finding.name in earlier]
 
     def _set_problems(self, current: tuple[Finding, ...]) -> None:
         """Replace the problems, and log those that have begun or ended."""

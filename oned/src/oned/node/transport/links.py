@@ -35,6 +35,7 @@ class Link:
         remembered: the highest position that the peer promised before sending the next frame, that
             is, on this connection or before it was opened. Other connections may be ahead.
         refused: why the peer's messages are ignored (see ``oned.node.lineage``), or "".
+        is_located: both ends have agreed on their addresses (see ``oned.node.whereabouts``).
     """
 
     def __init__(self, name: str, socket: WebSocket, remembered: Remembered | None = None) -> None:
@@ -42,6 +43,7 @@ class Link:
         self.hello: Hello | None = None
         self.remembered = remembered
         self.refused = ""
+        self.is_located = False
         self._close_reason = ""
         self._socket = socket
         self._queue: deque[bytes] = deque()

@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 import errno
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Protocol
 from urllib.parse import urlsplit
@@ -23,6 +24,7 @@ from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import PeerError, describe
 from oned.net import pki, tls
 from oned.net.listener import Listener
+from oned.net.pki.validation import reissue_advice
 from oned.net.resolver import SERVERS, is_address
 from oned.node.transport import codec, silence, snapshot_streams
 from oned.node.transport.codec import Frame, Hello, Remembered
@@ -242,6 +244,8 @@ class Peers:
         Raises:
             PeerError: it was refused, or the stream broke; try again later.
         """
+        # During a move, the peer is dialled at a newer address than the log has.
+        address = next((dialled for peer, dialled in self._dialers if peer == name), address)
         url = f"https://{address}/snapshot/{checksum}"
         try:
             async with self._session(name) as session:
@@ -300,7 +304,19 @@ class Peers:
             except TimeoutError:
                 is_resolved = is_address(host) or SERVERS.remembered(host)
                 raise TimeoutError(_SILENT if is_resolved else "DNS does not answer") from None
+            except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
+                is_connected = not isinstance(error, aiohttp.ClientConnectorError)
+                if is_connected and (dates := self._own_date_trouble()):
+                    raise PeerError(dates) from None
+                raise
             return await self._serve_link(Link(name, socket, remembered))
+
+    def _own_date_trouble(self) -> str:
+        """Explain why peers hang up, if this server's certificate has expired. They do not say."""
+        end = self.certificates.report()["not_after"]
+        if datetime.now(UTC) < datetime.fromisoformat(end):
+            return ""
+        return f"this server's certificate expired at {end}. {reissue_advice(self._name)}"
 
     async def _redial_if_moved(self, name: str, host: str, limit: asyncio.Timeout) -> None:
         """End an attempt to connect to a remembered address as soon as another one is known."""

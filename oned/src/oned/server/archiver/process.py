@@ -15,6 +15,7 @@ from pathlib import Path
 import msgspec
 
 from oned.config.archive import ArchiveSettings
+from oned.errors import describe
 from oned.storage.archive import timestamps
 from oned.storage.archive.worker import Job, Reply, Setup
 
@@ -58,7 +59,7 @@ class Worker:
         except TimeoutError:
             error = f"{self._settings.location} did not answer within {seconds:g} seconds"
         except (OSError, RuntimeError) as failure:  # uvloop raises the latter for a closed pipe
-            error = f"the archive's worker process cannot be used: {failure}"
+            error = f"the archive's worker process cannot be used: {describe(failure)}"
         await self.close()
         return Reply(error=error)
 

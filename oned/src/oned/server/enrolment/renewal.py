@@ -12,17 +12,20 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Protocol
+from urllib.parse import urlsplit
 
 from cryptography import x509
 
 from oned.config import Config, Environment
 from oned.errors import JoinError
 from oned.net import pki
-from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificates, write
+from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificates, load_key, write
+from oned.net.pki.issuing import hosts_in
+from oned.net.pki.validation import reissue_advice
 from oned.server import identity
 from oned.server.enrolment import calls, messages
 from oned.server.enrolment.calls import Address
-from oned.server.enrolment.zone import Zone, check_clock
+from oned.server.enrolment.zone import Zone, api_hosts, check_clock
 
 LIFE_LEFT = 1 / 3
 
@@ -116,12 +119,17 @@ def find_source(
             refusals.append(str(error))
         else:
             return source
+    # The CA's port hangs up on such a certificate, which looks like a fault of the network.
+    certificate, now = load_certificates(own)[0], datetime.now(UTC)
+    begin, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+    if not begin <= now < end:
+        fault = f"is not valid before {begin}" if now < begin else f"expired at {end}"
+        raise JoinError(f"{own} {fault}, so the CA does not accept it. {reissue_advice(name)}")
     raise JoinError("\n".join(refusals) or "this server is in no zone yet: nobody has its CA")
 
 
 def _members(environment: Environment) -> Iterator[Address]:
-    owner = identity.read(environment.var / "one.db")
-    for member in owner.configuration.members if owner else ():
+    for member in identity.members(environment).members:
         if member.name != environment.server_name:
             yield Address(member.peer_endpoint.rpartition(":")[0].strip("[]"))
 
@@ -153,14 +161,41 @@ def renew(
         files, known = config.api_tls, {*before, *trusted}
         if files.authority and (not files.authority.exists() or _holds(files.authority, known)):
             _trust(files.authority, text, trusted)
-        if not files.certificate.exists() or (
-            # Do not renew a certificate that another CA issued.
-            any(pki.has_issued(each, load_certificates(files.certificate)[0]) for each in known)
-            and is_due(load_certificates(files.certificate)[0], trusted[0], now)
-        ):
+        current = load_certificates(files.certificate)[0] if files.certificate.exists() else None
+        if current and not any(pki.has_issued(issuer, current) for issuer in known):
+            return renewed  # Another CA has issued it.
+        if unnamed_hosts(config, environment):
+            _add_hosts(source, files.certificate, files.key)
+        if current is None or is_due(current, trusted[0], now):
             _replace(source, files.certificate, files.key, api=True)
+        if load_certificates(files.certificate)[0] != current:
             renewed.append(files.certificate)
     return renewed
+
+
+def unnamed_hosts(config: Config, environment: Environment) -> list[str]:
+    """Return the hosts of this server and its zone that the API's certificate does not name."""
+    if config.api_tls is None or not config.api_tls.certificate.exists():
+        return []
+    if (member := identity.members(environment).named(environment.server_name)) is None:
+        return []
+    named = {host.lower() for host in hosts_in(load_certificates(config.api_tls.certificate)[0])}
+    own = urlsplit(member.endpoint).hostname or ""
+    wanted = api_hosts(config, environment.var / "one.db", (own,))
+    return [host for host in wanted if not {host, f"*.{host.partition('.')[2]}"} & named]
+
+
+def _add_hosts(source: Source, certificate: Path, key_path: Path) -> None:
+    """Have the CA add the current hosts to the API's certificate.
+
+    The key stays, which proves that the other names in the certificate are this server's too.
+    """
+    request = pki.create_request(load_key(key_path))
+    replaces = certificate.read_text(encoding="ascii")
+    text = _certified(source, messages.CertificateRequest(request, True, replaces), certificate)
+    before, after = load_certificates(certificate)[0], x509.load_pem_x509_certificate(text)
+    if set(hosts_in(after)) > set(hosts_in(before)):  # A CA of release 0.5 may drop names.
+        write(certificate, text, PUBLIC)
 
 
 def _trust(path: Path, text: bytes, trusted: Sequence[x509.Certificate]) -> None:
@@ -177,6 +212,13 @@ def _replace(source: Source, certificate: Path, key_path: Path, *, api: bool) ->
     key = pki.create_key()
     replaces = certificate.read_text(encoding="ascii") if api and certificate.exists() else ""
     question = messages.CertificateRequest(pki.create_request(key), api, replaces)
+    text = _certified(source, question, certificate)
+    write(key_path, key_pem(key), PRIVATE)
+    write(certificate, text, PUBLIC)
+
+
+def _certified(source: Source, question: messages.CertificateRequest, certificate: Path) -> bytes:
+    """Return a successor of ``certificate``, or raise ``JoinError`` if its dates are off."""
     certified = source.certify(question)
     new = x509.load_pem_x509_certificate(certified.certificate.encode())
     begin, end = new.not_valid_before_utc, new.not_valid_after_utc
@@ -185,5 +227,4 @@ def _replace(source: Source, certificate: Path, key_path: Path, *, api: bool) ->
             f"{certificate} stays, because the new one is valid from {begin} to {end}: check the"
             f" clock of the CA's server. {pki.clock_advice()}"
         )
-    write(key_path, key_pem(key), PRIVATE)
-    write(certificate, certified.certificate.encode(), PUBLIC)
+    return certified.certificate.encode()

@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned import textfiles
@@ -76,9 +77,14 @@ class Zone:
         key: ec.EllipticCurvePublicKey = pki.requested_key(question.request)
         if question.api:
             named = pki.named_hosts(authority, question.replaces)
+            replaced = x509.load_pem_x509_certificate(question.replaces.encode()) if named else None
+            if replaced and replaced.public_key() == key:  # Its owner asks for new addresses.
+                named = tuple(
+                    dict.fromkeys((*named, *api_hosts(self.config, self.database, hosts)))
+                )
             # Either there is no certificate, or it is another server's, which anyone can obtain.
-            if not set(named) & set(hosts):
-                named = self._api_hosts(hosts)
+            elif not set(named) & set(hosts):
+                named = api_hosts(self.config, self.database, hosts)
             certificate = pki.sign_api(authority, hosts=named, key=key)
         else:
             certificate = pki.sign_server(authority, name, hosts=hosts, key=key)
@@ -105,22 +111,20 @@ class Zone:
 
     def _hosts_of(self, name: str) -> tuple[str, ...] | None:
         """Return the hosts in a member's endpoints, or None if it is not a member."""
-        owner = identity.read(self.database)
-        member = None if owner is None else owner.configuration.named(name)
+        member = identity.members(self.environment).named(name)
         if member is None:
             return None
         places = (urlsplit(member.endpoint), urlsplit(f"//{member.peer_endpoint}"))
         return tuple(dict.fromkeys(place.hostname for place in places if place.hostname))
 
-    def _api_hosts(self, own: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the hosts at which clients reach a server: its own, and the zone's."""
-        hook = self.config.leader_hook
-        floating = (
-            [str(it.address.ip) for it in named_addresses(hook.arguments.split())] if hook else []
-        )
-        named = urlsplit(identity.zone_endpoint(self.database)).hostname
-        others = [it for it in (named, *floating) if it and it != "localhost"]
-        return tuple(dict.fromkeys((*own, *others)))
+
+def api_hosts(config: Config, database: Path, own: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the hosts at which clients reach a server: its ``own``, and the zone's."""
+    words = config.leader_hook.arguments.split() if config.leader_hook else []
+    floating = [str(named.address.ip) for named in named_addresses(words)]
+    public = urlsplit(identity.zone_endpoint(database)).hostname
+    others = [host for host in (public, *floating) if host and host != "localhost"]
+    return tuple(dict.fromkeys((*own, *others)))
 
 
 def _credential(name: str, path: Path) -> str:

@@ -13,6 +13,7 @@ from oned.server.probes import machine
 from oned.server.probes.address import Address
 from oned.server.probes.api_port import ApiPort
 from oned.server.probes.cleartext import Cleartext
+from oned.server.probes.descriptors import Descriptors
 from oned.server.probes.keys import Keys
 from oned.server.probes.mysql import MySQLCopy
 from oned.server.probes.network import Network, roles_of
@@ -41,6 +42,7 @@ def build(
     network = Network(name, hooks, lambda: roles_of(node, name))
     return [
         machine.Cpu(),
+        Descriptors(),
         machine.Disk(node.store.path),
         Address(hooks, leads),
         ApiPort(environment.server_name, node.configuration),

@@ -10,6 +10,8 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import Generic, TypeVar
 
+from oned.net import descriptors
+
 T = TypeVar("T")
 
 HANG_SECONDS = 5.0
@@ -57,7 +59,10 @@ class Watched(Generic[T]):
         except OSError:
             signature = None
         if self._known is None or self._known[0] != signature:
-            self._known = signature, self._read(self._path)
+            value = self._read(self._path)
+            if descriptors.shortage():  # A failure says nothing about the file.
+                return value
+            self._known = signature, value
         return self._known[1]
 
 

@@ -12,6 +12,7 @@ import structlog
 
 from oned.agent.trust import client_context
 from oned.config import ldap
+from oned.errors import describe
 from oned.resources.accounts.directory_users import Entry, normalize
 
 with warnings.catch_warnings():
@@ -59,7 +60,7 @@ def verify(path: Path, name: str, password: str) -> Entry | None:
                     return entry
                 break
             except (LDAPException, OSError) as error:
-                _log.warning("LDAP server failed", host=server.host, error=str(error))
+                _log.warning("LDAP server failed", host=server.host, error=describe(error))
         else:
             is_complete = False
     if not is_complete:

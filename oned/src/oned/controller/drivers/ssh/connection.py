@@ -17,6 +17,7 @@ from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import NoAnswer, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import replies
 from oned.controller.drivers.ssh.uploads import Uploads
+from oned.errors import describe
 
 PING_SECONDS = 3.0
 UNANSWERED_MAX = 2
@@ -196,7 +197,7 @@ class AgentConnection:
         except ValueError as error:
             self._lose(f"invalid reply: {error}")
         except (OSError, asyncssh.Error) as error:
-            self._lose(replies.one_line(str(error)))
+            self._lose(replies.one_line(describe(error)))
         finally:
             self.close()
 

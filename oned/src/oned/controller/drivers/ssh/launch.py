@@ -29,6 +29,7 @@ from oned.controller.drivers.ssh.login import Login
 from oned.controller.drivers.ssh.replies import one_line
 from oned.controller.drivers.ssh.streams import WINDOW_BYTES, ProgramStream
 from oned.controller.drivers.ssh.uploads import Uploads
+from oned.errors import describe
 
 T = TypeVar("T")
 
@@ -127,7 +128,7 @@ class Launcher:
                 if len(output := output + block) > _SCRIPT_BYTES_MAX:
                     raise Unreachable(f"{host} has answered with too much text")
         except (asyncssh.Error, OSError) as error:
-            raise Unreachable(f"Cannot run sh on {host}: {one_line(str(error))}") from None
+            raise Unreachable(f"Cannot run sh on {host}: {one_line(describe(error))}") from None
         finally:
             ssh.abort()
         return output.decode(errors="replace")

@@ -20,6 +20,8 @@ from oned.controller.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advic
 from oned.controller.drivers.ssh.known_hosts import KnownHosts
 from oned.controller.drivers.ssh.replies import one_line
 from oned.controller.pace import Pace
+from oned.errors import describe
+from oned.net import descriptors
 from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
 from oned.net.resolver import HOSTS, Resolved
 
@@ -126,12 +128,14 @@ class Login:
         except asyncssh.PermissionDenied:
             raise LoginRefused(advice.login_refused()) from None
         except OSError as error:
+            if descriptors.is_exhaustion(error):
+                raise NotAttempted("This server has run out of file descriptors.") from None
             problem = advice.no_answer(os.strerror(error.errno) if error.errno else "no answer")
             raise Silent(problem) from None
         except asyncssh.ChannelOpenError as error:  # reported by a jump host
-            raise Silent(advice.no_answer(one_line(str(error)))) from None
+            raise Silent(advice.no_answer(one_line(describe(error)))) from None
         except (asyncssh.Error, ValueError) as error:
-            problem = advice.no_answer(one_line(str(error)))
+            problem = advice.no_answer(one_line(describe(error)))
         raise Unreachable(problem)
 
     def _read_settings(self, host: str) -> _Settings:
@@ -149,6 +153,8 @@ class Login:
         try:
             key = _read_key(directory / KEY)
         except (OSError, ValueError) as error:
+            if descriptors.is_exhaustion(error):
+                raise NotAttempted("This server has run out of file descriptors.") from None
             reason = getattr(error, "strerror", "it is damaged or has a passphrase")
             raise NotAttempted(Advice(directory, host).no_key(reason)) from None
         try:

@@ -1,0 +1,114 @@
+"""``oned move``: records new addresses of servers on this machine."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from pathlib import Path
+
+import aiohttp
+
+from oned.cli.terminal import echo
+from oned.cli.toolkit.own_zone import local_status
+from oned.config import Config, Environment
+from oned.errors import ConfigError, OnedError, PeerError
+from oned.net import pki, tls
+from oned.node.transport.sockets import PeerConnector
+from oned.raft.types import Member
+from oned.server import identity
+from oned.server.enrolment import renewal
+from oned.server.moves import plan
+
+ORIGINAL_SECONDS = 3.0
+"""How long to wait for an answer at this server's registered address."""
+
+
+def move(
+    config: Config,
+    environment: Environment,
+    authority: Path,
+    addresses: Sequence[str],
+    peers: Sequence[str],
+) -> None:
+    """Record the moves, renew the API's certificate if it must, and print what remains to do.
+
+    Raises:
+        OnedError: the move is refused, and nothing was changed.
+    """
+    if environment.pod_name:
+        raise ConfigError("a pod keeps its DNS name, and needs no move when its address changes")
+    if not addresses and not peers:
+        raise ConfigError("name the servers that move, such as: oned move server-0=192.0.2.1")
+    name, owner = environment.server_name, identity.read(environment.var / "one.db")
+    if owner is None or config.federation.solo:
+        raise ConfigError(
+            "this machine has no database of a zone with servers, and needs no move. If it is to"
+            " join one, run this on the other servers"
+        )
+    pending = plan.read(environment.var)
+    moves = plan.plan(owner.configuration, pending, _by_name(addresses), _by_name(peers))
+    before, after = (plan.applied(owner.configuration, some) for some in (pending, moves))
+    is_running = bool(local_status(config.admin))
+    if is_running and before.named(name) != after.named(name):
+        raise ConfigError(f"{name} itself moves: stop it first, with 'systemctl stop opennebula'")
+    own = owner.configuration.named(name)
+    if not is_running and own and asyncio.run(_answers(own, config.peer.directory)):
+        raise ConfigError(
+            f"{name} still runs at {own.peer_endpoint}, so this machine is a copy of it. To move"
+            " the server, stop the original for good. For a separate zone, restore a backup with"
+            " 'onedb restore --first-server'"
+        )
+    if moves != pending:
+        plan.save(environment.var, moves)
+    for member in after.members:
+        verb = "stays at" if member in owner.configuration.members else "moves to"
+        echo(f"{member.name} {verb} {member.endpoint}, peer port {member.peer_endpoint}")
+    if detail := plan.contradiction(after, environment):
+        echo(f"Warning: {name} {detail}: correct it in oned.env", err=True)
+    _renew_certificate(config, environment, authority)
+    if after != owner.configuration:
+        echo("Run the same command on every other server, and start those that are stopped.")
+
+
+def _by_name(words: Sequence[str]) -> dict[str, str]:
+    addresses: dict[str, str] = {}
+    for word in words:
+        name, _, address = word.partition("=")
+        if not address:
+            raise ConfigError(f'"{word}": must be NAME=ADDRESS, such as server-0=192.0.2.1')
+        if addresses.setdefault(name, address) != address:
+            raise ConfigError(f"{name} is given two addresses")
+    return addresses
+
+
+async def _answers(member: Member, directory: Path) -> bool:
+    """Whether a server with this member's certificate runs at its address."""
+    zone_uuid = pki.identity(directory / f"{member.name}.crt").zone_uuid
+    certificates = tls.Certificates("peer", (), lambda: tls.load_peer(directory, member.name))
+    connector = PeerConnector(member.name, zone_uuid, certificates)
+    try:
+        async with (
+            aiohttp.ClientSession(connector=connector) as session,
+            asyncio.timeout(ORIGINAL_SECONDS),
+            session.head(f"https://{member.peer_endpoint}/"),
+        ):
+            return True
+    except (aiohttp.ClientError, OSError, PeerError):
+        return False
+
+
+def _renew_certificate(config: Config, environment: Environment, authority: Path) -> None:
+    """Have the API's certificate name the new address. Peers do not check the hosts in theirs."""
+    try:
+        if renewal.unnamed_hosts(config, environment):
+            source = renewal.find_source(config, environment, authority, None)
+            for path in renewal.renew(config, environment, source):
+                echo(f"Renewed: {path}")
+    except OnedError as error:
+        echo(f"Warning: {error}", err=True)
+    if hosts := renewal.unnamed_hosts(config, environment):
+        echo(
+            f"Warning: the API's certificate does not name {', '.join(hosts)}. Run 'oned pki renew'"
+            " once the server with the CA has moved and runs, or install one from your own CA",
+            err=True,
+        )

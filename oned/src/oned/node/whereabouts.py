@@ -1,0 +1,41 @@
+"""Keeps servers apart that disagree about where one of them is.
+
+Only ``oned move`` changes the address of a disk that votes. So either one of them has not been told
+yet, or one is a copy: a clone that was given a new address, or an old machine that has come back.
+Neither certificate nor history tells a copy from its original.
+"""
+
+from __future__ import annotations
+
+from oned.raft.types import Configuration
+
+Addresses = tuple[tuple[str, str, str], ...]
+"""For each end of a connection: its name, its ID with its disk, and its peer endpoint."""
+
+
+def believed(configuration: Configuration, *, own: str, disk: str, peer: str) -> Addresses:
+    """Return where this server takes itself and a peer to be.
+
+    A server that is still being filled may be replaying former addresses, and so states none.
+    """
+    member = configuration.named(own)
+    if member is None or member.disk != disk:
+        return ()
+    return tuple(
+        (end.name, f"{end.server_id} {end.disk}", end.peer_endpoint)
+        for end in (member, configuration.named(peer))
+        if end is not None and end.disk
+    )
+
+
+def disagreement(ours: Addresses, theirs: Addresses) -> str:
+    """Return the reason to refuse a peer, or "". Both ends come to the same result."""
+    for name, identity, address in ours:
+        for _, other_identity, other in theirs:
+            if identity == other_identity and address.lower() != other.lower():
+                first, second = sorted((address, other))
+                return (
+                    f"{name} is at {first} for one server, and at {second} for the other: run the"
+                    " same 'oned move' on both, unless one is a copy, which must be stopped"
+                )
+    return ""

@@ -1,0 +1,92 @@
+"""Carries out the pending moves in a running server."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+
+import structlog
+
+from oned.config import Environment
+from oned.errors import OnedError
+from oned.fitness.impairments import Finding
+from oned.fitness.probe import Probe
+from oned.fitness.problems import SERVER_ENDPOINT
+from oned.model.calls.failures import Failure
+from oned.node import Node
+from oned.raft.types import Configuration
+from oned.resources.zone import addresses
+from oned.server.moves import plan
+from oned.server.moves.plan import Move
+from oned.server.probes.files import Background
+from oned.transactions.changes import Changes
+
+INTERVAL_SECONDS = 1.0
+
+_log = structlog.get_logger()
+
+
+class Mover(Probe[None]):
+    """Follows the file of moves, commits them on the leader, and then deletes the file.
+
+    Raises:
+        ConfigError: the file is damaged.
+    """
+
+    name = "moves"
+
+    def __init__(self, node: Node, changes: Changes, environment: Environment) -> None:
+        self._node = node
+        self._changes = changes
+        self._environment = environment
+        self._moves = plan.read(environment.var)
+        self._file: Background[tuple[Move, ...]] = Background()
+        self._cached: tuple[Configuration, Configuration] | None = None
+        self._error = ""
+
+    def relocated(self, registered: Configuration) -> Configuration:
+        """See ``oned.node.settings.Settings.relocated``."""
+        if self._cached is None or self._cached[0] is not registered:
+            self._cached = registered, plan.applied(registered, self._moves)
+        return self._cached[1]
+
+    def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        if detail := plan.contradiction(self._node.configuration(), self._environment):
+            yield SERVER_ENDPOINT.found(detail)
+
+    async def run(self) -> None:
+        finished: tuple[Move, ...] = ()
+        while True:
+            await asyncio.sleep(INTERVAL_SECONDS)
+            with suppress(OnedError, OSError):  # The moves stay; 'oned check' names the fault.
+                moves = await self._file.result(partial(self._reload, finished))
+                if moves is not None and moves != self._moves:
+                    self._moves, self._cached = moves, None
+            finished = self._moves if self._moves and await self._advance() else ()
+
+    def _reload(self, finished: tuple[Move, ...]) -> tuple[Move, ...]:
+        """Return the moves in the file, or delete it if they are the finished ones. This blocks."""
+        moves = plan.read(self._environment.var)
+        if not moves or moves != finished:
+            return moves
+        (self._environment.var / plan.FILE).unlink()
+        _log.info("the zone has the new addresses", servers=[move.name for move in moves])
+        return ()
+
+    async def _advance(self) -> bool:
+        """Commit the moves if this server leads. Return whether the zone has committed them."""
+        node = self._node
+        try:
+            await node.read_barrier()  # A server that is behind may yet get former addresses.
+            is_in_log = node.configuration() == node.core.configuration
+            if is_in_log and self._changes.read(addresses.are_stored):
+                return not node.core.change_pending
+            if node.leads():
+                await self._changes.decide(addresses.store)
+        except (OnedError, Failure) as error:
+            if str(error) != self._error:
+                self._error = str(error)
+                _log.info("the new addresses are not stored yet", error=self._error)
+        return False

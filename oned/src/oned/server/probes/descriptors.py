@@ -1,0 +1,28 @@
+"""Finds that this server has run out of file descriptors, which makes other probes fail too."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Iterator, Mapping
+
+from oned.fitness.impairments import DESCRIPTORS, Finding
+from oned.fitness.probe import Probe
+from oned.net import descriptors
+
+LINGER_SECONDS = 10.0
+"""How long a shortage is reported after its end, so that the other probes recover meanwhile."""
+
+
+class Descriptors(Probe[None]):
+    name = "descriptors"
+
+    def __init__(self) -> None:
+        self._shortage = ""
+        self._until = -math.inf
+
+    def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        if shortage := descriptors.shortage():
+            self._shortage, self._until = shortage, time.monotonic() + LINGER_SECONDS
+        if time.monotonic() < self._until:
+            yield DESCRIPTORS.found(f"has run out of file descriptors: {self._shortage}")
