@@ -325,7 +325,8 @@ class Node:
         return self._replica.store
 
     def configuration(self) -> Configuration:
-        return self._replica.core.configuration
+        """Return the members, at the addresses where this server calls them."""
+        return self.settings.relocated(self._replica.core.configuration)
 
     def table_version(self, table: str, *others: str) -> int:
         versions = self._replica.store.table_versions

@@ -9,6 +9,7 @@ from oned.errors import PeerError, StorageError
 from oned.fitness.reports import FitnessReport
 from oned.model import activation
 from oned.model.tables import levels
+from oned.node import whereabouts
 from oned.node.admission import Admission, not_a_member
 from oned.node.adoption import Adoption
 from oned.node.connections import Connections
@@ -103,7 +104,15 @@ class PeerHandler:
             holds=lineage.holdings(),
             remembers=self.remembers(name),
             proofs=self._admission.prove(name),
+            addresses=self._addresses(name),
         )
+
+    def _members(self) -> Configuration:
+        return self._settings.relocated(self._replica.core.configuration)
+
+    def _addresses(self, peer: str) -> whereabouts.Addresses:
+        disk = self._replica.store.state.disk
+        return whereabouts.believed(self._members(), own=self._settings.name, disk=disk, peer=peer)
 
     def remembers(self, name: str) -> Remembered | None:
         return self._lineage.remembers(name)
@@ -115,7 +124,12 @@ class PeerHandler:
         if not self._admission.admits(link) and self._is_inactive_copy():
             # The original's servers would stop if they saw this history.
             raise Untold("this server is an inactive copy of the zone")
-        self._admission.check(link)
+        hello = self._admission.check(link)
+        # Only once: an open connection must be able to deliver the entry that changes an address.
+        if not link.is_located:
+            if reason := whereabouts.disagreement(self._addresses(link.name), hello.addresses):
+                raise Untold(reason)
+            link.is_located = True
         self._check_peer(link)
 
     def _is_inactive_copy(self) -> bool:
@@ -241,7 +255,7 @@ class PeerHandler:
     def reach_members(self) -> None:
         """Connect to all members, and disconnect non-members."""
         peers = self._connections.peers
-        known = (self._replica.core.configuration, self._admission.keys)
+        known = (self._members(), self._admission.keys)
         if peers is None or all(a is b for a, b in zip(known, self._reached, strict=True)):
             return
         self._reached = known

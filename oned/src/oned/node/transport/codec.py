@@ -109,6 +109,7 @@ class Hello:
         remembers: the sender's record of the receiver.
         proofs: proofs of the sender's membership, for a receiver that does not list it: see
             ``oned.model.tables.recognition``. May be empty.
+        addresses: where the sender takes both ends to be: see ``oned.node.whereabouts``.
     """
 
     protocol: int
@@ -121,6 +122,7 @@ class Hello:
     holds: Holdings | None = None
     remembers: Remembered | None = None
     proofs: tuple[bytes, ...] = ()
+    addresses: tuple[tuple[str, str, str], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
