@@ -54,10 +54,10 @@ MUTANTS = (
         (
             Edit(
                 GROUP_COMMIT,
-                "        if not (write.must_sync or self._replica.store.must_sync_applied):\n",
+                "        if not write.must_sync:\n",
                 "        send = self._written.__self__.mailbox.send\n"
                 "        send([m for m in write.messages if hasattr(m, 'hint_term')])\n"
-                "        if not (write.must_sync or self._replica.store.must_sync_applied):\n",
+                "        if not write.must_sync:\n",
             ),
         ),
     ),

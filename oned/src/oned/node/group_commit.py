@@ -117,7 +117,7 @@ class GroupCommit:
             return
         started = self._now()
         applied = self._apply(write)
-        if not (write.must_sync or self._replica.store.must_sync_applied):
+        if not write.must_sync:
             self._written(write, applied, self._now() - started)
             return
         wait = self._status.begin_wait()

@@ -20,6 +20,7 @@ from oned.controller import Controller
 from oned.controller.sample_relay import SampleRelay
 from oned.federation.metrics import Metrics as FederationMetrics
 from oned.federation.port.service import FOLLOWED, Port
+from oned.fitness.pace import DiskProbe
 from oned.fitness.probe import Probe
 from oned.leader_hooks.floating import FloatingAddresses
 from oned.leader_hooks.kubernetes import KubernetesHook
@@ -245,10 +246,9 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     observers.changed = feed.applied
     sample_file = SampleFile(environment.var / "monitoring.db")
     samples = SampleRelay(api.changes.services, node.samples, sample_file)
-    node.fitness.add(
-        *_build_address_probes(api, node, peers, config, environment),
-        *probes.build(node, api, hooks, config, environment),
-    )
+    own_probes = probes.build(node, api, hooks, config, environment)
+    node.fitness.add(*_build_address_probes(api, node, peers, config, environment), *own_probes)
+    admin.disk_wait = next(probe.waited for probe in own_probes if isinstance(probe, DiskProbe))
     node.samples.deliver = samples.received
     return Parts(
         store,
