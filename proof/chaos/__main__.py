@@ -34,6 +34,7 @@ ACKNOWLEDGED_PER_SECOND_MIN = 5.0
 """A run with a lower rate has tested too little to pass."""
 
 FINAL_READ_TRIES = 20
+COPY_SECONDS = 30.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +120,7 @@ async def run(
             wrong += nemesis.wrong
             await zone.heal()
             healed = await zone.converged()
+            await _wait_until_copied(zone)
             elections = await zone.term() - 1
             wrong += await _read_all(caller, records, seed)
         except NotConverged as error:
@@ -165,6 +167,17 @@ async def _under_fire(
             await nemesis.run(seconds)
         finally:
             stopping.set()
+
+
+async def _wait_until_copied(zone: Zone) -> None:
+    """Give the copies in MariaDB time to catch up. The comparison of tables judges them."""
+    end = time.monotonic() + COPY_SECONDS
+    while zone.databases and time.monotonic() < end:
+        await asyncio.sleep(1.0)
+        statuses = filter(None, (await zone.statuses()).values())
+        listed = {problem["name"] for status in statuses for problem in status["problems"]}
+        if "mysql_behind" not in listed:
+            return
 
 
 async def _read_all(caller: Caller, records: Records, seed: int) -> list[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import random
 import shutil
 import socket
 import subprocess
@@ -22,7 +23,7 @@ from proof.chaos import clients, judgement
 from proof.chaos.__main__ import run
 from proof.chaos.clients import ALLOCATIONS, Caller, Client, Records
 from proof.chaos.impairments import IMPAIRMENTS
-from proof.chaos.nemesis import DEFAULT_FAULTS
+from proof.chaos.nemesis import DEFAULT_FAULTS, FAULTS, label, plan_round
 from proof.linearizability import Operation, Outcome
 from proof.scope import Scope
 
@@ -71,6 +72,16 @@ async def test_mariadb_has_the_zones_tables_after_it_was_killed_and_paused(tmp_p
         )
     assert not report.wrong, "\n".join(report.wrong)
     assert report.elections
+
+
+@pytest.mark.parametrize("servers", [3, 5])
+def test_a_round_has_every_kind_first_and_then_its_other_scopes(servers: int) -> None:
+    planned = plan_round(list(FAULTS.values()), list(Scope), servers, random.Random(0))
+    assert {kind.name for kind, _ in planned[: len(FAULTS)]} == FAULTS.keys()
+    labels = {label(*fault) for fault in planned}
+    assert len(labels) == len(planned)
+    for name in ("slow-disk", "stuck-disk", "clock-jump", "dead-resolver", "kill-mariadb"):
+        assert {f"{name}/{scope}" for scope in Scope} <= labels
 
 
 def allocation(outcome: Outcome, result: int | None = None) -> Operation:
@@ -198,6 +209,24 @@ def test_an_ended_connection_from_the_same_port_hides_no_owner() -> None:
         with connected(port, new):
             assert owner(port, new.getsockname()[1], {"me": os.getpid()}) == "me"
             assert owner(port, old.getsockname()[1], {"me": os.getpid()}) == UNKNOWN
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(shutil.which("cc") is None, reason="there is no C compiler")
+def test_a_dead_resolver_fails_for_names_but_not_for_addresses(tmp_path: Path) -> None:
+    library = build(tmp_path)
+    assert library is not None
+    machine = Machine(tmp_path, library)
+
+    def resolves(host: str) -> bool:
+        command = [sys.executable, "-c", f"import socket; socket.getaddrinfo({host!r}, 1)"]
+        environment = os.environ | machine.environment
+        return subprocess.run(command, env=environment, check=False).returncode == 0
+
+    assert resolves("localhost")
+    machine.suffer(Trouble(dns_fails_ms=1))
+    assert not resolves("localhost")
+    assert resolves(LOOPBACK)
 
 
 WRITE_A_ROW = """

@@ -10,7 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from proof.scope import Scope
 from proof.sim import faults, liveness
+from proof.sim.shared import faults as shared_faults
+from proof.sim.shared import run as shared_run
 
 ROOT = Path(__file__).parents[2]
 SAMPLES = {
@@ -98,12 +101,32 @@ def test_no_rule_is_broken_in_a_sample_with_impaired_servers(sample: str) -> Non
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("kind", [(), ("--cloud",)], ids=["many", "many-vms"])
+@pytest.mark.parametrize(
+    "kind",
+    [("--fitness",), ("--fitness", "--cloud"), ("--shared",)],
+    ids=["many", "many-vms", "many-shared"],
+)
 def test_impaired_servers_do_the_same_whatever_the_order_of_hashes(kind: tuple[str, ...]) -> None:
-    arguments = ("--fitness", *kind, "--seeds", "1:4", "--hashes", "--jobs", "1")
+    arguments = (*kind, "--seeds", "1:4", "--hashes", "--jobs", "1")
     once, again = run(*arguments), run(*arguments, hash_seed="1")
     assert once.returncode == again.returncode == 0, once.stderr + again.stderr
     assert once.stdout == again.stdout
+
+
+SHARED = {"few": "0:1", "many": "1:24"}
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("sample", SHARED)
+def test_no_rule_is_broken_in_a_sample_with_shared_faults(sample: str) -> None:
+    done = run("--shared", "--seeds", SHARED[sample], "--jobs", "1")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_each_fault_of_a_server_lasts_in_each_scope_within_the_seeds_of_make_sim() -> None:
+    lasting = {shared_run.plan(seed)[0].kind for seed in range(1, 500, 2)}
+    assert lasting >= {f"{name}/{scope}" for name in faults.OF_A_SERVER for scope in Scope}
+    assert lasting == shared_faults.KINDS.keys()
 
 
 BROKEN = """

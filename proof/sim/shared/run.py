@@ -58,6 +58,8 @@ def simulate(
             machine.release = Options
         world.run(WARM_UP_SECONDS)
         trial.converge()
+        # Otherwise any outage would pass as reported.
+        trial.watch.expect_no_problem("a healthy zone lists no problem")
         trial.watch.start()
         world.run(1 + chance.random())
         if scenario:

@@ -17,6 +17,7 @@ from proof.sim.shared.faults import in_scope, slow_syncs, stuck_disk
 from proof.sim.shared.trial import SharedTrial
 from proof.sim.shared.watch import problems
 from proof.sim.situations import another_leads, others
+from proof.sim.trial import Stop
 
 Scenario = Callable[[SharedTrial, random.Random], None]
 
@@ -25,9 +26,22 @@ STEADY_SECONDS = 25.0
 NO_ELECTION = "equally slow disks cause no election"
 
 
+def _slow_down_all(trial: SharedTrial, chance: random.Random) -> Stop:
+    """Make all disks of a busy or an idle zone slow, and return at once or some syncs later."""
+    if is_idle := chance.random() < 0.5:
+        trial.watch.stop()
+        trial.world.run(1.0)
+    stop = in_scope(slow_syncs, Scope.ALL, trial, chance)
+    seconds = chance.choice((0.0, chance.uniform(0, 3 * SYNC_SECONDS_MAX)))
+    trial.expect_same_leader(seconds, NO_ELECTION)
+    if is_idle:
+        trial.watch.start()
+    return stop
+
+
 def equally_slow_disks(trial: SharedTrial, chance: random.Random) -> None:
     """The leader stays while all disks suddenly become slow, and when they recover."""
-    stop = in_scope(slow_syncs, Scope.ALL, trial, chance)
+    stop = _slow_down_all(trial, chance)
     trial.expect_same_leader(STEADY_SECONDS, NO_ELECTION)
     trial.wait_until_written()
     stop()
@@ -36,9 +50,8 @@ def equally_slow_disks(trial: SharedTrial, chance: random.Random) -> None:
 
 def election_on_slow_disks(scope: Scope, trial: SharedTrial, chance: random.Random) -> None:
     """Slow disks elect a leader and keep it, also if no server has yet seen a slow sync."""
-    in_scope(slow_syncs, Scope.ALL, trial, chance)
+    _slow_down_all(trial, chance)
     world = trial.world
-    world.run(chance.choice((0.0, chance.uniform(0, 3 * SYNC_SECONDS_MAX))))
     end = chance.choice((Machine.die, partial(Machine.crash, power_lost=False)))
     for name in scope.choose(world.machines, trial.leader().name, chance):
         world.note(f"{name} dies")

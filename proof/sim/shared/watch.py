@@ -37,13 +37,11 @@ class Watch:
 
     def __init__(self, trial: Trial) -> None:
         self._trial = trial
-        self._world = world = trial.world
-        self.availability = Availability(lambda: world.agenda.now)
+        self._world = trial.world
         self._faults = 0
 
     def start(self) -> None:
-        self.expect_no_problem("a healthy zone lists no problem")  # or any outage would be reported
-        self.availability.note_fault()
+        self.availability = Availability(lambda: self._world.agenda.now)
         caller = SimCaller(self._world, SESSION, PATIENCE_SECONDS)
         self._writer = self._world.outside.create_task(self.availability.keep_writing(caller))
         self._look()
