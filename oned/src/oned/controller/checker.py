@@ -128,6 +128,9 @@ class Checker:
         await self._tasks.wait_for(check)
         return result
 
+    def _shown_time(self) -> int:
+        return int(self._changes.services.sources.shown_time())
+
     async def _check_now(self, request: Request) -> Outcome:
         oid = request["id"]
         await self._is_loaded.wait()
@@ -165,7 +168,7 @@ class Checker:
     async def _check_storage_host(self, name: str) -> Outcome:
         if (plan := self._planner.plan_storage_host(name)) is None:
             raise OnedError(f"HOST named {name} not found, nor does a datastore name it.")
-        examination = Examination(self._ask, self._changes.services.now, plan)
+        examination = Examination(self._ask, self._shown_time, plan)
         try:
             await self._links.try_login(target := Target(SSH, name))
             if (await self._ask(name, {}))["has_new_groups"]:
@@ -229,7 +232,7 @@ class Checker:
     ) -> Examination:
         peers = [it.name for it in plan.peers if not self._is_down(call, it.oid)]
         is_idle = not call.load(Host, oid).vms
-        examination = Examination(self._ask, self._changes.services.now, plan, peers, is_idle)
+        examination = Examination(self._ask, self._shown_time, plan, peers, is_idle)
         examination.on_request += on_request or ()
         if on_request is not None and plan.host and plan.host.fence_agent:
             try:

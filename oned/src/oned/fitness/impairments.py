@@ -105,8 +105,8 @@ HOSTS = Impairment(
 CLOCK = Impairment(
     "clock",
     Severity.DEGRADED,
-    "Its clock differs from the majority's by more than 5 s; or no majority can be had, and it has"
-    " jumped or differs from a peer's by more than 10 minutes",
+    "Its clock differs from the majority's by more than 5 s, or has leapt away from the zone's"
+    " time; or no majority can be had, and it differs from a peer's by more than 10 minutes",
     "Synchronise this server's clock, for example with chrony.",
 )
 

@@ -320,7 +320,7 @@ def _build_cloud_scrapes(api: ApiServer, node: Node, feed: Feed, config: Config)
     if config.cloud_metrics.access != "off":
         feed.subscribe(collector.changed, collector.FOLLOWED)
         notify_others, node.observers.installed = node.observers.installed, installed
-    return CloudScrapes(config.cloud_metrics, collector.collect, shared.sources.wall)
+    return CloudScrapes(config.cloud_metrics, collector.collect, shared.sources.shown_time)
 
 
 def _build_federation(

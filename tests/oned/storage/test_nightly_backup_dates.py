@@ -1,0 +1,29 @@
+"""The nightly script deletes no backup because of a wrong date."""
+
+import os
+import subprocess
+
+import pytest
+
+from oned.fitness.clocks import Memory
+from oned.storage import clock_file
+from tools.commands import ROOT
+
+
+@pytest.mark.parametrize(("since", "deleted"), [(0, {"one-2001.bck"}), (1_800_000_000, set())])
+def test_backups_outlast_a_hold_and_those_from_the_future(tmp_path, since, deleted):
+    (tmp_path / "onedb").write_text('#!/bin/sh\ntouch "$2"\n')
+    (tmp_path / "onedb").chmod(0o755)
+    before = {f"one-{year}.bck" for year in (2001, 2002, 2998, 2999)}
+    for name in before:
+        (tmp_path / name).touch()
+    clock_file.write(tmp_path / "one.db", Memory(0, 0, 0, 0, since=since))
+    environment = {
+        "PATH": f"{tmp_path}:{os.defpath}",
+        "ONED_VAR": str(tmp_path),
+        "ONE_BACKUPS": str(tmp_path),
+        "ONE_BACKUPS_KEPT": "2",
+    }
+    subprocess.run(["/bin/sh", ROOT / "packaging/nightly-backup"], env=environment, check=True)
+    after = {path.name for path in tmp_path.glob("*.bck")}
+    assert (before - after, len(after - before)) == (deleted, 1)
