@@ -30,7 +30,7 @@ MUTANTS = (
         "former-followers",
         "unknown-counts-as-fit",
         "A server of a former release never gets an automatic transfer.",
-        Edit(_WATCH, "report.findings if report else None", "report.findings if report else ()"),
+        Edit(_WATCH, "report.findings if report else None,", "report.findings if report else (),"),
         Edit(_WATCH, "report.uptime if report else 0.0", "report.uptime if report else 60.0"),
     ),
     _in(

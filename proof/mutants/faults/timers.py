@@ -40,7 +40,7 @@ MUTANTS = (
     Mutant(
         "transfer-never-aborted",
         "A leader resumes when its transfer times out.",
-        (Edit(REPLICATION, "now >= leadership.transfer.deadline:", "now >= NEVER:"),),
+        (Edit(REPLICATION, "now >= leadership.transfer.deadline", "now >= NEVER"),),
     ),
     Mutant(
         "leader-stays-without-its-disk",
