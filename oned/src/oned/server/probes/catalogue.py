@@ -12,6 +12,7 @@ from oned.node import Node
 from oned.server.probes import machine
 from oned.server.probes.address import Address
 from oned.server.probes.api_port import ApiPort
+from oned.server.probes.backups import Backups
 from oned.server.probes.cleartext import Cleartext
 from oned.server.probes.descriptors import Descriptors
 from oned.server.probes.keys import Keys
@@ -52,5 +53,8 @@ def build(
         Settings(config),
         Scheme(environment.server_name, config, api.changes),
         cleartext,
+        Backups(
+            environment.server_name, environment.var, lambda: node.reader if is_readable() else None
+        ),
         MySQLCopy(node.store.mirror),
     ]
