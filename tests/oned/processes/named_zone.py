@@ -49,7 +49,7 @@ class NamedZone:
             machine.environment["PYTHONPATH"] = str(home)
             (machine.var / ".one").mkdir()
             (machine.var / ".one/one_auth").write_text("oneadmin:secret\n")
-            (machine.var / ".one/one_key").write_text("0123456789abcdef\n")
+            (machine.var / ".one/one_key").write_text("0123456789abcdef" * 4)
             name, hosts = f"s{number}", [f"s{number}.test", self.addresses[number]]
             pki.issue_server(authority, name, hosts=hosts, directory=machine.etc / "peers")
             pki.issue_api(authority, hosts=hosts, directory=machine.etc / "api")
