@@ -116,6 +116,7 @@ class Raft(State):
                 self._campaign(now, pre=True)
             else:
                 # Requests that wait for equally slow syncs would leave at once, and split the vote.
+                self.leader_id = NO_SERVER
                 self.wait_for_leader(now, patiently=self.awaits_votes)
         if now >= self.reads.deadline and self.reads.repeat(now, self.options.heartbeat):
             following.ask(self, self.reads.outstanding)

@@ -244,12 +244,9 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     federation = _build_federation(api, node, feed, environment, metrics)
     admin.cloud = _build_cloud_scrapes(api, node, feed, config)
     observers.changed = feed.applied
-    sample_file = SampleFile(environment.var / "monitoring.db")
-    samples = SampleRelay(api.changes.services, node.samples, sample_file)
     own_probes = probes.build(node, api, hooks, config, environment)
     node.fitness.add(*_build_address_probes(api, node, peers, config, environment), *own_probes)
     admin.disk_wait = next(probe.waited for probe in own_probes if isinstance(probe, DiskProbe))
-    node.samples.deliver = samples.received
     return Parts(
         store,
         node,
@@ -258,7 +255,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         admin,
         hooks,
         cloud,
-        samples,
+        _build_samples(api, node, environment),
         Publisher(api.changes, feed),
         archiver,
         _build_problem_displays(node, api, feed, report),
@@ -266,6 +263,13 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         follower,
         _build_auditor(api),
     )
+
+
+def _build_samples(api: ApiServer, node: Node, environment: Environment) -> SampleRelay:
+    sample_file = SampleFile(environment.var / "monitoring.db")
+    samples = SampleRelay(api.changes.services, node.samples, sample_file)
+    node.samples.deliver = samples.received
+    return samples
 
 
 def _build_address_probes(

@@ -24,7 +24,7 @@ from oned.model.accounts.denials import DENIALS
 from oned.model.audit.records import Record
 from oned.model.calls.call import Call
 from oned.model.calls.effects import Effect
-from oned.model.calls.failures import Failure, FailureKind, internal_error, zone_disabled
+from oned.model.calls.failures import Failure, FailureKind, internal_error, transient, zone_disabled
 from oned.model.calls.registry import Method
 from oned.model.calls.slices import Unfinished
 from oned.model.calls.values import with_warnings
@@ -305,10 +305,12 @@ class Changes:
         )
 
     def _refuse_if_stalled(self, method: Method, caller: Caller) -> None:
-        """Raise ``Busy`` instead of letting clients' calls pile up behind disks that hang."""
+        """Raise ``Failure`` instead of letting clients' calls pile up behind disks that hang."""
         is_client = caller is not SERVER and method.name != "one.zone.transferleader"
         if is_client and self.services.database.status().is_stalled:
-            raise Busy("the servers' disks do not answer: see 'onezone check'")
+            raise transient(
+                "Cannot process request, the servers' disks do not answer: see 'onezone check'"
+            )
 
     def _hot_row(
         self, method: Method, arguments: list[Any], caller: Caller, hold: Hold
