@@ -133,6 +133,7 @@ spec:
                   - hook_script
                   - settings
                   - cleartext
+                  - descriptors
                   - all
                   type: string
               backupRef:
