@@ -32,7 +32,8 @@ def test_exhausted_descriptors_are_not_taken_for_missing_files_or_a_broken_netwo
     zone.wait(lambda: "descriptors" in zone.problems(0), "reported")
     for _ in range(8):  # The other probes need some seconds to fail.
         time.sleep(1)
-        seen |= zone.problems(0)
+        problems = zone.status(0)["problems"]
+        seen |= {problem["name"] for problem in problems if problem["server"] == "s1"}
     resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
     zone.wait(lambda: "descriptors" not in zone.problems(0), "over")
     assert not seen & {"key", "address", "api_port", "peers", "peer_names"}

@@ -18,7 +18,8 @@ import time
 import xmlrpc.client
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -53,6 +54,8 @@ _REACH_PAUSE_SECONDS = 0.5
 """The polling interval while the network learns of a new pod."""
 
 _BLOCK = 2**20
+_JSON_SECONDS = 2.0
+_JSON_BYTES = 4096
 _ERROR_BYTES = 1000
 _NO_SUCH_METHOD = -506
 _TOO_OLD = (
@@ -300,7 +303,12 @@ class Client:
             return socket.create_connection((self.address or host, port), *options)
         from oned.cli import siblings  # noqa: PLC0415 (rarely needed)
 
-        *others, last = siblings.locate(self, self.origin, host)
+        *others, last = siblings.locate(
+            host,
+            self.timeout_seconds,
+            partial(_get_json, self.origin),
+            lambda address: partial(_get_json, replace(self, session="", address=address)),
+        )
         for address in others:
             with contextlib.suppress(OSError):
                 return socket.create_connection((address, port), *options)
@@ -324,6 +332,21 @@ class Client:
             )
             return secure, path
         return http.client.HTTPConnection(host, port, timeout=self.timeout_seconds), path
+
+
+def _get_json(client: Client, path: str) -> Any:
+    """Return the short JSON document at ``path``, or None unless it arrives promptly."""
+    import json  # noqa: PLC0415 (rarely needed)
+
+    token = base64.b64encode(client.session.encode()).decode()
+    headers = {"Authorization": f"Basic {token}"} if token else {}
+    hasty = replace(client, timeout_seconds=_JSON_SECONDS)
+    with (
+        contextlib.suppress(ClientError, ValueError, RecursionError),
+        hasty.answer("GET", path, None, headers) as response,
+    ):
+        return json.loads(response.read(_JSON_BYTES))
+    return None
 
 
 def kind_of_status(response: http.client.HTTPResponse, text: str = "") -> FailureKind:

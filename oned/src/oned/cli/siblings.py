@@ -2,41 +2,36 @@
 
 from __future__ import annotations
 
-import base64
-import json
 import socket
 import threading
+from collections.abc import Callable
 from concurrent.futures import Future, wait
-from contextlib import suppress
-from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import quote
-
-from oned.errors import OnedError
-
-if TYPE_CHECKING:
-    from oned.cli.client import Client
 
 PATIENCE_SECONDS = 0.2
 """How long DNS may take before the other server is asked."""
 
-ASK_SECONDS = 1.0
-_ANSWER_BYTES = 4096
+
+Get = Callable[[str], Any]
+"""Returns the JSON at a path of one server, or None."""
 
 
-def locate(client: Client, origin: Client, host: str) -> list[str]:
-    """Return the addresses of ``host``, which is that of ``client``: from DNS, or from ``origin``.
+def locate(host: str, seconds: float, origin: Get, anonymous_at: Callable[[str], Get]) -> list[str]:
+    """Return the addresses of ``host``: from DNS, or else from the server ``origin``.
+
+    ``anonymous_at`` gives access to an address, and sends it no session.
 
     Raises:
-        OSError: neither knows any within the client's timeout.
+        OSError: neither knows any within ``seconds``.
     """
     lookup: Future[list[str]] = Future()
     # A daemon thread, because a lookup cannot be cancelled and must not delay the exit.
     threading.Thread(target=_look_up, args=(host, lookup), daemon=True).start()
     if not wait([lookup], PATIENCE_SECONDS).done or lookup.exception():
-        if addresses := _ask(client, origin, host):
+        if addresses := _ask(host, origin, anonymous_at):
             return addresses
-        if not wait([lookup], client.timeout_seconds).done:
+        if not wait([lookup], seconds).done:
             raise TimeoutError("DNS does not answer")
     return lookup.result()
 
@@ -51,31 +46,19 @@ def _look_up(host: str, lookup: Future[list[str]]) -> None:
         lookup.set_result([host if any(place[3:]) else str(place[0]) for *_, place in answers])
 
 
-def _ask(client: Client, origin: Client, host: str) -> list[str]:
+def _ask(host: str, origin: Get, anonymous_at: Callable[[str], Get]) -> list[str]:
     """Return an address that ``origin`` knows, if a server of its zone answers there.
 
     From another network, as through a forwarded port, the same address is somebody else's.
     """
-    login = {"Authorization": f"Basic {base64.b64encode(origin.session.encode()).decode()}"}
-    addresses = _get(origin, f"/addresses?host={quote(host)}", login)
+    addresses = origin(f"/addresses?host={quote(host)}")
     if isinstance(addresses, list) and addresses and (history := _history(origin)):
         for address in map(str, addresses):
-            if _history(replace(client, address=address)) == history:
+            if _history(anonymous_at(address)) == history:
                 return [address]
     return []
 
 
-def _history(client: Client) -> object:
-    answer = _get(client, "/history", {})
+def _history(get: Get) -> object:
+    answer = get("/history")
     return answer.get("history") if isinstance(answer, dict) else None
-
-
-def _get(client: Client, path: str, headers: dict[str, str]) -> Any:
-    """Return the JSON at ``path``, or None if there is none."""
-    hasty = replace(client, timeout_seconds=ASK_SECONDS)
-    with (
-        suppress(OnedError, ValueError, RecursionError),
-        hasty.answer("GET", path, None, headers) as response,
-    ):
-        return json.loads(response.read(_ANSWER_BYTES))
-    return None

@@ -131,6 +131,10 @@ class Certificates:
             "refused": bool(self._refused),
         }
 
+    def has_expired(self) -> bool:
+        """Whether the certificate in use has expired, by this machine's clock."""
+        return self._material.not_after <= datetime.now(UTC)
+
     def track(self, transport: asyncio.Transport) -> None:
         """Close this connection if a CA that was trusted in its handshake is removed.
 

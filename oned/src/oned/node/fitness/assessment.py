@@ -20,6 +20,15 @@ RESTART_SECONDS = 5.0
 FINDINGS_MAX = 32
 PROBLEMS_MAX = 64
 
+_ALWAYS_CREDIBLE = {
+    impairments.DESCRIPTORS.name,
+    impairments.DATABASE.name,
+    impairments.CLOCK.name,
+    problems.CLOCK_HELD.name,
+    problems.WRITES_STALLED.name,
+}
+"""These are found without opening a file or a socket."""
+
 _log = structlog.get_logger()
 
 
@@ -52,14 +61,13 @@ class Assessment:
         self, now: float, known: Iterable[Finding], peers: Mapping[str, FitnessReport]
     ) -> None:
         """Ask all probes, and add their findings to those that are ``known``."""
-        probed: list[Finding] = []
-        self.facts = {}
+        found, self.facts = list(known), {}
         for probe in self.probes:
             with self._guarded(probe):
                 if (facts := probe.facts()) is not None:
                     self._share(probe, msgspec.msgpack.encode(facts))
-                probed += probe.judge(_decoded(probe, peers))
-        found = [*known, *self._credible(probed)]
+                found += probe.judge(_decoded(probe, peers))
+        found = self._credible(found)
         self._since = {it.name: self._since.get(it.name, now) for it in found}
         lasting = [
             it for it in found if now - self._since[it.name] >= problems.ALL[it.name].after_seconds
@@ -72,13 +80,12 @@ class Assessment:
         self._log_changes(before)
         self._set_problems(tuple(others[:PROBLEMS_MAX]))
 
-    def _credible(self, probed: list[Finding]) -> list[Finding]:
-        """Drop new findings while descriptors are short: no probe can open a file or a socket."""
-        shortage = impairments.DESCRIPTORS.name
-        if all(finding.name != shortage for finding in probed):
-            return probed
-        earlier = {shortage, *(finding.name for finding in (*self.findings, *self.problems))}
-        return [finding for finding in probed if finding.name in earlier]
+    def _credible(self, findings: list[Finding]) -> list[Finding]:
+        """While descriptors are short, drop the new findings that this may have caused."""
+        if all(finding.name != impairments.DESCRIPTORS.name for finding in findings):
+            return findings
+        kept = {finding.name for finding in (*self.findings, *self.problems)} | _ALWAYS_CREDIBLE
+        return [finding for finding in findings if finding.name in kept]
 
     def _set_problems(self, current: tuple[Finding, ...]) -> None:
         """Replace the problems, and log those that have begun or ended."""

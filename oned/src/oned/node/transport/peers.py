@@ -10,7 +10,6 @@ import asyncio
 import contextlib
 import errno
 from collections.abc import Mapping
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Protocol
 from urllib.parse import urlsplit
@@ -313,9 +312,9 @@ class Peers:
 
     def _own_date_trouble(self) -> str:
         """Explain why peers hang up, if this server's certificate has expired. They do not say."""
-        end = self.certificates.report()["not_after"]
-        if datetime.now(UTC) < datetime.fromisoformat(end):
+        if not self.certificates.has_expired():
             return ""
+        end = self.certificates.report()["not_after"]
         return f"this server's certificate expired at {end}. {reissue_advice(self._name)}"
 
     async def _redial_if_moved(self, name: str, host: str, limit: asyncio.Timeout) -> None:
