@@ -132,6 +132,19 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     return EAI_AGAIN;
 }
 
+/* OpenSSL checks certificates by this. It is wrong too only if CHAOS_WRONG_TLS_DATE is set. */
+time_t time(time_t *result)
+{
+    static __typeof__(&clock_gettime) read_clock;
+    if (!read_clock)
+        read_clock = getenv("CHAOS_WRONG_TLS_DATE") ? clock_gettime : REAL(clock_gettime);
+    struct timespec now;
+    read_clock(CLOCK_REALTIME, &now);
+    if (result)
+        *result = now.tv_sec;
+    return now.tv_sec;
+}
+
 int clock_gettime(clockid_t clock, struct timespec *now)
 {
     static __typeof__(&clock_gettime) real;

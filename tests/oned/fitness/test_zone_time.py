@@ -1,5 +1,6 @@
 """Servers whose clocks are wrong together, and that tell each other what they believe."""
 
+import random
 from functools import partial
 
 import msgspec
@@ -142,6 +143,27 @@ def test_stops_in_quick_succession_add_up(zone):
     zone.expect(10 * DAY, is_held=True)
     zone.set(0)
     zone.expect(is_held=False)
+
+
+def suffer_random_faults(seed):
+    chance = random.Random(seed)
+    zone = Zone(chance.choice(("a", "abc", "abc")))
+    for _ in range(6):
+        names = "".join(chance.sample(zone.names, chance.randint(1, len(zone.names))))
+        restarted = "".join(chance.sample(zone.names, chance.randint(0, len(zone.names))))
+        if restarted:
+            zone.crash(restarted)
+        zone.set(chance.choice((-1, 1)) * chance.choice((0, HOUR, 2 * HOUR, 40 * DAY)), names)
+        if restarted:
+            zone.start(restarted)
+        assert all(abs(clock.wall() - zone.true) < 3 * HOUR for clock in zone.clocks.values())
+    zone.set(0)
+    zone.expect(is_held=False)
+
+
+def test_any_series_of_leaps_and_restarts_ends_with_the_correction():
+    for seed in range(20):
+        suffer_random_faults(seed)
 
 
 def test_an_hour_s_pause_is_followed_and_its_hold_ends_by_itself():

@@ -116,7 +116,10 @@ async def test_after_a_month_s_stop_only_what_deletes_waits(tmp_path):
 
 
 @pytest.mark.parametrize(("days", "cause"), [(-400, "not yet valid"), (40_000, "expired at")])
-async def test_a_date_outside_the_certificates_is_named_at_a_cold_start(tmp_path, days, cause):
+async def test_a_date_outside_the_certificates_is_named_at_a_cold_start(
+    tmp_path, monkeypatch, days, cause
+):
+    monkeypatch.setenv("CHAOS_WRONG_TLS_DATE", "1")
     async with running(tmp_path, 3) as cloud:
         zone = cloud.zone
         await asyncio.gather(*map(zone.stop, zone.machines))

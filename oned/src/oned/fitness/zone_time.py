@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from oned.clock_offsets import Leap
 
-_HOUR, _DAY = 3600, 86400
+_DAY = 86400
 
 JUMP_SECONDS = 600
 """Smaller steps are ordinary adjustments."""
@@ -33,8 +33,8 @@ _SPREAD_SECONDS = 10
 _SETTLING_RATE = 0.5
 """The seconds of a step that are forgotten each second. Until then, steps add up to a leap."""
 
-_STOP_SETTLING_RATE = STOP_SECONDS / _HOUR
-"""The same for stops."""
+_STOP_HALF_LIFE_SECONDS = 300
+"""Stops add up too, and are forgotten after an hour or two of running."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,13 +193,13 @@ class Belief:
         if is_backed and not self.since:
             self._unproven_seconds += seconds
             self.advance = max(self.advance - seconds * _SETTLING_RATE, 0.0)
-            self.stopped = max(self.stopped - seconds * _STOP_SETTLING_RATE, 0.0)
+            self.stopped *= 0.5 ** (seconds / _STOP_HALF_LIFE_SECONDS)
 
     def _add_step(self, step: float) -> None:
         """Account for a step: as part of a stop if it can be one, and otherwise as a pause."""
         of_stop = max(min(step, self.stop), -self.stopped) if self.stop else 0.0
-        if of_stop > JUMP_SECONDS and not self.stopped:
-            self.earliest = self.base
+        if of_stop > JUMP_SECONDS and self.stopped + self.advance < 1:
+            self.earliest = self.base  # The last run has proven it.
         self.stop -= of_stop
         self.stopped += of_stop
         self.advance = max(self.advance + step - of_stop, 0.0)
