@@ -66,6 +66,8 @@ async def test_the_operators_deadline_passes_without_it(zone, monkeypatch):
 def test_the_nightly_job_fails_and_recovers(zone, tmp_path):
     follower = zone.order(2)[0]
     home = zone.directory / follower
+    (home / "etc").mkdir(exist_ok=True)
+    (home / "etc" / "oned.conf").symlink_to(home / "oned.conf")
 
     def nightly(target, days):
         return run(
