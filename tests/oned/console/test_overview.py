@@ -15,6 +15,7 @@ from oned.model.vm_states import State
 from oned.resources.catalogue import all_methods
 from oned.resources.datastores.model import Datastore, Type
 from oned.resources.hosts.model import ERROR, MONITORED, Host
+from oned.resources.images import model as images
 from oned.template import Template
 from tests.oned.console.browser import describe, submit
 
@@ -190,6 +191,14 @@ async def test_a_full_datastore_needs_attention(admin, database):
     change(database, Datastore, 1, total_mb=100 * GB, used_mb=99 * GB, free_mb=GB)
     (item,) = (await admin.view(view="overview"))["data"]["attention"]
     assert (item["problem"], item["detail"]) == ("datastore_full", "1 GB of 100 GB are free.")
+
+
+async def test_an_image_in_error_needs_attention(admin, one, database):
+    store = await one("datastore.allocate", "NAME=simulated DS_MAD=dummy TM_MAD=dummy", -1)
+    image = await one("image.allocate", "NAME=disk TYPE=DATABLOCK SIZE=1", store, True)
+    change(database, images.Image, image, state=images.State.ERROR)
+    (item,) = (await admin.view(view="overview"))["data"]["attention"]
+    assert (item["problem"], item["name"]) == ("image_error", "disk")
 
 
 async def test_disabling_a_user_warns_of_their_schedules(admin, alice):

@@ -6,7 +6,6 @@ It reads each pool once, and afterwards only the objects whose rows have changed
 from __future__ import annotations
 
 import asyncio
-import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
@@ -56,12 +55,13 @@ class ProblemIndex:
 
     async def refresh(self) -> None:
         """Read what has changed. If it is cancelled or fails, the next call resumes."""
+        now = self._changes.services.sources.now
         async with self._lock:
-            pause_at = time.monotonic() + SLICE_SECONDS
+            pause_at = now() + SLICE_SECONDS
             for _ in self._steps():
-                if time.monotonic() >= pause_at:
+                if now() >= pause_at:
                     await pause()
-                    pause_at = time.monotonic() + SLICE_SECONDS
+                    pause_at = now() + SLICE_SECONDS
 
     def _note(self, changes: Sequence[RowChange]) -> None:
         for change in changes:

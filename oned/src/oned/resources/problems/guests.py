@@ -24,6 +24,7 @@ CAUSE_LENGTH = 1000
 FAILED_STATES = frozenset(state for state in State if state.is_failure) | {State.UNKNOWN}
 
 _HEAD = BodyFields(Vm.KIND, "ID", "STATE", "LCM_STATE")
+_IMAGE_STATE = BodyPath(images.Image.KIND, "STATE")
 _ERROR = BodyPath(None, "USER_TEMPLATE/ERROR")
 _SCHED_MESSAGE = BodyPath(None, "USER_TEMPLATE/SCHED_MESSAGE")
 
@@ -76,8 +77,8 @@ def of_backup_job(call: Call, body: str) -> Iterator[Affected]:
 
 
 def of_image(_call: Call, body: str) -> Iterator[Affected]:
-    image = images.Image.parse(body)
-    if image.state == images.State.ERROR:
+    if int(_IMAGE_STATE.text(body)) == images.State.ERROR:
+        image = images.Image.parse(body)
         cause = image.template.get("ERROR")[:CAUSE_LENGTH]
         yield Affected(problems.IMAGE_ERROR, "image", image.oid, "cannot be used", cause)
 

@@ -9,7 +9,6 @@ from typing import TypeAlias
 from oned.fitness import problems
 from oned.model.calls.call import Call
 from oned.model.pools.objects import Kind
-from oned.model.pools.paths import BodyPath
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores.model import Datastore
@@ -29,7 +28,6 @@ from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
 Fact: TypeAlias = Affected | hardware.HostFacts | Datastore
 
 _AMONG = "IN (SELECT value FROM json_each(?1))"
-_IMAGE_ERROR = BodyPath(images.Image.KIND, "STATE").written(int(images.State.ERROR))
 _VM_CODES = ", ".join(sorted(str(state.value) for state in {*guests.FAILED_STATES, State.PENDING}))
 
 
@@ -62,14 +60,7 @@ ALL = (
     Source(Datastore.KIND, hardware.read_datastore),
     Source(Network.KIND, guests.of_network, {LEASES.name: "network_id"}),
     Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),
-    Source(
-        images.Image.KIND,
-        guests.of_image,
-        suspects={
-            Level.VMS: f"SELECT oid FROM image_pool WHERE oid {_AMONG}"
-            f" AND instr(body, '{_IMAGE_ERROR}')"
-        },
-    ),
+    Source(images.Image.KIND, guests.of_image),
     Source(
         Vm.KIND,
         guests.of_vm_state,
