@@ -39,6 +39,11 @@ middle one bounds the pauses of a new leader, whose connections to hosts are all
 WARNINGS_SHOWN = 5
 """Limits the log noise: OpenNebula's default oned.conf has sixty settings without effect here."""
 
+OWN_ELECTION_SECONDS = 30.0
+"""The longest that ``systemctl start`` waits for a zone's only voter to elect itself."""
+
+_POLL_SECONDS = 0.05
+
 _log = structlog.get_logger()
 
 
@@ -137,13 +142,28 @@ async def _run_server(
     try:
         await parts.start()
         _freeze_gc()
-        systemd.notify("READY=1")
         _log.info("serving", port=config.port)
-        return await _until_stopped(parts, stop_events)
+        readiness = asyncio.create_task(_notify_ready(parts.node))
+        try:
+            return await _until_stopped(parts, stop_events)
+        finally:
+            readiness.cancel()
     finally:
         parts.archiver.note_leadership()
         await stopping.retire(parts.node, environment.route_seconds, stop_events.hurried)
         await parts.stop()
+
+
+async def _notify_ready(node: Node) -> None:
+    """Tell systemd that the server has started. A zone's only voter first waits until it leads.
+
+    Otherwise the command after ``systemctl start`` would find no leader.
+    """
+    for _ in range(round(OWN_ELECTION_SECONDS / _POLL_SECONDS)):
+        if node.leads() or node.core.voters != {node.core.server_id}:
+            break
+        await asyncio.sleep(_POLL_SECONDS)
+    systemd.notify("READY=1")
 
 
 async def _stay_fenced(

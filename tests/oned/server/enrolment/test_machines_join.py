@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 import ssl
 import stat
 import threading
@@ -292,6 +293,26 @@ def test_a_first_server_adds_itself_at_another_of_its_addresses(tmp_path):
         assert "| oned join 127.0.0.2" in add("server-1", "127.0.0.9:1")
     finally:
         machine.stop()
+
+
+def test_a_first_server_leads_when_systemd_hears_that_it_is_ready(tmp_path):
+    machine = Machine(tmp_path / "server-0")
+    api, peer, admin = free_ports(3)
+    (machine.etc / "oned.conf").write_text(
+        f'PORT = {api}\nFEDERATION = [ SERVER_ID = "AUTO" ]\n'
+        f"PEER = [ PORT = {peer} ]\nADMIN = [ PORT = {admin} ]\n"
+    )
+    assert machine.run("oned", "setup")[0] == 0
+    machine.environment["NOTIFY_SOCKET"] = str(tmp_path / "notify")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(machine.environment["NOTIFY_SOCKET"])
+        machine.serve("serve")
+        try:
+            assert systemd.recv(100) == b"READY=1"
+            with urllib.request.urlopen(f"http://127.0.0.1:{admin}/status") as answer:
+                assert json.load(answer)["state"] == "leader"
+        finally:
+            machine.stop()
 
 
 def test_a_server_does_not_become_another_one_by_mistake(zone):
