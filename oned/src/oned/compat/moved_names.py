@@ -283,6 +283,8 @@ NAMES = {
     "oned.server.forced_bootstrap:Founding": "oned.server.forced_bootstrap:Request",
     "oned.server.stopping:Ends": "oned.server.stopping:StopEvents",
     "oned.storage.durability_note:Mark": "oned.storage.durability_note:NoteFile",
+    "oned.storage.mirror:BATCH_BYTES": "oned.storage.mirror_source:BATCH_BYTES",
+    "oned.storage.mirror:BATCH_ENTRIES": "oned.storage.mirror_source:BATCH_ENTRIES",
     "oned.storage.mirror_schema:Misfit": "oned.storage.mirror_schema:SchemaMismatch",
     "oned.storage.schema:acl": "oned.compat.retired:acl",
     "oned.storage.schema:document_pool": "oned.compat.retired:document_pool",
