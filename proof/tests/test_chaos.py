@@ -68,7 +68,7 @@ async def test_mariadb_has_the_zones_tables_after_it_was_killed_and_paused(tmp_p
     faults = ["kill-mariadb", "pause-mariadb", "kill-leader"]
     with mariadb.in_memory() as first, mariadb.in_memory() as second, mariadb.in_memory() as third:
         report = await run(
-            tmp_path, servers=3, seconds=20, seed=1, faults=faults, databases=(first, second, third)
+            tmp_path, servers=3, seconds=30, seed=1, faults=faults, databases=(first, second, third)
         )
     assert not report.wrong, "\n".join(report.wrong)
     assert report.elections

@@ -113,7 +113,7 @@ def test_impaired_servers_do_the_same_whatever_the_order_of_hashes(kind: tuple[s
     assert once.stdout == again.stdout
 
 
-SHARED = {"few": "0:1", "many": "1:24"}
+SHARED = {"few": "0:1", "many": "1:34"}
 
 
 @pytest.mark.timeout(900)

@@ -9,6 +9,8 @@ from functools import partial
 from proof.availability import (
     REPORT_SECONDS,
     SYNC_SECONDS_MAX,
+    WRITES_GO_ON,
+    resume_seconds,
 )
 from proof.scope import Scope
 from proof.sim.fitness.transfers import HAND_OVER_SECONDS, QUIET_SECONDS
@@ -58,8 +60,13 @@ def election_on_slow_disks(scope: Scope, trial: SharedTrial, chance: random.Rand
         end(world.machines[name])
         if scope is Scope.ALL:
             world.later(chance.random(), world.machines[name].start)
-    trial.wait_until_written()
+    trial.watch.availability.note_fault()
+    trial.wait(resume_seconds(SYNC_SECONDS_MAX), lambda: bool(world.leader()), WRITES_GO_ON)
+    trial.expect_same_leader(SYNC_SECONDS_MAX, NO_ELECTION)
+    if any("writes_stalled" in problems(node) for _, node in world.nodes()):
+        world.rules.broken("an election is no stall", trial.describe())
     trial.expect_same_leader(STEADY_SECONDS / 2, NO_ELECTION)
+    trial.wait_until_written()
 
 
 def leaders_disk_stuck(trial: SharedTrial, chance: random.Random) -> None:

@@ -65,10 +65,18 @@ class Watch:
             for machine, node in self._world.nodes()
             if not machine.stopping and (machine.limp or not machine.loop.paused)
         }
-        reports = {machine.name: bool(problems(node)) for machine, node in running.items()}
+        reports = {machine.name: self._reports(node) for machine, node in running.items()}
         for rule, text in self.availability.judge(self._sync_seconds(running), reports):
             self._world.rules.broken(rule, f"{text}; {self._trial.describe()}")
         self._world.later(LOOK_SECONDS, self._look)
+
+    def _reports(self, node: Node) -> bool:
+        """Whether a server explains an outage. "Slow" does so only while all syncs still end."""
+        syncs = map(_longest_sync, self._world.machines.values())
+        if SYNC_SECONDS_MAX < max(syncs) < math.inf:
+            if any(concern.name == "disks_slow" for concern in standing(node.overview())):
+                return True
+        return bool(problems(node))
 
     def _sync_seconds(self, running: dict[Machine, Node]) -> float | None:
         """Return the longest sync of a working server, or None if clients reach no majority."""

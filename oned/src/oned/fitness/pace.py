@@ -123,9 +123,11 @@ class DiskProbe(Probe[float]):
         seconds, waited = tuple(self._seconds), self.waited()
         hanging = waited if waited >= HANG_SECONDS else 0.0
         least = max(min(seconds) if len(seconds) == SYNCS else 0.0, hanging)
+        # A sync that has hung still counts during the next, or the zone's problem would flap.
+        hung = seconds[-1] if seconds and seconds[-1] >= HANG_SECONDS else 0.0
         if least >= SYNC_SECONDS and (comparison := _slower(least, peers)):
             yield DISK_SPEED.found(f"has a slow disk: a sync takes {comparison}")
-        elif min([least, *peers.values()]) >= SHARED_SECONDS:
+        elif min([max(least, hung), *peers.values()]) >= SHARED_SECONDS:
             yield DISKS_SLOW.found(f"A sync takes over {SHARED_SECONDS} s on every server's disk")
 
     def waited(self) -> float:

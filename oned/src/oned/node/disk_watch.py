@@ -102,7 +102,7 @@ class DiskWatch(Probe[float]):
         if core.sync_seconds != expected or self._status.wait is not None:
             self._steps.schedule()
         is_idle = core.applied == core.log.last_index and core.disk is Disk.QUICK
-        if core.applied != self._applied or is_idle:
+        if core.applied != self._applied or is_idle or not core.is_leading:
             self._applied, self._progressed_at = core.applied, now
         self._status.stalled_seconds = now - self._progressed_at if core.is_leading else 0.0
         if self._status.stalled_seconds >= stalls.STALL_SECONDS:
