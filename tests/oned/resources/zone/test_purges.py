@@ -157,6 +157,7 @@ def test_the_record_of_a_vm_that_was_edited_to_done_is_closed(zone):
         vm.state, vm.lcm_state, vm.etime = 6, 0, zone.known.now + DAY
     zone.repair_all()
     assert purge(zone, "done") == 2
+    zone.known.now = vm.etime
     assert f"<ETIME>{vm.etime}</ETIME>" in report(zone, "accounting", -1, -1)
     assert zone.findings() == []
 
