@@ -31,3 +31,9 @@ def set_limits(seed: int | str, limits: Limits = SMALL) -> None:
     for module, name, small in limits:
         shipped = _SHIPPED.setdefault((module, name), getattr(module, name))
         setattr(module, name, small if chance.random() < 0.4 else shipped)
+
+
+def restore_limits() -> None:
+    """Undo ``set_limits``."""
+    for (module, name), shipped in _SHIPPED.items():
+        setattr(module, name, shipped)

@@ -41,7 +41,7 @@ MUTANTS = (
         Edit(STATE, "(self.disk_delay if self.awaits_votes else 0.0)", "0.0"),
     ),
     _in(
-        "cold-start-on-slow-disks",
+        "election-after-a-stall",
         "election-counts-as-a-stall",
         "A new leader does not count the time of its election as stalled writes.",
         Edit(_DISK_WATCH, "is_idle or not core.is_leading:", "is_idle:"),

@@ -9,6 +9,7 @@ from dataclasses import replace
 from oned.raft.timing import Options
 from proof.availability import REPORT_SECONDS, SYNC_SECONDS_MAX, resume_seconds
 from proof.sim.faults import set_clocks
+from proof.sim.limits import restore_limits
 from proof.sim.run import Result, run_world
 from proof.sim.shared.faults import KINDS
 from proof.sim.shared.scenarios import SCENARIOS
@@ -53,6 +54,7 @@ def simulate(
     def live(trial: SharedTrial) -> None:
         world = trial.world
         chance = world.chance("scenario")
+        restore_limits()  # With tiny batches, slow disks could not keep up with the client.
         set_clocks(trial)
         for machine in world.machines.values():
             machine.release = Options

@@ -62,10 +62,7 @@ def election_on_slow_disks(scope: Scope, trial: SharedTrial, chance: random.Rand
             world.later(chance.random(), world.machines[name].start)
     trial.watch.availability.note_fault()
     trial.wait(resume_seconds(SYNC_SECONDS_MAX), lambda: bool(world.leader()), WRITES_GO_ON)
-    trial.expect_same_leader(SYNC_SECONDS_MAX, NO_ELECTION)
-    if any("writes_stalled" in problems(node) for _, node in world.nodes()):
-        world.rules.broken("an election is no stall", trial.describe())
-    trial.expect_same_leader(STEADY_SECONDS / 2, NO_ELECTION)
+    trial.expect_same_leader(STEADY_SECONDS, NO_ELECTION)
     trial.wait_until_written()
 
 
@@ -90,6 +87,22 @@ def all_disks_stuck(trial: SharedTrial, chance: random.Random) -> None:
     trial.world.run(REPORT_SECONDS + 2)
     stop()
     trial.wait_until_written()
+
+
+def election_after_a_stall(trial: SharedTrial, chance: random.Random) -> None:
+    """A new leader does not take the outage before its election for a stall of its own."""
+    world = trial.world
+    in_scope(slow_syncs, Scope.ALL, trial, chance)
+    stop = in_scope(stuck_disk, Scope.ALL, trial, chance)
+    world.run(1.0)
+    trial.leader().die()
+    world.run(REPORT_SECONDS + 2)
+    stop()
+    trial.wait(resume_seconds(SYNC_SECONDS_MAX), lambda: bool(world.leader()), WRITES_GO_ON)
+    node = trial.leader().node
+    assert node is not None
+    if world.run(SYNC_SECONDS_MAX, lambda: "writes_stalled" in problems(node)):
+        world.rules.broken("an election is no stall", trial.describe())
 
 
 def leaders_site_cut_off(trial: SharedTrial, _chance: random.Random) -> None:
@@ -134,4 +147,5 @@ SCENARIOS: dict[str, Scenario] = {
     "leaders-site-cut-off": leaders_site_cut_off,
     "routed-sites": routed_sites,
     "idle-hooks": idle_hooks,
+    "election-after-a-stall": election_after_a_stall,
 }
