@@ -1,6 +1,8 @@
 """A running zone gets what a new release brings, once all of its servers know it."""
 
 import asyncio
+from contextlib import closing
+from dataclasses import replace
 
 import aiohttp
 import pytest
@@ -9,9 +11,11 @@ from structlog.testing import capture_logs
 from oned.model.access.rules import Rules
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Change
+from oned.node import Node
 from oned.node.levels import Levels
 from oned.resources.catalogue import LATEST
 from oned.resources.clusters import Cluster
+from oned.storage.store import Store
 from tests.oned.node.zone_of_nodes import running_zone, until
 from tests.oned.node.zone_with_api import Client, ZoneWithApi
 
@@ -41,6 +45,20 @@ async def test_the_level_is_raised_when_the_last_server_knows_it(tmp_path):
             await until(lambda node=node: levels.of(node.store) == LATEST)
             assert node.store.state.level == LATEST
             assert clusters(node) == [("default",)]
+
+
+async def test_a_solo_server_raises_its_level(tmp_path):
+    async with running_zone(tmp_path, servers=1, former=SERVERS) as zone:
+        former = await zone.leader()
+        await zone.stop("server-0")
+        settings = replace(former.settings, solo=True, latest_level=LATEST)
+        with closing(Store(former.store.path)) as store:
+            assert levels.of(store) == levels.FIRST
+            node = Node(store, settings, tmp_path / "snapshots", runtime=zone.runtime)
+            await node.start(None)
+            await until(lambda: levels.of(store) == LATEST)
+            assert clusters(node) == [("default",)]
+            await node.stop()
 
 
 async def test_a_level_that_is_held_stays(tmp_path, monkeypatch):

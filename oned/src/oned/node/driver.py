@@ -116,6 +116,8 @@ class Driver:
                 self._corruption.reconcile(now)
             # Also before it serves: committing its no-op may need the server that lacks a snapshot.
             self._snapshots.reconcile()
+        elif core.is_leading:  # a solo server
+            self._levels.reconcile()
         self._removal.reconcile()
         self._peer_handler.reach_members()
         self._peer_handler.tell_news(now)
