@@ -93,6 +93,6 @@ async def test_the_list_is_the_same_everywhere_and_survives_the_leader(zone):
     await zone.kill(running[0])
     await zone.start(running[0])
     async with asyncio.timeout(SECONDS):
-        while not await zone.status(running[0]):  # noqa: ASYNC110 (another process)
+        while not await zone.status(running[0]):
             await asyncio.sleep(0.2)
     await wait_for("zone_disabled", "vm_backups", "unreachable", "no_quorum")

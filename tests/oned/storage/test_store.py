@@ -220,7 +220,7 @@ def test_an_entry_for_newer_tables_changes_nothing(store, sql):
 
 
 def test_a_database_with_newer_facts_is_not_opened(store):
-    store._writer.execute("INSERT INTO raft_state VALUES ('level', '7')")
+    store._writer.execute("INSERT INTO raft_state VALUES ('level', '999')")
     store.close()
     with pytest.raises(NewerRelease, match="level"):
         Store(store.path)

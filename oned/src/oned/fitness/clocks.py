@@ -14,9 +14,26 @@ from oned.clock_offsets import NO_OFFSETS, ClockOffsets
 from oned.fitness.impairments import CLOCK, Finding, Severity
 from oned.fitness.problems import CLOCK_HELD
 from oned.fitness.reports import FRESH_SECONDS
-from oned.fitness.zone_time import JUMP_SECONDS, SAVE_SECONDS, Belief, Memory
+from oned.fitness.zone_time import (
+    JUMP_SECONDS,
+    PROVEN_SECONDS,
+    SAVE_SECONDS,
+    STOP_SECONDS,
+    Belief,
+    Memory,
+)
 
-__all__ = ["JUMP_SECONDS", "TOLERANCE_SECONDS", "Machine", "Memory", "ZoneClock", "is_future"]
+__all__ = [
+    "JUMP_SECONDS",
+    "PROVEN_SECONDS",
+    "SAVE_SECONDS",
+    "STOP_SECONDS",
+    "TOLERANCE_SECONDS",
+    "Machine",
+    "Memory",
+    "ZoneClock",
+    "is_future",
+]
 
 _DAY = 86400
 

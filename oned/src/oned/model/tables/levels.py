@@ -34,7 +34,7 @@ class Level(IntEnum):
     FITNESS = 6
     """A kept leader, a confirmed clock, forgotten guests, revocations, guests' machine types."""
     SHARED_FAULTS = 7
-    """The facts behind standing problems."""
+    """Failures of VM backups, the deadline of the zone's backup, and leaps of the clocks."""
 
 
 FIRST = min(Level).value
