@@ -76,7 +76,7 @@ def _ask_system(host: str) -> tuple[str, ...]:
     # Unlike the address itself, this includes the interface of a link-local one.
     flags = socket.NI_NUMERICHOST | socket.NI_NUMERICSERV
     places = [place for *_, place in answers]
-    return tuple(dict.fromkeys(socket.getnameinfo(place, flags)[0] for place in places))  # type: ignore[arg-type]
+    return tuple(dict.fromkeys(socket.getnameinfo(place, flags)[0] for place in places))
 
 
 class Resolver:

@@ -45,7 +45,7 @@ class Source:
     kind: Kind
     read: Callable[[Call, str], Iterable[Fact]]
     parts: Mapping[str, str] = field(default_factory=dict)
-    suspects: Mapping[Level, str] = field(default_factory=dict)
+    suspects: Mapping[int, str] = field(default_factory=dict)
 
     def narrow(self, call: Call, ids: list[int]) -> set[int]:
         """Return those of these objects that may have a problem."""
