@@ -81,9 +81,7 @@ class Part:
         """The files and directories from which pytest has to collect."""
         if self.needs_cluster:
             return ["tests/e2e"]
-        prefixes = {test.partition("::")[0] for test in self.tests}
-        paths = {path if path.endswith(".py") else path[: path.rfind("/") + 1] for path in prefixes}
-        return sorted(paths) or list(SUITES)
+        return sorted({test.partition("::")[0] for test in self.tests}) or list(SUITES)
 
 
 def _files(directory: str, names: str) -> tuple[str, ...]:
@@ -223,7 +221,11 @@ SLOW = (
     ),
     Part(
         "shared-faults",
-        ("tests/oned/processes/test_shared_",),
+        (
+            *_files("tests/oned/processes", "shared_addresses shared_backup_problem shared_causes"),
+            *_files("tests/oned/processes", "shared_clocks shared_disks shared_dns"),
+            *_files("tests/oned/processes", "shared_floating_ip shared_problems"),
+        ),
         needs=("network tools", "MariaDB"),
     ),
     Part(

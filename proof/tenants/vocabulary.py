@@ -117,6 +117,7 @@ VALUES: dict[str, Sequence[object]] = {
     "zone.audit object": ("vm", "image", "user"),
     "object_id": (-1, -1, 0, 1, 2),
     "repairs": ("[]",),
+    "deadline": ("", "2030-01-31T02:00:00Z"),
     "despite": ("",),
     "old_key": ("",),
     "is_lost": (False,),

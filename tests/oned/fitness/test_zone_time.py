@@ -10,6 +10,7 @@ from oned.api.logins.cipher_tokens import seconds_left
 from oned.clock_and_rng import Sources
 from oned.fitness.clocks import Memory, ZoneClock
 from oned.fitness.impairments import impairing
+from oned.fitness.zone_time import Belief, Memory
 from oned.model.accounts import second_factors
 
 HOUR, DAY = 3600, 86400
@@ -216,3 +217,11 @@ def test_the_longest_memory_fits_the_file_of_release_0_5():
     time = 99_999_999_999.99
     memory = Memory(time, time, time, time, 99_999, time, int(time), 14 * DAY, 14 * DAY, 9999.99)
     assert len(msgspec.json.encode(memory)) <= 256
+
+
+def test_a_leap_that_was_accepted_twice_can_still_be_corrected():
+    belief = Belief(Memory(own=0, time=0, earliest=0, latest=0, age=1), now=0)
+    belief.accept(30 * DAY, now=1)
+    belief.accept(30 * DAY, now=2)
+    belief.follow(0, now=3, is_backed=True)
+    assert (belief.base, belief.is_held) == (0, False)

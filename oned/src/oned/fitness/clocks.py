@@ -210,8 +210,7 @@ class ZoneClock:
             yield CLOCK_HELD.found(f"The clocks have leapt to {distance} the zone's time: {_HELD}")
         elif self._belief.is_held and self._is_backed():
             yield CLOCK_HELD.found(
-                f"The clocks have leapt as after a pause: {_HELD} for up to three hours",
-                severity=Severity.NOTICE,
+                f"The clocks have leapt as after a pause: {_HELD} for up to three hours"
             )
 
     def _impairments(self) -> Iterator[Finding]:

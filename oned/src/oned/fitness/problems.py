@@ -200,7 +200,8 @@ UNREACHABLE = Problem(
     Severity.DEGRADED,
     Subject.SERVER,
     "It is down, fenced or cut off",
-    "Start it, lift its fence, or repair the network. If it is lost, replace it.",
+    "Start it, lift its fence, or repair the network. If it runs, read its log. If it is lost,"
+    " replace it.",
     failover=True,
     runbook="OneZoneServerDown",
 )
@@ -247,8 +248,8 @@ SERVER_ENDPOINT = Problem(
     Severity.NOTICE,
     Subject.SERVER,
     "Its ONED_SERVER_ENDPOINT or ONED_SERVER_PEER is not the address that the zone has for it",
-    "Correct the variable and restart it, or change its address with 'oned move': see"
-    " docs/how-to/change-addresses.md.",
+    "If it has moved, run the same 'oned move' on every server, this one included: see"
+    " docs/how-to/change-addresses.md. Otherwise, correct the variable and restart it.",
 )
 
 

@@ -160,7 +160,8 @@ class Belief:
 
     def accept(self, base: float, now: float) -> None:
         """Move to any base. After a mistaken leap forward, the clocks can still be set back."""
-        self.earliest = min(self.base, base)
+        is_leap = abs(base - self.base) > JUMP_SECONDS  # Otherwise, the command may be a repeat.
+        self.earliest = min(self.base if is_leap else self.earliest, base)
         self._arrive(base, now)
         self.stop = self.stopped = self.advance = self._unproven_seconds = 0.0
         self.accepts += 1

@@ -35,7 +35,7 @@ def disagreement(ours: Addresses, theirs: Addresses) -> str:
             if identity == other_identity and address.lower() != other.lower():
                 first, second = sorted((address, other))
                 return (
-                    f"{name} is at {first} for one server, and at {second} for the other: run the"
-                    " same 'oned move' on both, unless one is a copy, which must be stopped"
+                    "run the same 'oned move' on both servers, or stop the copy:"
+                    f" {name} is at {first} or {second}"
                 )
     return ""

@@ -44,7 +44,7 @@ class Mover(Probe[None]):
         self._moves = plan.read(environment.var)
         self._file: Background[tuple[Move, ...]] = Background()
         self._cached: tuple[Configuration, Configuration] | None = None
-        self._error = ""
+        self._logged: type[Exception] | None = None
 
     def relocated(self, registered: Configuration) -> Configuration:
         """See ``oned.node.settings.Settings.relocated``."""
@@ -86,7 +86,7 @@ class Mover(Probe[None]):
             if node.leads():
                 await self._changes.decide(addresses.store)
         except (OnedError, Failure) as error:
-            if str(error) != self._error:
-                self._error = str(error)
-                _log.info("the new addresses are not stored yet", error=self._error)
+            if type(error) is not self._logged:
+                self._logged = type(error)
+                _log.info("the new addresses are not stored yet", error=str(error))
         return False
