@@ -10,7 +10,7 @@ from oned.api.logins.cipher_tokens import seconds_left
 from oned.clock_and_rng import Sources
 from oned.fitness.clocks import Memory, ZoneClock
 from oned.fitness.impairments import impairing
-from oned.fitness.zone_time import Belief, Memory
+from oned.fitness.zone_time import Belief
 from oned.model.accounts import second_factors
 
 HOUR, DAY = 3600, 86400
@@ -171,7 +171,7 @@ def test_an_hour_s_pause_is_followed_and_its_hold_ends_by_itself():
     zone = Zone("a")
     zone.set(HOUR)
     zone.expect(HOUR, is_held=True)
-    assert not impairing(zone.clocks["a"].findings())
+    assert [finding.name for finding in impairing(zone.clocks["a"].findings())] == ["clock_held"]
     zone.true += 2 * HOUR
     zone.expect(HOUR, is_held=False)
 
