@@ -91,6 +91,7 @@ def test_copy_stays_out_until_it_replaces_its_original_which_then_stays_out(zone
     zone.start(3)
     zone.wait(lambda: "run the same 'oned move'" in zone.log(3), "refused")
     assert zone.status(3)["leader_id"] == -1
+    zone.wait(lambda: "move_pending" in zone.problems(3), "reported")
 
     for number in (0, 1):  # while they run
         move(zone, number, "s2=127.0.2.3")

@@ -121,3 +121,23 @@ async def test_a_stuck_majority_keeps_its_leader_and_reports_the_stall(tmp_path,
         assert await waiting == [True, 0]
         await wait_until_listed(zone, follower, "writes_stalled", 10, is_listed=False)
         assert "waits" in (await call(zone, follower, "cluster.info", 0))[1]
+
+
+@pytest.mark.parametrize("trouble", [Trouble(broken=True), Trouble(full=True)], ids=["EIO", "full"])
+async def test_failing_disks_are_reported_before_and_after_a_write(tmp_path, trouble):
+    async def lists_agree():
+        statuses = list((await zone.statuses()).values())
+        return all(
+            status["database"] != "ok" and status["problems"] == statuses[0]["problems"]
+            for status in statuses
+        )
+
+    async with running(tmp_path, 3) as zone:
+        leader = await zone.leader()
+        await zone.converged()
+        suffer(zone, trouble)
+        await wait_until_listed(zone, leader, "no_quorum", 15)
+        assert not (await write(zone, leader))[0]
+        await within(15, lists_agree)
+        suffer(zone, Trouble())
+        await wait_until_listed(zone, leader, "database", 15, is_listed=False)

@@ -252,6 +252,15 @@ SERVER_ENDPOINT = Problem(
     " docs/how-to/change-addresses.md. Otherwise, correct the variable and restart it.",
 )
 
+MOVE_PENDING = Problem(
+    "move_pending",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "It has new addresses from 'oned move' that the zone lacks, and would store them as the leader",
+    "Run the same 'oned move' on every server. To undo it, run it here with the former addresses.",
+    failover=True,
+    after_seconds=5.0,
+)
 
 TROUBLE = Problem(
     "trouble",

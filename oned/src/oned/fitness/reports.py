@@ -53,6 +53,7 @@ class FitnessReport:
         uptime: the seconds for which its probes have run.
         hears: the peers from which it has a fresh report.
         facts: MessagePack, by the name of the probe.
+        leads: for a peer that cannot follow Raft, because its database has failed.
         stays: why it still leads although it is impaired; else empty.
         problems: what it has found beside impairments. Release 0.5 ignores this field.
         auto_transfer: its ``RAFT/AUTO_TRANSFER``.
@@ -67,3 +68,4 @@ class FitnessReport:
     stays: str = ""
     problems: tuple[Concern, ...] = ()
     auto_transfer: bool = True
+    leads: bool | None = None

@@ -77,7 +77,9 @@ class Report:
     def of_troubles(self) -> Iterator[str]:
         """See ``oned.transactions.database.ReplicatedDatabase.troubles``."""
         database = self._status.database
-        if database != "ok":
+        if database == "stuck":
+            yield "waits for its disk: its database is stuck"
+        elif database != "ok":
             yield f"takes no part in the zone: its database is {database}"
         for member in self._replica.core.configuration.members:
             refused = self._membership.refused(member)

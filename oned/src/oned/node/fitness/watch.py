@@ -127,7 +127,7 @@ class FitnessWatch:
                     id=server_id,
                     name=name,
                     voter=is_voter,
-                    leads=core.is_leading if name == self._name else server_id == core.leader_id,
+                    leads=core.is_leading if name == self._name else self._leads(server_id, report),
                     state=self._state(name, findings),
                     impairments=tuple(map(Shown.of, findings or ())),
                     despite=self._despite(server_id),
@@ -148,6 +148,12 @@ class FitnessWatch:
     def _problems(self) -> tuple[Concern, ...]:
         return tuple(concern_of(finding, self._name) for finding in self._assessment.problems)
 
+    def _leads(self, peer: ServerId, report: FitnessReport | None) -> bool:
+        """Whether a peer leads. While the database has failed, the Raft core is out of date."""
+        if self._status.trouble is not None and report is not None and report.leads is not None:
+            return report.leads
+        return peer == self._replica.core.leader_id
+
     def _state(self, name: str, findings: tuple[Finding, ...] | None) -> State:
         if findings is None:
             return State.UNKNOWN if self.exchange.is_unknown(name) else State.UNREACHABLE
@@ -160,6 +166,7 @@ class FitnessWatch:
             findings=self._assessment.findings,
             facts=self._assessment.facts,
             stays=self._choice.stays,
+            leads=self._replica.core.is_leading,
             problems=self._problems(),
             auto_transfer=self._settings.config.raft.auto_transfer,
         )

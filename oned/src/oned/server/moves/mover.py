@@ -11,9 +11,9 @@ import structlog
 
 from oned.config import Environment
 from oned.errors import OnedError
-from oned.fitness.impairments import Finding
+from oned.fitness.impairments import Finding, listed
 from oned.fitness.probe import Probe
-from oned.fitness.problems import SERVER_ENDPOINT
+from oned.fitness.problems import MOVE_PENDING, SERVER_ENDPOINT
 from oned.model.calls.failures import Failure
 from oned.node import Node
 from oned.raft.types import Configuration
@@ -55,6 +55,9 @@ class Mover(Probe[None]):
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
         if detail := plan.contradiction(self._node.configuration(), self._environment):
             yield SERVER_ENDPOINT.found(detail)
+        stored, members = self._node.core.configuration.members, self._node.configuration().members
+        if pending := [f"{new.name} to {new.endpoint}" for new in members if new not in stored]:
+            yield MOVE_PENDING.found(f"has a move that the zone lacks: {listed(pending)}")
 
     async def run(self) -> None:
         finished: tuple[Move, ...] = ()

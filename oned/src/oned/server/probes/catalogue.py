@@ -44,7 +44,7 @@ def build(
     return [
         machine.Cpu(),
         Descriptors(),
-        machine.Disk(node.store.path),
+        machine.Disk(node.store.path, is_readable),
         Address(hooks, leads),
         ApiPort(environment.server_name, node.configuration),
         *([network] if config.raft.floating_ip_check else []),

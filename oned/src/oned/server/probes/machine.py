@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import random
 import threading
@@ -21,6 +22,10 @@ FREE_INODES = 100
 """A disk is nearly full below both the share and the bytes, or below the inodes."""
 
 SYNC_FILE = ".sync-probe"
+
+DISK_ERRORS = (errno.EIO, errno.ENOSPC, errno.EDQUOT, errno.EROFS)
+FAILURES = 2
+"""After this many such errors in a row, the database's next write is expected to fail too."""
 
 _DELETED = (
     "Restart this server while the others run: it gets a snapshot. A solo server loses its data"
@@ -55,14 +60,21 @@ class Cpu(pace.CpuProbe):
 
 
 class Disk(pace.DiskProbe):
-    """Syncs one block beside the database, and watches its file and the free space."""
+    """Syncs one block beside the database, and watches its file and the free space.
 
-    def __init__(self, database: Path) -> None:
+    Args:
+        is_working: whether the database has noticed no fault itself, which an idle one cannot.
+    """
+
+    def __init__(self, database: Path, is_working: Callable[[], bool] = lambda: True) -> None:
         super().__init__(time.monotonic)
         self._database, self._directory = database, database.parent
         self._is_deleted = False
         self._inode: int | None = None
         self._shortage = ""
+        self._is_working = is_working
+        self._failures = 0
+        self._error = ""
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
         yield from super().judge(peers)
@@ -71,6 +83,8 @@ class Disk(pace.DiskProbe):
                 f"has lost its database: {self._database} was deleted or replaced"
             )
             yield replace(found, remedy=_DELETED)
+        elif self._failures >= FAILURES and self._is_working():
+            yield DATABASE.found(f"cannot write to {self._directory}: {self._error}")
         if self._shortage:
             yield DISK_SPACE.found(f"has a nearly full disk: {self._shortage} in {self._directory}")
 
@@ -81,9 +95,13 @@ class Disk(pace.DiskProbe):
         pause = 0.0
         while not stop.wait(pause):
             self.begin()
-            with suppress(OSError):  # the database reports a disk that fails
+            try:
                 self._shortage = shortage(os.statvfs(self._directory))
                 self._sync()
+                self._failures = 0
+            except OSError as error:
+                self._error = error.strerror or ""
+                self._failures = self._failures + 1 if error.errno in DISK_ERRORS else 0
             pause = self.end()
             with suppress(OSError):
                 self._look_for_database()
