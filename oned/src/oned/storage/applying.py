@@ -74,7 +74,7 @@ def apply_entry(
         for statement in others:
             row = _known_subject(entry, statement)
             if row.table in followed:
-                rows.append(_execute_followed(writer, row, statement))
+                rows += _execute_followed(writer, row, statement)
             else:
                 execute(statement.sql, statement.parameters)
             tables.add(row.table)
@@ -125,9 +125,17 @@ def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
     return Nondeterminism(f"log entry {entry.index} cannot be applied here: {error}")
 
 
-def _execute_followed(writer: Connection, row: Subject, statement: Statement) -> RowChange:
-    """Run a statement, and return its row before and after."""
+def _execute_followed(writer: Connection, row: Subject, statement: Statement) -> list[RowChange]:
+    """Run a statement, and return its rows before and after. Only a DELETE may have several."""
     names, width = REPLICATED[row.table], KEY_WIDTHS.get(row.table, 1)
+    if len(statement.parameters) < width:  # It deletes all rows whose keys begin alike.
+        select = f"SELECT {', '.join(names)}{statement.sql.removeprefix('DELETE')}"
+        deleted = writer.execute(select, statement.parameters).fetchall()
+        writer.execute(statement.sql, statement.parameters)
+        return [
+            RowChange(row.table, _key(values[:width]), dict(zip(names, values, strict=True)), None)
+            for values in deleted
+        ]
     key = statement.parameters[row.parameter : row.parameter + width]
     where = " = ? AND ".join((row.column, *names[1:width]))
     sql = f"SELECT {', '.join(names)} FROM {row.table} WHERE {where} = ?"  # noqa: S608  # checked
@@ -138,4 +146,8 @@ def _execute_followed(writer: Connection, row: Subject, statement: Statement) ->
 
     before = columns()
     writer.execute(statement.sql, statement.parameters)
-    return RowChange(row.table, key[0] if width == 1 else json.dumps(key), before, columns())
+    return [RowChange(row.table, _key(key), before, columns())]
+
+
+def _key(values: Row) -> Value:
+    return values[0] if len(values) == 1 else json.dumps(values)
