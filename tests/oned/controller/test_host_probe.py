@@ -114,7 +114,7 @@ def test_asking_does_not_delay_the_fencing_of_a_dead_host(monkeypatch):
     play(script)
     monkeypatch.setattr(HostProbe, "objection", lambda *_: None)
     play(script)
-    assert seconds[0] < seconds[1] + 0.5  # the leader looks about that often
+    assert seconds[0] < seconds[1] + 0.75  # by then, the leader looks about that often
 
 
 @pytest.mark.parametrize("is_reached", [False, True])

@@ -13,6 +13,7 @@ from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
 from oned.raft.writes import Write
 from oned.resources.catalogue import MODELS
 from oned.storage.store import Store
+from oned.storage.tables import REPLICATED
 
 TABLE = attributes.TABLE
 MEMBER = Member(ServerId(0), "server-0", "http://a:2633/RPC2", "a:2635", "disk", voter=True)
@@ -77,3 +78,18 @@ def test_every_statement_on_an_object_names_its_row():
 def test_what_no_release_has_written_is_about_no_row():
     for sql in ("DROP TABLE user_pool", "DELETE FROM acl", "UPDATE acl SET oid = 1", "", "INSERT"):
         assert subject(Statement(sql).sql) is None
+
+
+def test_a_delete_by_the_start_of_a_key_reports_each_row(store):
+    def apply(*statements):
+        index = Index(store.state.applied + 1)
+        entry = Entry(index, Term(1), encode(Change(statements)))
+        return store.write(Write(None, None, (entry,), index, ())).rows
+
+    columns = REPLICATED["lease_gaps"]
+    insert = rows.insert("lease_gaps", *columns)
+    store.followed = frozenset({"lease_gaps"})
+    rest = [0] * (len(columns) - 3)
+    added = apply(insert(1, 0, 5, *rest), insert(1, 2, 7, *rest), insert(2, 0, 5, *rest))
+    deleted = apply(rows.delete("lease_gaps", by=columns[0])(1))
+    assert deleted == [row._replace(before=row.after, after=None) for row in added[:2]]
