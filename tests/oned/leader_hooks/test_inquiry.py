@@ -44,7 +44,10 @@ class Machine:
             return subprocess.check_output(["ip", *words.split()], text=True)
 
     def until_answered_by(self, holder):
-        wait_until(lambda: self.observe().answers == {holder.observe().mac}, "answered", 10)
+        """The holder's other interfaces may answer too, such as the parent of a macvlan."""
+        own = holder.observe()
+        machine = {own.mac, *own.other_macs}
+        wait_until(lambda: {own.mac} <= self.observe().answers <= machine, "answered", 10)
 
 
 @pytest.fixture
