@@ -12,7 +12,7 @@ INTERVAL_SECONDS = 1.0
 
 
 async def run(changes: Changes) -> None:
-    """Run on the leader."""
+    """Store the leaps of the clocks in the zone's tables, for as long as this server leads."""
     services = changes.services
     stored: object = ()  # A new leader checks once.
     while True:

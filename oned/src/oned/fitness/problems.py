@@ -266,7 +266,7 @@ TROUBLE = Problem(
     "trouble",
     Severity.CRITICAL,
     Subject.SERVER,
-    "It takes no part in the zone, refuses a peer's data, finds that the databases differ, or"
+    "Its database is unusable, or it refuses a peer's data, finds that the databases differ, or"
     " has a floating IP in doubt",
     "Read its log, and docs/how-to/troubleshooting.md.",
     failover=True,

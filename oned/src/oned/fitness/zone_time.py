@@ -173,7 +173,7 @@ class Belief:
         self.earliest += seconds
 
     def adopt(self, other: Belief) -> Belief:
-        """Return a peer's belief to replace this one. The same time is not proven anew."""
+        """Return a peer's belief, giving it this one's correction window if their times agree."""
         if abs(other.base - self.base) <= JUMP_SECONDS:
             other._unproven_seconds = self._unproven_seconds
         return other

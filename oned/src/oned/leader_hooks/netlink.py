@@ -52,7 +52,7 @@ def list_addresses(interface: str) -> list[Present] | None:
 
 
 def is_assigned(ip: IPv4Address | IPv6Address) -> bool:
-    """Return whether any interface of this machine has an address."""
+    """Return whether any interface of this machine has the address ``ip``."""
     return any(present.address.ip == ip for present in _addresses(_ALL_INTERFACES))
 
 

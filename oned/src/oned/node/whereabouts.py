@@ -14,7 +14,7 @@ Addresses = tuple[tuple[str, str, str], ...]
 
 
 def believed(configuration: Configuration, *, own: str, disk: str, peer: str) -> Addresses:
-    """Return where this server takes itself and a peer to be.
+    """Return the addresses of this server and a peer, according to ``configuration``.
 
     A server that is still being filled may be replaying former addresses, and so states none.
     """

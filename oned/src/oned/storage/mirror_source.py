@@ -94,7 +94,7 @@ class MirrorSource:
         )
 
     def _former_disks(self) -> set[str]:
-        """Return the disk IDs of the databases that a restore, a join or a repair has put aside."""
+        """Return the disk IDs of the databases that a restore, a join or a repair has renamed."""
         disks = set()
         for reason in ("replaced", "damaged"):
             for path in self._path.absolute().parent.glob(f"{self._path.name}.{reason}-*"):

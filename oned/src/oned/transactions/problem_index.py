@@ -31,7 +31,7 @@ _log = structlog.get_logger()
 
 
 class ProblemIndex:
-    """The objects that have a standing problem, whoever owns them.
+    """An in-memory index of all users' objects that have a standing problem.
 
     Attributes:
         affected: by the problem's name, as of the last ``refresh``.
