@@ -75,13 +75,17 @@ class World:
         self.machines: dict[str, Machine] = {}
         for number in range(servers):
             self.add_machine(f"{self.prefix}-{number}", directory)
+        self._begin_history()
+        self._look_for_dead()
+
+    def _begin_history(self) -> None:
+        """Give all empty disks the zone's first state, and start the servers under new rules."""
         self.rules = self._found()
         self.network.on_send = self.rules.frame_sent
         for machine in self.machines.values():
             machine.disk.on_commit = partial(self.rules.image_made, machine)
         for machine in self.machines.values():
             machine.start()
-        self._look_for_dead()
 
     def add_machine(self, name: str, directory: Path) -> Machine:
         home = directory / name

@@ -14,6 +14,7 @@ from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
 from oned.agent.protocol import Order, Query, Report, Result, Token
 from oned.controller.drivers.interface import NoAnswer, Silent, TokenRejected, Unreachable
+from oned.resources.zone.restores import original
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.judge import JOB, Job, Judge
 from proof.sim.cloud.system import SimSystem
@@ -75,6 +76,12 @@ class SimDriver:
         await self._dial(host, connect_seconds)
         await asyncio.sleep(self.routes[host].delay_seconds)
         return SimSession(partial(self.reaches, _running_server(), host))
+
+    async def shell(self, host: str, script: str) -> str:
+        """Tell a restored zone that no other leader is connected to a host."""
+        assert script == original.SCRIPT, "no other script is simulated"
+        await self._dial(host, SILENT_SECONDS - 1)
+        return "end\n"
 
     async def settings_version(self) -> None:
         pass

@@ -66,6 +66,9 @@ class Observer:
     def runs(self, host: Hypervisor, domain: Domain) -> None:
         """A guest's CPUs run, so it may write."""
 
+    def stops(self, host: Hypervisor, domain: Domain) -> None:
+        """A QEMU process is about to end."""
+
     def released(self, domain: Domain) -> None:
         """A guest gives up a device."""
 
@@ -294,6 +297,7 @@ class Hypervisor:
     def stop(self, domain: Domain) -> None:
         if self.has(domain):
             self.run_guest(domain)
+            self.observer.stops(self, domain)
             del self.domains[domain.uuid]
             self.tpms.discard(domain.uuid)
             self.halted.pop(domain.uuid, None)

@@ -59,7 +59,7 @@ class FrontEnd(Machine):
         changes, peers = dispatcher.changes, node.fitness.exchange.peers
         host_probe = HostProbe(changes.services, self.world.driver, self.name, peers)
         node.fitness.add(host_probe)
-        controller = Controller(changes, {}, host_probe=host_probe)
+        controller = Controller(changes, {}, shell=self.world.driver.shell, host_probe=host_probe)
         node.observers.leading = controller.leading
         node.observers.following = controller.following
         node.observers.changed = controller.changed
@@ -80,12 +80,25 @@ class CloudWorld(World):
     """
 
     machine_type = FrontEnd
+    judge_type = Judge
 
-    def __init__(self, seed: int, directory: Path, storage: str, *, tells: bool = False) -> None:
-        super().__init__(seed, SERVERS, directory, tells=tells)
+    def __init__(
+        self,
+        seed: int,
+        directory: Path,
+        storage: str,
+        *,
+        tells: bool = False,
+        servers: int = SERVERS,
+    ) -> None:
+        super().__init__(seed, servers, directory, tells=tells)
+        self.key_file = directory / "one_key"
+        self.key_file.write_text(self.chance("one_key").randbytes(16).hex())
+        for machine in self.machines.values():
+            machine.keys = [self.key_file]
         names, ledger = (*HYPERVISORS, STORAGE_HOST), self.rules.ledger
         self.hosts = {name: Hypervisor(name, self.outside, seed) for name in names}
-        self.judge = Judge(self, self.hosts)
+        self.judge = self.judge_type(self, self.hosts)
         self.driver = SimDriver(self, self.hosts, self.judge)
         self.former_token = Token(
             history=zone_history.read(ledger.reference).split(".")[0], term=1000
@@ -114,4 +127,4 @@ class CloudWorld(World):
     @property
     def is_upgraded(self) -> bool:
         """Whether all servers have the tables of VMs."""
-        return [node.store.state.level for _, node in self.nodes()] == [LATEST] * SERVERS
+        return [node.store.state.level for _, node in self.nodes()] == [LATEST] * len(self.machines)
