@@ -27,8 +27,8 @@ SECTIONS = {
     "Backup and restore": [
         ("ONE_BACKUPS", "`/var/lib/one/backups`", "Directory for the package's nightly backups."),
         ("ONE_BACKUPS_DAYS", "1", "Days between those backups, if you have changed their timer."),
-        ("ONE_BACKUPS_KEPT", "7", "Number of nightly backups to keep."),
-        ("ONE_REACH_SECONDS", "0", "How long `onedb backup` retries a refused connection."),
+        ("ONE_BACKUPS_KEPT", "7", "Number of nightly backups to keep; 0 keeps all."),
+        ("ONE_REACH_SECONDS", "0", "How long `onedb backup` waits for its server."),
         ("AWS_*", "", "[Access to S3](../how-to/back-up-a-zone.md#backups-in-s3)."),
         (
             "ONED_REBUILD",

@@ -96,7 +96,7 @@ def test_half_a_backup_is_refused_and_nothing_changes(store, made, tmp_path, kep
     again = Store(store.path)
     assert names(again) == ["a", "b"]
     again.close()
-    assert not list(tmp_path.glob("**/.restore-*"))
+    assert not list(tmp_path.glob("**/.onezone-scratch-*"))
 
 
 def test_a_changed_byte_is_found(made, tmp_path):

@@ -122,6 +122,7 @@ class FetchedBackup:
     index: str
     checksum: str
     size: int
+    is_current: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,7 +237,8 @@ class Client:
                 f"The backup of {self.endpoint} did not arrive whole: try again",
                 kind=FailureKind.TRANSIENT,
             )
-        return FetchedBackup(headers.get("X-One-Index", ""), digest.hexdigest(), size)
+        is_current = headers.get("X-One-Current") != "no"
+        return FetchedBackup(headers.get("X-One-Index", ""), digest.hexdigest(), size, is_current)
 
     def _post(self, request: bytes) -> tuple[bytes, http.client.HTTPMessage]:
         with self.answer("POST", None, request, {"Content-Type": "text/xml"}) as response:

@@ -17,6 +17,7 @@ from oned.clock_and_rng import SYSTEM
 from oned.errors import StorageError
 from oned.model import activation
 from oned.model.activation import Phase
+from oned.model.audit import histories as audit
 from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
 from oned.resources.federation import promotion
@@ -66,8 +67,9 @@ def _mark(store: Store, *, solo: bool) -> None:
     # A member keeps its history: a new one would stop the servers that have joined its zone since.
     history = [zone_history.rebuilt(store, int(time.time()), SYSTEM.token)] if solo else []
     federation = promotion.after_restore(store, SYSTEM.token(32), {})
+    record = audit.begin(store, "copied database", int(time.time()))
     store.force_bootstrap(
-        Change((*history, *copies.marked(store), *federation)),
+        Change((*history, *copies.marked(store), *federation, *record)),
         zone_uuid=store.state.zone_uuid,
         server_id=store.state.server_id,
         configuration=store.configurations()[-1][1],

@@ -7,6 +7,9 @@ import contextlib
 import gc
 import os
 import signal
+import tempfile
+from contextlib import suppress
+from pathlib import Path
 
 import structlog
 
@@ -24,6 +27,7 @@ from oned.node import Metrics, Node
 from oned.server import assembly, copy_detection, database, identity, stopping, stored_settings
 from oned.server.fence_file import FenceFile, fenced_report
 from oned.server.stopping import StopEvents
+from oned.storage import scratch
 from oned.storage.store import Store
 from oned.telemetry import destinations, logs, systemd
 from oned.telemetry import metrics as telemetry
@@ -60,6 +64,9 @@ def run(config: Config, environment: Environment) -> int:
     with LogQueue(stream) as queue:
         logs.setup(config.log.debug_level, queue, lines)
         private.mend(environment.var)
+        scratch.remove_abandoned(environment.var)
+        with suppress(OSError):  # There may be no writable temporary directory.
+            scratch.remove_abandoned(Path(tempfile.gettempdir()))
         raise_descriptor_limit()
         try:
             return event_loop.run(_serve(config, environment))

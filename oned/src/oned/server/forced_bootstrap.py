@@ -26,6 +26,7 @@ from oned.clock_and_rng import SYSTEM
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
 from oned.model import standby
+from oned.model.audit import histories as audit
 from oned.model.federation import membership
 from oned.model.tables.entry import Change
 from oned.net import pki
@@ -301,6 +302,7 @@ def _begin_with_own(
         if standby.read(store) is None:  # A standby catches up from its archive instead.
             outcome.federation = federated.notes(membership.read(store), membership.ALONE)
             also = Change(tuple(promotion.after_restore(store, SYSTEM.token(32), {})))
+            also += Change(audit.begin(store, "lost quorum", int(time.time())))
         rebuild(store, config, environment, oneadmin=oneadmin, also=also, inactive=request.inactive)
         store.sync()
     finally:

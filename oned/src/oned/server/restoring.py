@@ -18,6 +18,7 @@ from oned.errors import ConfigError, StorageError
 from oned.model import activation, standby
 from oned.model.access.callers import SERVER
 from oned.model.access.rules import Rules
+from oned.model.audit import histories as audit
 from oned.model.calls.call import Call, Servers
 from oned.model.calls.draft import Draft
 from oned.model.federation import membership
@@ -169,7 +170,8 @@ def restore(
             hold = _may_hold(federated.why_no_rollback(own, later), rollback, outcome)
             outcome.federation = federated.notes(own, later, is_held=hold)
             outcome.findings = precautions.take(Draft(call), future, hold=hold)
-            rebuild(store, Change(call.changes))
+            record = audit.begin_in(call, "point in time" if source.archive else "backup")
+            rebuild(store, Change((*call.changes, *record)))
 
     outcome.header = backup.restore(
         source.snapshot, database, finish=finish, replace=replace, name=name

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -16,11 +15,12 @@ from pathlib import Path
 from oned.errors import StorageError
 from oned.storage import durability_note, export
 from oned.storage.engine import FILES, lock, replacing, sync_path, translated
+from oned.storage.scratch import scratch_directory
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
 SCRATCH = ".restore-"
-"""The prefix of the temporary directories in which databases are built."""
+"""The prefix of the temporary directories that release 0.5 may have left."""
 
 
 def write(database: Path, path: Path, *, replace: bool = False) -> export.Export:
@@ -52,7 +52,7 @@ def verify(backup: Path) -> Header:
         StorageError: the file is not a backup, or is incomplete.
     """
     try:
-        with _scratch(backup.absolute().parent) as directory:
+        with scratch_directory(backup.absolute().parent) as directory:
             return _restored(backup, Path(directory) / "one.db", lambda _store: None)
     except OSError as error:
         raise translated(error, f"restore {backup} beside it") from error
@@ -86,7 +86,7 @@ def restore(
         if database.exists() and not replace:
             raise StorageError(f"the database {database} exists: -f puts it aside")
         try:
-            with _scratch(database.parent) as directory:
+            with scratch_directory(database.parent) as directory:
                 made = Path(directory) / database.name
                 header = _restored(backup, made, finish)
                 make_way(database, name or str(int(time.time())))
@@ -173,8 +173,3 @@ def _restored(backup: Path, database: Path, finish: Callable[[Store], None]) -> 
         store.close()
     sync_path(database)
     return header
-
-
-def _scratch(parent: Path) -> tempfile.TemporaryDirectory[str]:
-    """Create a temporary directory on the same file system, so that renames work."""
-    return tempfile.TemporaryDirectory(prefix=SCRATCH, dir=parent)

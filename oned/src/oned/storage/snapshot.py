@@ -45,13 +45,18 @@ _DECODING_ERRORS = (
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """The first line of a snapshot: its zone and its position in the log."""
+    """The first line of a snapshot: its zone and its position in the log.
+
+    Attributes:
+        changed_at: when the server received the last entry, in seconds since 1970; 0 if unknown.
+    """
 
     format: int
     zone_uuid: str
     index: Index
     term: Term
     configuration: Configuration
+    changed_at: int = 0
 
 
 class _TableLine(msgspec.Struct):
@@ -63,6 +68,7 @@ class _EndLine(msgspec.Struct):
     rows: int
 
 
+_CHANGED_AT = "SELECT COALESCE(MAX(timestamp), 0) FROM logdb WHERE log_index=?"
 _ROW = msgspec.json.Decoder(list[str | int | None])
 
 
@@ -80,7 +86,8 @@ def export(connection: Connection, path: Path) -> Header:
     connection.execute("BEGIN")
     state = server_state.load(connection)
     term, configuration = position(connection, state)
-    header = Header(FORMAT, state.zone_uuid, state.applied, term, configuration)
+    (changed_at,) = connection.execute(_CHANGED_AT, (state.applied,)).fetchone()
+    header = Header(FORMAT, state.zone_uuid, state.applied, term, configuration, changed_at)
     write(connection, header, path)
     connection.execute("ROLLBACK")
     return header

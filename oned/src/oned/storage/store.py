@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import structlog
 
@@ -32,6 +31,7 @@ from oned.storage.mirror import START_SECONDS, Mirror
 from oned.storage.purging import PURGE_BYTES, Purging
 from oned.storage.recent_rows import RecentRows
 from oned.storage.replacing import BOOTSTRAP_INDEX, Replacing
+from oned.storage.scratch import scratch_directory
 
 __all__ = ["BOOTSTRAP_INDEX", "PURGE_BYTES", "Store"]
 
@@ -109,7 +109,7 @@ class Store(Purging, Replacing):
         if replica is None:
             return
         try:
-            with TemporaryDirectory(prefix=".restore-", dir=self.path.parent) as directory:
+            with scratch_directory(self.path.parent) as directory:
                 path = Path(directory) / "content"
                 mirror.export(replica, path)
                 self.install(path)

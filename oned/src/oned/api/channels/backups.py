@@ -15,6 +15,7 @@ import structlog
 from aiohttp import web
 
 from oned.api.channels.http_access import Refusal, authenticate, session_of
+from oned.api.freshness import Tables
 from oned.api.services import Services
 from oned.errors import StorageError, describe
 from oned.model.audit import describing
@@ -29,6 +30,9 @@ INDEX_HEADER = "X-One-Index"
 """Index of the last log entry in the backup."""
 
 SERVER_HEADER = "X-One-Server"
+
+CURRENT_HEADER = "X-One-Current"
+"""``no`` if no leader has confirmed that the backup has every acknowledged write."""
 
 BLOCK = 256 * 1024
 """Bytes that are read and sent at a time."""
@@ -51,17 +55,18 @@ class Backups:
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
         """Stream a backup, or return an HTTP error."""
         try:
-            await self._authorize(request)
+            is_current = await self._authorize(request) is Tables.CURRENT
         except Refusal as refusal:
             return refusal.response
         async with self._lock:
-            return await self._export_and_send(request)
+            return await self._export_and_send(request, is_current=is_current)
 
-    async def _authorize(self, request: web.BaseRequest) -> None:
+    async def _authorize(self, request: web.BaseRequest) -> Tables:
+        """Refuse all but administrators, and return how current this server's tables are."""
         if request.method != "GET":
             raise Refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
         # Without a leader this gives up: a backup of stale tables is better than none.
-        await self._services.freshness.catch_up()
+        tables = await self._services.freshness.catch_up()
         caller = await authenticate(
             self._services, session_of(request), self._services.clients.address(request)
         )
@@ -71,13 +76,16 @@ class Backups:
         if self._lock.locked():
             raise Refusal(503, "Another backup is being made here", {"Retry-After": "10"})
         self._services.audit.note(caller, _DOWNLOAD)
+        return tables
 
-    async def _export_and_send(self, request: web.BaseRequest) -> web.StreamResponse:
+    async def _export_and_send(
+        self, request: web.BaseRequest, *, is_current: bool
+    ) -> web.StreamResponse:
         started, size = self._now(), 0
         try:
             async with self._database.backup() as (path, export):
                 response, whole = await _send(
-                    request, path, export, self._database.status().server_id
+                    request, path, export, self._database.status().server_id, is_current=is_current
                 )
                 size = export.size if whole else 0
                 return response
@@ -89,7 +97,7 @@ class Backups:
 
 
 async def _send(
-    request: web.BaseRequest, path: Path, export: Export, server_id: int
+    request: web.BaseRequest, path: Path, export: Export, server_id: int, *, is_current: bool
 ) -> tuple[web.StreamResponse, bool]:
     """Stream the file. Return the response, and whether it was sent completely."""
     response = web.StreamResponse(
@@ -97,6 +105,7 @@ async def _send(
             CHECKSUM_HEADER: export.checksum,
             INDEX_HEADER: str(export.header.index),
             SERVER_HEADER: str(server_id),
+            CURRENT_HEADER: "yes" if is_current else "no",
         }
     )
     response.content_type = "application/octet-stream"

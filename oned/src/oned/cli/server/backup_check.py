@@ -9,7 +9,6 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.error
 import urllib.request
@@ -29,6 +28,7 @@ from oned.model.accounts.users import User
 from oned.model.federation import membership
 from oned.server import forced_bootstrap
 from oned.storage import backup
+from oned.storage.scratch import scratch_directory
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
 from oned.template import Template, Vector
@@ -73,7 +73,7 @@ def examine(path: Path, directory: Path) -> Examined:
         StorageError: the file is not a backup, or is incomplete.
         BackupUnusable: the server does not start, or gives wrong answers.
     """
-    with tempfile.TemporaryDirectory(prefix="scratch-", dir=directory) as made:
+    with scratch_directory(directory) as made:
         home = Path(made)
         expected = _restore(path, home)
         with _server(home) as client:

@@ -45,6 +45,12 @@ def rebuilt(reader: Reader, now: int, token: Callable[[int], str]) -> Statement:
     return Statement(_INSERT, (oid, OPENNEBULA_VERSION, now, _unique(_REBUILT, token)))
 
 
+def rebuilt_at(reader: Reader) -> int | None:
+    """Return the time of the last rebuild in seconds since 1970, or None if there was none."""
+    rebuilds = reader.rows(*_BEGINNINGS())[1:]
+    return int(rebuilds[-1][0] or 0) if rebuilds else None
+
+
 def _unique(comment: str, token: Callable[[int], str]) -> str:
     return f"{comment}, history {token(4)}"
 

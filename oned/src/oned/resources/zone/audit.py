@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from oned.model.audit import describing, records
+from oned.model.audit import describing, histories, records
 from oned.model.audit.records import NOBODY, RECORDS, Record
 from oned.model.calls.call import Call
 from oned.model.calls.failures import unauthorized, wrong_parameter
@@ -61,7 +61,7 @@ def _page(call: Call, after: str, uid: int, kind: str, oid: int, since: str, unt
     caller, reader = call.caller, call.reader
     if caller.restricted and not caller.is_admin:
         raise unauthorized(caller.uid, "A token for one group cannot read the audit trail")
-    start, conditions = _visible(call, _number("after", after))
+    start, conditions = _visible(call, histories.resume_after(reader, _number("after", after)))
     conditions |= _conditions(uid, kind, oid, since, until)
     end = int(reader.rows(_END, (start, SEARCHED_RECORDS))[0][0] or start)
     conditions["id > ? AND id <= ?"] = (start, end)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -12,6 +11,7 @@ import click
 
 from oned.cli.command import argument
 from oned.cli.server.main import config_option
+from oned.cli.server.onedb import freshness
 from oned.cli.server.onedb.group import F, onedb, scratch_option
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
@@ -22,6 +22,7 @@ from oned.server.restoring import Outcome
 from oned.storage.archive import replay, timestamps
 from oned.storage.archive.catalog import History, Run
 from oned.storage.archive.files import Archive
+from oned.storage.scratch import scratch_directory
 from oned.storage.snapshot import NUMBER_MAX
 
 DAMAGED = 1
@@ -84,7 +85,7 @@ def list_archive(
             )
     if not verify:
         return 0
-    with tempfile.TemporaryDirectory(prefix="verify-", dir=scratch) as made:
+    with scratch_directory(scratch) as made:
         faults = [it for history in histories for it in replay.faults(archive, history, Path(made))]
     if not windows:
         raise StorageError(f"{location} has nothing that could be restored")
@@ -112,6 +113,8 @@ def describe(outcome: Outcome) -> Iterator[str]:
         yield f"Replayed history {outcome.history} to entry {outcome.index}."
     if outcome.time_us:
         yield f"The last change that was restored is from {timestamps.show(outcome.time_us)}."
+    elif outcome.header and outcome.header.changed_at:
+        yield freshness.describe_age(outcome.header)
     if outcome.findings.has_hosts:
         yield from _findings(outcome.findings)
     yield from outcome.federation

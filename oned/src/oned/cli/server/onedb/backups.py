@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import json
 import os
-import tempfile
 import time
 from collections.abc import Mapping
 from dataclasses import asdict
@@ -21,6 +20,7 @@ from oned.cli.credentials import find_session
 from oned.cli.server.backup_check import ends_in_order, examine
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
+from oned.cli.server.onedb import freshness
 from oned.cli.server.onedb.group import (
     database_option,
     database_path,
@@ -32,10 +32,14 @@ from oned.cli.server.onedb.group import (
 from oned.cli.terminal import echo
 from oned.errors import OnedError, StorageError
 from oned.storage import backup, locations
+from oned.storage.scratch import scratch_directory
 from oned.storage.snapshot import read_header
 
 FAILED = 1
 """Exit code of ``onedb backup`` with a report that tells why."""
+
+OUTDATED = 3
+"""Exit code of ``onedb backup --require-current`` for a database that may be outdated."""
 
 REACH_SECONDS_MAX = 600.0
 
@@ -70,6 +74,11 @@ REACH_SECONDS_MAX = 600.0
     metavar="FILE",
     help="Write the result to a file, as JSON",
 )
+@click.option(
+    "--require-current",
+    is_flag=True,
+    help="Store nothing, and exit with 3, unless the server runs and is in contact with a leader",
+)
 @scratch_option
 def write_backup(  # noqa: PLR0917 - an option each
     location: str | None,
@@ -82,6 +91,7 @@ def write_backup(  # noqa: PLR0917 - an option each
     *,
     force: bool,
     verify: bool,
+    require_current: bool,
 ) -> int:
     """Write the content of the zone to a file.
 
@@ -89,7 +99,7 @@ def write_backup(  # noqa: PLR0917 - an option each
     AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE
     from the environment, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE instead of the keys.
     With --report the exit code is 1 when the backup failed. A --server that refuses connections
-    is retried for ONE_REACH_SECONDS (default 0).
+    is retried for ONE_REACH_SECONDS (default 0); --require-current waits as long for a local one.
 
     The server may be running, and any server of the zone will do: a follower's backup contains what
     the follower has applied. The file contains password hashes; only its owner can read it.
@@ -97,7 +107,9 @@ def write_backup(  # noqa: PLR0917 - an option each
     started = time.monotonic()
     try:
         location = _once(location, destination)
-        with ends_in_order(), tempfile.TemporaryDirectory(prefix="backup-", dir=scratch) as made:
+        if require_current and database:
+            raise click.UsageError("--require-current asks a server, so it excludes --sqlite")
+        with ends_in_order(), scratch_directory(scratch) as made:
             path = Path(made) / f"zone{locations.SUFFIX}"
             if server is None:
                 source = str(database_path(database, config_path))
@@ -105,6 +117,10 @@ def write_backup(  # noqa: PLR0917 - an option each
                     stamp = f"{datetime.now(UTC).astimezone():%Y-%m-%d_%H:%M:%S}"
                     location = f"{source}_{stamp}{locations.SUFFIX}"
                 place = locations.place(location)
+                if database is None:
+                    seconds = _reach_seconds(os.environ) if require_current else 0
+                    doubt = freshness.wait_until_current(config_path, seconds)
+                    freshness.report(doubt, is_fatal=require_current)
                 written = backup.write(Path(source), path)
                 checksum, size = written.checksum, written.size
             else:
@@ -113,24 +129,28 @@ def write_backup(  # noqa: PLR0917 - an option each
                 client = client_from_environment(os.environ, server, find_session(os.environ))
                 client.wait_until_reachable(_reach_seconds(os.environ))
                 fetched = client.fetch_backup(path)
+                if not fetched.is_current:
+                    freshness.report(freshness.CUT_OFF, is_fatal=require_current)
                 checksum, size = fetched.checksum, fetched.size
             header = examine(path, Path(made)).header if verify else read_header(path)
             place.put(path, replace=force)
     except (OnedError, OSError, click.ClickException) as error:
-        if report is None:
+        is_outdated = isinstance(error, freshness.Outdated)
+        if report is None and not is_outdated:
             raise
         said = error.format_message() if isinstance(error, click.ClickException) else str(error)
         _report(
             report, {"error": said.encode(errors="replace")[:_ERROR_BYTES].decode(errors="ignore")}
         )
         echo(said, err=True)
-        return FAILED
+        return OUTDATED if is_outdated else FAILED
     _report(
         report,
         {
             "location": location,
             "zone_uuid": header.zone_uuid,
             "index": header.index,
+            "last_change": freshness.last_change(header),
             "size": size,
             "sha256": checksum,
             "server": source,
@@ -143,6 +163,7 @@ def write_backup(  # noqa: PLR0917 - an option each
         f"Backup of {source} up to entry {header.index} stored in {location} ({size} bytes)\n"
         f"Use 'onedb restore {location}' to make a database of it."
     )
+    echo(freshness.describe_age(header))
     return 0
 
 
@@ -185,13 +206,14 @@ def _report(path: Path | None, content: dict[str, Any]) -> None:
 @scratch_option
 def verify_backup(location: str, scratch: Path, *, start: bool) -> None:
     """Verify a backup by restoring it into a temporary database."""
-    with ends_in_order(), tempfile.TemporaryDirectory(prefix="verify-", dir=scratch) as made:
+    with ends_in_order(), scratch_directory(scratch) as made:
         path = fetch_backup(location, made)
         header = examine(path, Path(made)).header if start else backup.verify(path)
     echo(
         f"{location} is whole{', and a server works with it' if start else ''}:"
         f" zone {header.zone_uuid or 'solo'}, entry {header.index}"
     )
+    echo(freshness.describe_age(header))
 
 
 @onedb.command("backup-list")

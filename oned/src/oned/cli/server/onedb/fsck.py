@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -39,6 +38,7 @@ from oned.raft.types import Role
 from oned.resources.federation import shared
 from oned.storage import backup, locations
 from oned.storage.inspection import frozen
+from oned.storage.scratch import scratch_directory
 
 ERRORS_FOUND = 1
 """The exit code, as in OpenNebula; also if they were repaired."""
@@ -154,7 +154,7 @@ def _on_a_slave(finding: Finding) -> Finding:
 @contextmanager
 def _copy(client: Client, scratch: Path) -> Iterator[tuple[Path, Path]]:
     """Provide a server's backup, and a database with its content."""
-    with ends_in_order(), tempfile.TemporaryDirectory(prefix="fsck-", dir=scratch) as made:
+    with ends_in_order(), scratch_directory(scratch) as made:
         fetched, database = Path(made) / f"zone{locations.SUFFIX}", Path(made) / "one.db"
         client.fetch_backup(fetched)
         backup.restore(fetched, database)

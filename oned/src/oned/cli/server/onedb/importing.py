@@ -5,7 +5,6 @@
 from __future__ import annotations
 
 import os
-import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,6 +25,7 @@ from oned.errors import OnedError, StorageError
 from oned.importing.findings import Report, Severity, Status, failure_json
 from oned.printable import one_line
 from oned.storage import locations
+from oned.storage.scratch import scratch_directory
 
 if TYPE_CHECKING:
     from oned.importing.conversion import Result
@@ -115,7 +115,7 @@ def _run(options: _Options) -> Report:
     if not (options.dry_run or options.destination):
         _check_place(options, key)
     with (
-        tempfile.TemporaryDirectory(prefix="import-", dir=options.scratch) as directory,
+        scratch_directory(options.scratch) as directory,
         conversion.convert(request, Path(directory), _Progress()) as result,
     ):
         report = result.report

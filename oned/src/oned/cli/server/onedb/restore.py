@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import tempfile
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -36,6 +35,7 @@ from oned.server.forced_bootstrap import Task
 from oned.server.restoring import Rollback
 from oned.storage import backup
 from oned.storage.archive import targets
+from oned.storage.scratch import scratch_directory
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
@@ -202,7 +202,7 @@ def restore_backup(
         config, environment = _settings_if_any(config_path)
     with (
         ends_in_order(),
-        tempfile.TemporaryDirectory(prefix=".restore-", dir=_parent(place)) as made,
+        scratch_directory(_parent(place)) as made,
     ):
         if target is not None:
             source = restoring.from_archive(location, target, Path(made))

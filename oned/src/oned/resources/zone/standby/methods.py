@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from oned.model import activation, standby
 from oned.model.access.permissions import Right
 from oned.model.activation import Copy, Phase
+from oned.model.audit import histories as audit
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, unauthorized
@@ -146,7 +147,8 @@ def _promote(call: Call, oid: int, given: str) -> str:
         notes.append("The primary has handed over: nothing is lost")
     else:
         notes += _precautions(precautions.take(first, Future()))
-    draft.commit(*nested.changes, *succession.take_place(draft, position))
+    record = audit.begin_in(call, "handover" if is_planned else "standby")
+    draft.commit(*nested.changes, *succession.take_place(draft, position), *record)
     return _answer([*notes, *succession.notes(call, position, is_planned=is_planned)])
 
 

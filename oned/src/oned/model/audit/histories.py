@@ -1,0 +1,72 @@
+"""The audit record with which a new history begins, and the IDs that it skips.
+
+A collector may hold any ID of the abandoned history, which no surviving database need know. So the
+new IDs start at the time in microseconds: no zone writes a million records a second. They stay
+below 2**53, which every JSON parser reads exactly.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from oned.model.access.callers import SERVER
+from oned.model.audit import records
+from oned.model.audit.records import NOBODY, RECORDS, Details, Record
+from oned.model.calls.call import Call
+from oned.model.federation import membership
+from oned.model.tables import levels, zone_history
+from oned.model.tables.entry import Reader, Statement
+
+CALL = "zone.restore"
+IDS_PER_SECOND = 1_000_000
+
+_REBUILD_SECONDS = 3600
+_FIRST = "SELECT MIN(id) FROM audit_records WHERE id >= ?"
+
+
+def begin(reader: Reader, cause: str, now: int) -> tuple[Statement, ...]:
+    """Return the insert of a new history's first record, for a stopped zone.
+
+    Args:
+        reader: the restored content. It must not remain a standby, which copies its primary's IDs.
+        cause: such as "backup" or "lost quorum".
+        now: seconds since 1970.
+    """
+    if levels.of(reader) < RECORDS.level:
+        return ()
+    return (Statement(records.INSERT.sql, tuple(_build_record(reader, cause, now))),)
+
+
+def begin_in(call: Call, cause: str) -> tuple[Statement, ...]:
+    """Like ``begin``, in a call. The call's own record, and all later ones, follow this one."""
+    if not call.has(RECORDS.level):
+        return ()
+    record = _build_record(call.reader, cause, call.now)
+    call.ids[RECORDS.name] = record.id - 1
+    return (records.insert(call, record),)
+
+
+def resume_after(reader: Reader, cursor: int) -> int:
+    """Return the ID after which a collector's feed continues; normally its ``cursor``.
+
+    A cursor far beyond the trail's end is from a history that began later, or under a faster clock.
+    That collector gets all of this history.
+    """
+    if cursor < records.last_id(reader) + IDS_PER_SECOND // 2:
+        return cursor
+    rebuilt_at = zone_history.rebuilt_at(reader)
+    if rebuilt_at is None:
+        return cursor
+    # The first record is dated a little earlier than the rebuild.
+    ((first,),) = reader.rows(_FIRST, ((rebuilt_at - _REBUILD_SECONDS) * IDS_PER_SECOND,))
+    return int(first) - 1 if first else cursor
+
+
+def _build_record(reader: Reader, cause: str, now: int) -> Record:
+    last = records.last_id(reader)
+    first = now * IDS_PER_SECOND
+    if first <= last:  # A clock is wrong. The leap still grows with each repeated restore.
+        first = last + now * 1000
+    details = Details(CALL, via="server", parameters={"type": cause, "last_kept_id": last})
+    zone = records.pack([("zone", membership.zone_id(reader), NOBODY)])
+    return Record(first, now, NOBODY, SERVER.gid, 0, zone, msgspec.json.encode(details).decode())
