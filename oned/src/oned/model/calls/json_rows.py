@@ -1,0 +1,59 @@
+"""Typed values in ``system_attributes``, for facts that a zone must store at every level."""
+
+from __future__ import annotations
+
+from typing import Generic, TypeVar
+
+import msgspec
+
+from oned.model.calls.draft import Draft
+from oned.model.tables import attributes, rows
+from oned.model.tables.attributes import Attribute
+from oned.model.tables.entry import Reader
+
+V = TypeVar("V")
+
+_NAMES = rows.loose(
+    attributes.TABLE, "SELECT name FROM system_attributes WHERE name BETWEEN ? AND ?"
+)
+_BODIES = rows.loose(
+    attributes.TABLE, "SELECT body FROM system_attributes WHERE name BETWEEN ? AND ?"
+)
+
+
+class JsonRows(Generic[V]):
+    """The rows whose names begin with ``prefix``. Only ``get`` waits for pending changes."""
+
+    def __init__(self, prefix: str, value_type: type[V]) -> None:
+        self._prefix, self._decoder = prefix, msgspec.json.Decoder(value_type)
+
+    def name(self, key: object) -> str:
+        return f"{self._prefix}{key}"
+
+    def get(self, reader: Reader, key: object = "") -> V | None:
+        return self._decode(attributes.ROWS.get(reader, self.name(key)))
+
+    def keys(self, reader: Reader) -> list[str]:
+        names = reader.rows(*_NAMES(self.name(""), self.name("~")))
+        return [str(name).removeprefix(self._prefix) for (name,) in names]
+
+    def values(self, reader: Reader) -> list[V]:
+        bodies = reader.rows(*_BODIES(self.name(""), self.name("~")))
+        return [self._decoder.decode(str(body)) for (body,) in bodies]
+
+    def drafted(self, draft: Draft, key: object = "") -> V | None:
+        """Like ``get``, with the changes of a draft."""
+        return self._decode(draft.get(attributes.ROWS, self.name(key)))
+
+    def put(self, draft: Draft, key: object, value: V | None) -> None:
+        """Store a value, unless it is unchanged. None deletes the row."""
+        name = self.name(key)
+        if value is None:
+            draft.delete(attributes.ROWS, name)
+            return
+        row = Attribute(name, msgspec.json.encode(value).decode())
+        if row != draft.get(attributes.ROWS, name):
+            draft.put(attributes.ROWS, row)
+
+    def _decode(self, row: Attribute | None) -> V | None:
+        return None if row is None else self._decoder.decode(row.body)
