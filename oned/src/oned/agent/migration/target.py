@@ -15,7 +15,7 @@ from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result
 from oned.agent.protocol.migration import Adopt, Arrival, Receive
 from oned.agent.storage import directories, disks, vm_files
 
-_INCOMING = ".incoming-"
+INCOMING = ".incoming-"
 """Followed by the ID of the migration that created the directory, until the VM is adopted."""
 
 
@@ -70,7 +70,7 @@ async def adopt(attempt: Attempt, work: Adopt) -> Result:
             await libvirt.relocate_checkpoint(path, former, work["port"], attempt.lock)
             await system.sync(path)
     for name in await system.names(machine["directory"]):
-        if name.startswith(_INCOMING):
+        if name.startswith(INCOMING):
             await system.remove(store.path(name))
             await system.sync(machine["directory"])
     return {"outcome": "done"}
@@ -97,7 +97,7 @@ async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
             " directory, its datastore needs TM_MAD = shared. If it is an old copy, move it away"
         )
     await storage.of(attempt, work["machine"]).claim()
-    await system.write(f"{directory}/{_INCOMING}{work['migration']}", b"")
+    await system.write(f"{directory}/{INCOMING}{work['migration']}", b"")
     await system.sync(directory)
 
 
@@ -107,8 +107,8 @@ async def _is_ours(attempt: Attempt, work: Receive | Arrival) -> bool:
     if not await directories.is_owned(attempt, directory):
         return True
     names = await attempt.system.names(directory)
-    is_empty = all(it.startswith(".") and not it.startswith(_INCOMING) for it in names)
-    return is_empty or f"{_INCOMING}{work['migration']}" in names
+    is_empty = all(it.startswith(".") and not it.startswith(INCOMING) for it in names)
+    return is_empty or f"{INCOMING}{work['migration']}" in names
 
 
 async def _copy(attempt: Attempt, source: Location, path: str) -> None:

@@ -14,6 +14,7 @@ from oned.agent.protocol.footprints import Footprints
 from oned.agent.protocol.group_locks import Inquiry
 from oned.agent.protocol.inventory import Inventory
 from oned.agent.protocol.links import Link, Tags
+from oned.agent.protocol.records import Carrier, RecordQuery
 from oned.agent.protocol.repositories import Describe
 from oned.agent.protocol.rulesets import Enforce
 from oned.agent.protocol.usage import Usage
@@ -321,7 +322,7 @@ Work = Mapping[str, Any]
 """One of the types above, or of a module in this package: its ``action`` tells which."""
 
 
-class Order(TypedDict):
+class Order(Carrier):
     """Work that a host does once, however often it is sent.
 
     Attributes:
@@ -370,8 +371,10 @@ class CommandStatus(TypedDict):
     pid: int
 
 
-Query = Union[Stat, Measure, CommandStatus, Describe, Enforce, Inquiry, Footprints, Check]
-"""Safe to repeat, and in no journal. Only ``Enforce`` and ``Inquiry`` change anything."""
+Query = Union[
+    Stat, Measure, CommandStatus, Describe, Enforce, Inquiry, Footprints, Check, RecordQuery
+]
+"""Safe to repeat, and in no journal. Only ``Enforce``, ``Inquiry`` and ``WriteRecords`` write."""
 
 
 class Space(TypedDict):

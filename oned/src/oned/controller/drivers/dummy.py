@@ -14,6 +14,7 @@ from oned.agent.protocol.backups import DUMMY_SOURCE
 from oned.agent.protocol.guests import Ending
 from oned.agent.protocol.inventory import Device, Inventory, Node
 from oned.agent.protocol.marketplaces import PRETENDED_MD5
+from oned.agent.protocol.records import Page
 from oned.agent.protocol.usage import NodeUsage, Usage
 
 IMAGE_MB = 1024
@@ -94,6 +95,9 @@ class DummyConnection:
     async def ask(self, query: Query) -> Result:
         if query["query"] == "stat":
             return Result(outcome="done", size_mb=IMAGE_MB)
+        if query["query"] == "survey-vms":
+            page = Page(directories=[], domains=[], unlisted=[], errors={}, next="")
+            return Result(outcome="done", details={**page})
         if query["query"] == "command":
             await asyncio.sleep(_COMMAND_SECONDS)
             ending = Ending(code="0", stdout=[], stderr=[], is_truncated=False)

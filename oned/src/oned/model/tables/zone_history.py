@@ -51,6 +51,14 @@ def rebuilt_at(reader: Reader) -> int | None:
     return int(rebuilds[-1][0] or 0) if rebuilds else None
 
 
+def began(reader: Reader) -> int:
+    """Return when this history began. It is later than its ancestors, whatever the clocks said."""
+    latest = -1
+    for timestamp, _ in reader.rows(*_BEGINNINGS()):
+        latest = max(int(timestamp or 0), latest + 1)
+    return max(latest, 0)
+
+
 def _unique(comment: str, token: Callable[[int], str]) -> str:
     return f"{comment}, history {token(4)}"
 

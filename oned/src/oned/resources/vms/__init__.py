@@ -16,6 +16,7 @@ lifecycle          the engine that runs operations, with their placements and or
 guest              a running guest: its host's reports, commands in it, and tunnels to it
 backups            the settings, rows and images of backups
 schedules          scheduled actions as they are stored
+records            the sealed copy of a VM's rows that lies beside its disks
 definition         turns a template into a VM, and applies later changes
 steps              code that several operations share
 adoption           completes a VM that was imported from OpenNebula

@@ -1,0 +1,1 @@
+"""Writes the sealed records of VMs beside their disks, and answers the survey."""

@@ -1,0 +1,141 @@
+"""Replaces a VM's record, but never with an older one.
+
+Two hosts may write to one shared directory, and a lock there would outlive a dead host. So each
+writer first creates a temporary file that is named after its stamp, and then looks for others. It
+gives way to a newer one, and deletes an older one, whose rename then fails.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from posixpath import basename, dirname
+
+from oned.agent import files
+from oned.agent.errors import Failed, Stalled
+from oned.agent.execution.leader_token import LeaderToken
+from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
+from oned.agent.protocol import Result, records
+from oned.agent.protocol.records import Deposit, ListDetached, Stamp, WriteRecords
+from oned.agent.records.survey import read_record
+from oned.agent.storage.directories import OWNER
+from oned.agent.system import System
+
+LISTED_MAX = 4096
+
+_TEMPORARY = f"{records.FILE}.new-"
+
+
+class Writer:
+    """Writes records for one leader. No call waits long for a mount that hangs."""
+
+    def __init__(self, mounts: Mounts, leader: LeaderToken) -> None:
+        self._mounts = mounts
+        self._system = mounts.system
+        self._leader = leader
+
+    async def answer(self, query: WriteRecords) -> Result:
+        """Write and delete all at once. One directory's error does not affect the others."""
+        steps = {deposit["directory"]: self.write(deposit) for deposit in query["deposits"]}
+        for path in query["obsolete"]:
+            steps[path] = self._attempt(path, "delete", partial(self._delete_detached, path))
+        errors = zip(steps, await asyncio.gather(*steps.values()))
+        return {
+            "outcome": "done",
+            "details": {"errors": {path: error for path, error in errors if error}},
+        }
+
+    async def list_detached(self, query: ListDetached) -> Result:
+        paths = [
+            f"{folder}/{name}"
+            for folder in (f"{datastore}/{records.DETACHED}" for datastore in query["datastores"])
+            for name in await self._mounts.read(self._system.names, folder, SPACE_SECONDS)
+        ]
+        return {"outcome": "done", "details": {"paths": paths[:LISTED_MAX]}}
+
+    async def write(self, deposit: Deposit) -> str:
+        """Write one record. Return the error; nothing if this record or a newer one is there."""
+        step = partial(self._write, deposit)
+        return await self._attempt(deposit["directory"], deposit["serial"], step)
+
+    async def _attempt(
+        self, directory: str, identity: object, step: Callable[[], Awaitable[None]]
+    ) -> str:
+        """Run a step under a deadline, after any earlier one in the directory. Return its error."""
+
+        async def change_record(_directory: str) -> object:
+            await step()
+            return identity
+
+        try:
+            # A call joins the one in progress, so that a hanging directory holds only one thread.
+            while await self._mounts.read(change_record, directory, SPACE_SECONDS) != identity:
+                pass
+        except (Failed, Stalled) as error:
+            return str(error)
+        return ""
+
+    async def _write(self, deposit: Deposit) -> None:
+        system, directory = self._system, deposit["directory"]
+        header = records.header_of(deposit["sealed"])
+        assert header is not None
+        # A write to a full disk would use up the space that is reserved for the journal.
+        if not (await self._mounts.space(dirname(directory)))["free_mb"]:
+            raise Failed(f"{dirname(directory)} is full")
+        owner = f"{header.subject}\n".encode()
+        if await system.read(f"{directory}/{OWNER}") != owner:
+            if not deposit["is_detached"]:
+                raise Failed(f"{directory} is missing or belongs to another VM")
+            await system.make_directory(directory)
+            await files.replace(system, f"{directory}/{OWNER}", owner)
+        stamp = header.stamp
+        name = f"{_prefix(stamp)}{stamp.applied}-{self._leader.token['term']}-{deposit['serial']}"
+        temporary = f"{directory}/{name}"
+        try:
+            await system.write(temporary, f"{deposit['sealed']}\n".encode())
+            await system.sync(temporary)
+            # The directory may have been replaced before the temporary file was in it.
+            is_owned = await system.read(f"{directory}/{OWNER}") == owner
+            if is_owned and await _prevails(system, directory, name, stamp):
+                await self._leader.check()
+                await files.rename(system, temporary, f"{directory}/{records.FILE}")
+            else:
+                await system.remove(temporary)
+        except Failed:
+            with suppress(Failed):
+                await system.remove(temporary)
+            raise
+
+    async def _delete_detached(self, directory: str) -> None:
+        if basename(dirname(directory)) != records.DETACHED:
+            raise Failed(f"{directory} is not the directory of a detached record")
+        names = await self._system.names(directory)
+        if not all(name.startswith((OWNER, records.FILE)) for name in names):
+            raise Failed(f"{directory} has other files than a record, so it is kept")
+        await self._leader.check()
+        await self._system.remove(directory)
+        if names:
+            await self._system.sync(dirname(directory))
+
+
+def _prefix(stamp: Stamp) -> str:
+    return f"{_TEMPORARY}{stamp.history.rpartition('.')[2]}-"
+
+
+async def _prevails(system: System, directory: str, own_name: str, stamp: Stamp) -> bool:
+    """Whether no newer record is there or being written. Deletes older writers' files."""
+    for name in await system.names(directory):
+        if name.startswith(_TEMPORARY) and name != own_name:
+            applied = name.removeprefix(_prefix(stamp)).partition("-")[0]
+            if applied.isdecimal() and int(applied) > stamp.applied:
+                return False
+            await system.remove(f"{directory}/{name}")
+    present = records.header_of(await read_record(system, directory))
+    if present is None:
+        return True
+    if present.stamp.history == stamp.history:
+        return present.stamp.applied <= stamp.applied
+    # Among other histories the leader token decides, because their clocks may have been wrong.
+    return not present.stamp.history.startswith(f"{stamp.history}.")

@@ -1,0 +1,154 @@
+"""Builds a VM's record from the tables of a zone of any level."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cache
+
+from oned.agent.protocol.records import Stamp
+from oned.model.calls.call import Call
+from oned.model.pools.objects import MODELS, Kind
+from oned.model.pools.paths import BodyFields
+from oned.model.tables import attributes, series, zone_history
+from oned.model.tables.levels import Level
+from oned.resources.images import Image
+from oned.resources.networks import filtering
+from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.capacity import vnc_ports
+from oned.resources.vms.lifecycle import compat
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
+from oned.resources.vms.lifecycle.store import OPERATIONS
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records.model import Reference, VmRecord, subject_of
+from oned.resources.vms.schedules.model import SCHEDULES
+from oned.resources.vms.storage import file_images
+
+FACTS = ("REGTIME", "AUTH_DRIVER", "TM_MAD", "BASE_PATH", "VM_MAD", "VN_MAD")
+"""The elements that a reference keeps, besides name and owner."""
+
+_ID_DIGITS = 10
+_OF_IMAGE = BodyFields(Image.KIND, "UID", "GID", "DATASTORE_ID")
+
+Key = tuple[str, int]
+"""An object's root element and ID."""
+
+
+def of(call: Call, vm: Vm, applied: int | None = None) -> VmRecord:
+    """Build one record. For the arguments, and for many records, see ``Builder``."""
+    return Builder(call, applied).build(vm)
+
+
+class Builder:
+    """Builds records at one point of the log, and reads what they share only once.
+
+    ``applied`` is that point's index, for a database other than the running server's.
+    """
+
+    def __init__(self, call: Call, applied: int | None = None) -> None:
+        self._call = call
+        if applied is None:
+            applied = call.servers.status().applied_index
+        self._stamp = Stamp(zone_history.began(call.reader), zone_history.read(call.reader), applied)
+        self._references: dict[Key, Reference | None] = {}
+        self._images: dict[int, str] = {}
+
+    def build(self, vm: Vm) -> VmRecord:
+        call, reader = self._call, self._call.reader
+        has_rows = call.has(Level.OPERATIONS)
+        placements = placements_of(call, vm)
+        operation = OPERATIONS.get(reader, vm.oid) if has_rows else None
+        schedules = SCHEDULES.find(reader, vm=vm.oid) if vm.sched_actions else []
+        keys = {*_named_by(vm), *(("USER", action.uid) for action in schedules)}
+        keys.update(("GROUP", action.egid) for action in schedules)
+        for place in placements:
+            keys |= {("HOST", place.host_id), ("CLUSTER", place.cluster_id), ("DATASTORE", place.ds_id)}
+        images = {
+            key[1]: self._images[key[1]]
+            for key in sorted(keys)
+            if key[0] == Image.KIND.root and self._reference(key)
+        }
+        for body in images.values():
+            keys.update(zip(("USER", "GROUP", "DATASTORE"), _OF_IMAGE.read(body), strict=True))
+        port = vnc_ports.port_of(vm)
+        holder = vm.record and port and attributes.read(reader, vnc_ports.row_name(vm.record.hid, port))
+        has_former = operation and vm.record and vm.record.seq
+        return VmRecord(
+            oid=vm.oid,
+            subject=subject_of(vm),
+            stamp=self._stamp,
+            body=vm.body(),
+            placements=tuple(placements),
+            operation=operation,
+            former_history=self._former_history(vm) if has_former else "",
+            port_holder=holder or "",
+            schedules=tuple(schedules),
+            backup=BACKUPS.get(reader, vm.oid) if has_rows else None,
+            images=images,
+            references=tuple(filter(None, map(self._reference, sorted(keys)))),
+        )
+
+    def _former_history(self, vm: Vm) -> str:
+        key = series.key(vm.oid, vm.current_history.seq - 1)
+        row = series.HISTORY.rows.get(self._call.reader, key)
+        return row.body if row else ""
+
+    def _reference(self, key: Key) -> Reference | None:
+        if key[1] < 0:
+            return None
+        if key not in self._references:
+            kind, oid = kind_of(key[0]), key[1]
+            row = kind.rows.read(self._call.reader, (oid,)) if self._call.has(kind.level) else None
+            self._references[key] = reference_to(kind, str(row[2])) if row else None
+            if row and kind is Image.KIND:
+                self._images[oid] = str(row[2])
+        return self._references[key]
+
+
+def reference_to(kind: Kind, body: str) -> Reference:
+    """Describe the object that has this stored XML."""
+    tags, fields = _identifying(kind.root)
+    values = dict(zip(tags, fields.read(body), strict=True))
+    return Reference(
+        kind.root,
+        values.pop("ID"),
+        values.pop("NAME"),
+        values.pop("UID", -1),
+        values.pop("UNAME", ""),
+        {tag: str(value) for tag, value in values.items()},
+    )
+
+
+def placements_of(call: Call, vm: Vm) -> list[Placement]:
+    """Return a VM's placements, also if it was deployed before they had rows."""
+    stored = PLACEMENTS.find(call.reader, vm=vm.oid) if call.has(PLACEMENTS.level) else []
+    return [compat.placement(vm)] if vm.lifecycle_state.is_on_host and not stored else stored
+
+
+@cache
+def kind_of(root: str) -> Kind:
+    """Return the kind that a ``Reference`` names."""
+    return next(model.KIND for model in MODELS.values() if model.KIND.root == root)
+
+
+@cache
+def _identifying(root: str) -> tuple[list[str], BodyFields]:
+    kind, wanted = kind_of(root), ("ID", "NAME", "UID", "UNAME", *FACTS)
+    tags = [element.tag for element in kind.elements if element.tag in wanted]
+    return tags, BodyFields(kind, *tags)
+
+
+def _named_by(vm: Vm) -> Iterator[Key]:
+    """Yield the objects that a VM's body names by ID. A negative ID stands for none."""
+    yield from (("USER", vm.uid), ("GROUP", vm.gid), ("GROUP", vm.egid))
+    yield "BACKUPJOB", vm.backups.job
+    if vm.record:
+        yield from (("HOST", vm.record.hid), ("DATASTORE", vm.record.ds_id))
+    spec = vm.spec
+    texts = [("VMTEMPLATE", spec.get("TEMPLATE_ID")), ("VROUTER", spec.get("VROUTER_ID"))]
+    texts += [("VM_GROUP", group.get("VMGROUP_ID", "")) for group in spec.vectors("VMGROUP")]
+    for disk in (*spec.vectors("DISK"), *spec.vectors(file_images.VECTOR)):
+        texts += [("IMAGE", disk.get("IMAGE_ID", "")), ("DATASTORE", disk.get("DATASTORE_ID", ""))]
+    for nic in (*spec.vectors("NIC"), *spec.vectors("NIC_ALIAS"), *spec.vectors("PCI")):
+        texts.append(("VNET", nic.get("NETWORK_ID", "")))
+        yield from (("SECURITY_GROUP", oid) for oid in filtering.group_ids(nic))
+    yield from ((root, int(text)) for root, text in texts if text.isdecimal() and len(text) <= _ID_DIGITS)

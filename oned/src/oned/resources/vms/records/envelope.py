@@ -1,0 +1,74 @@
+"""Seals and opens records: compressed JSON under AES-SIV, with a key derived from ``one_key``.
+
+AES-SIV needs no nonce, so sealing is pure. The header is authenticated too.
+"""
+
+from __future__ import annotations
+
+import base64
+import hmac
+import zlib
+from contextlib import suppress
+from functools import lru_cache
+
+import msgspec
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESSIV
+
+from oned.agent.protocol.records import LENGTH_MAX, VERSION, Header, header_of
+from oned.errors import OnedError
+from oned.model.pools.encryption import AttributeCipher
+from oned.resources.vms.records.model import VmRecord
+
+_DECODER = msgspec.json.Decoder(VmRecord)
+
+
+class Unreadable(OnedError):
+    """A record cannot be opened. The message is a clause about the VM: "its record is …"."""
+
+
+class TooLarge(OnedError):
+    """A host could not return this record."""
+
+
+def seal(cipher: AttributeCipher, record: VmRecord) -> str:
+    """Return a record as one line of ASCII, or raise ``TooLarge``."""
+    header = Header(VERSION, record.subject, record.stamp).render()
+    packed = zlib.compress(msgspec.json.encode(record), 1)
+    encrypted = _aead(cipher.keys[0]).encrypt(packed, [header.encode()])
+    sealed = header + base64.b64encode(encrypted).decode()
+    if len(sealed) > LENGTH_MAX:
+        raise TooLarge(
+            f"the record exceeds {LENGTH_MAX // 1024} KiB: shorten the templates of the VM and its"
+            " images"
+        )
+    return sealed
+
+
+def unseal(cipher: AttributeCipher | None, sealed: str, subject: str = "") -> VmRecord:
+    """Verify and decode a record, with the zone's present key or a former one.
+
+    Raises:
+        Unreadable: also if a ``subject`` is given, and the record has another.
+    """
+    header = header_of(sealed)
+    if header is None:
+        raise Unreadable("its record is damaged")
+    if header.version > VERSION:
+        raise Unreadable("its record was written by a newer release")
+    if subject not in ("", header.subject):
+        raise Unreadable("its record is that of another VM")
+    if cipher is None:
+        raise Unreadable("its record needs the zone's one_key, which this server lacks")
+    clear, colon, payload = sealed.rpartition(":")
+    for key in cipher.keys:
+        with suppress(InvalidTag, ValueError, msgspec.DecodeError):
+            encrypted = base64.b64decode(payload, validate=True)
+            packed = _aead(key).decrypt(encrypted, [(clear + colon).encode()])
+            return _DECODER.decode(zlib.decompress(packed))
+    raise Unreadable("its record is damaged, or was sealed with another one_key")
+
+
+@lru_cache(maxsize=128)
+def _aead(one_key: bytes) -> AESSIV:
+    return AESSIV(hmac.digest(one_key, b"vm records", "sha512"))
