@@ -1,0 +1,107 @@
+"""A sealed backup: a plain one in an envelope, whose label has the files of the zone's identity."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+import msgspec
+
+from oned.errors import StorageError
+from oned.storage.sealed import envelope
+from oned.storage.sealed.keys import FOLDER, Keyring, RecoveryKey, SealingKey
+
+DEPOSIT_SUFFIX = ".age"
+_PURPOSE = "a backup"
+
+
+class File(msgspec.Struct, frozen=True):
+    """A file of the zone's identity. ``is_roots``: it belongs to root, not to the server's user."""
+
+    content: bytes
+    mode: int = 0o600
+    is_roots: bool = False
+
+
+class Manifest(msgspec.Struct):
+    """What a sealed backup has besides the database.
+
+    Attributes:
+        origin: identifies the zone's creation, also for a solo server.
+        server: the name of the server that sealed it.
+        etc: the directory of that server's oned.conf.
+        files: by a relative name, whose first part says where the file belongs.
+        left_out: the reason for each file that is missing, by the same names.
+    """
+
+    zone_uuid: str = ""
+    origin: str = ""
+    index: int = 0
+    server: str = ""
+    etc: str = ""
+    files: dict[str, File] = {}
+    left_out: dict[str, str] = {}
+
+    def warnings(self) -> list[str]:
+        return [f"the backup lacks {name}: {reason}" for name, reason in self.left_out.items()]
+
+
+def seal(path: Path, target: Path, manifest: Manifest, key: SealingKey) -> None:
+    """Seal the plain backup ``path`` as ``target``; raises StorageError."""
+    envelope.seal(path, target, key, purpose=_PURPOSE, details=manifest)
+
+
+def unseal(path: Path, target: Path, key: RecoveryKey) -> Manifest:
+    """Write the plain backup to ``target``, and return the manifest, with its deposits' files.
+
+    Raises:
+        StorageError: the key or the author is wrong, or the file is damaged.
+    """
+    details = envelope.unseal(path, target, key, purpose=_PURPOSE)
+    try:
+        manifest = msgspec.json.decode(details, type=Manifest)
+    except msgspec.MsgspecError as error:
+        raise StorageError(f"{path.name} has an invalid manifest: {error}") from None
+    for name in sorted(manifest.files):
+        if name.startswith(f"etc/{FOLDER}/") and name.endswith(DEPOSIT_SUFFIX):
+            _open_deposit(manifest, name, key)
+    for name in manifest.files:
+        if {"", ".", ".."} & set(name.split("/")) or not name.isprintable():
+            raise StorageError(f"{path.name} has a file with the invalid name {name!a}")
+        manifest.left_out.pop(name, None)
+    return manifest
+
+
+def opened(path: Path, keyring: Keyring) -> Manifest | None:
+    """Replace a fetched backup by its plain content if it is sealed; else return None.
+
+    Raises:
+        StorageError: see ``unseal``. A plain file is refused if the user has named a key, because
+            whoever can replace a sealed file could otherwise avoid the signature.
+    """
+    if envelope.is_sealed(path):
+        return unseal(path, path, keyring.recovery_key(path.name))
+    if keyring.given:
+        raise StorageError(
+            f"{path.name} is not a sealed backup, so the recovery key cannot verify its author."
+            " If it is a plain backup that you trust, give no key"
+        )
+    return None
+
+
+def build_deposit(files: Mapping[str, File], key: SealingKey) -> bytes:
+    """Encrypt files that a server must put into its backups, but may not read."""
+    import pyrage  # noqa: PLC0415
+
+    return bytes(pyrage.encrypt(msgspec.json.encode(files), key.recipients()))
+
+
+def _open_deposit(manifest: Manifest, name: str, key: RecoveryKey) -> None:
+    """Replace a deposit by its files. Those that the server could read itself are newer."""
+    import pyrage  # noqa: PLC0415
+
+    try:
+        text = pyrage.decrypt(manifest.files.pop(name).content, key.identities)
+        manifest.files = msgspec.json.decode(text, type=dict[str, File]) | manifest.files
+    except (pyrage.DecryptError, OSError, msgspec.MsgspecError):
+        manifest.left_out[name] = "it is damaged, or was encrypted to another recovery key"

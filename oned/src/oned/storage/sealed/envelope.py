@@ -1,0 +1,202 @@
+"""Seals and unseals one file, in constant memory.
+
+A sealed file is a tar archive in age's format, so ``age -d | tar x`` opens it too. Its members are
+``label.json``, the label's Ed25519 signature ``label.sig``, and ``content``. The label has the
+content's checksum and purpose. Anyone can encrypt to a recipient, so nothing but the three members
+is parsed before the signature is verified.
+"""
+
+from __future__ import annotations
+
+import io
+import shutil
+import tarfile
+import tempfile
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import IO
+
+import msgspec
+from cryptography.exceptions import InvalidSignature
+
+from oned.errors import NewerRelease, StorageError
+from oned.storage import snapshot
+from oned.storage.engine import replacing, translated
+from oned.storage.sealed.keys import RecoveryKey, SealingKey
+
+FORMAT = 1
+LABEL_BYTES = 64 << 20
+
+_MAGIC = b"age-encryption.org/"
+_SIGNATURE_BYTES = 64
+_BLOCK = 1 << 20
+
+
+class _Label(msgspec.Struct):
+    format: int
+    purpose: str = ""
+    sha256: str = ""
+    details: msgspec.Raw = msgspec.Raw(b"null")
+
+
+def is_sealed(path: Path) -> bool:
+    with path.open("rb") as file:
+        return file.read(len(_MAGIC)) == _MAGIC
+
+
+def seal(
+    path: Path, target: Path, key: SealingKey, *, purpose: str, details: object = None
+) -> None:
+    """Write ``path`` to ``target``, which may be the same file, sealed and atomically.
+
+    ``unseal`` demands the same ``purpose``, and returns the ``details`` as JSON.
+
+    Raises:
+        StorageError: the key is damaged, or I/O failed.
+    """
+    import pyrage  # noqa: PLC0415
+
+    try:
+        encoded = msgspec.Raw(msgspec.json.encode(details))
+        label = msgspec.json.encode(_Label(FORMAT, purpose, snapshot.checksum(path), encoded))
+        if len(label) > LABEL_BYTES:
+            raise StorageError(f"cannot seal {path.name}: its label exceeds {LABEL_BYTES} bytes")
+        with path.open("rb") as content, replacing(target) as made, made.open("wb") as file:
+            blocks = _tar_blocks(
+                {
+                    "label.json": io.BytesIO(label),
+                    "label.sig": io.BytesIO(key.signer().sign(label)),
+                    "content": content,
+                }
+            )
+            with _Sink(file) as sink:
+                pyrage.encrypt_io(_Source(blocks), sink, key.recipients())
+    except OSError as error:
+        raise translated(error, f"seal {path.name}") from error
+    except pyrage.EncryptError as error:
+        raise StorageError(f"cannot seal {path.name}: {error}") from error
+
+
+def unseal(path: Path, target: Path, key: RecoveryKey, *, purpose: str) -> bytes:
+    """Verify ``path``, write its content to ``target``, and return the label's details.
+
+    Raises:
+        StorageError: the key or the author is wrong, or the file is damaged. Nothing was written.
+    """
+    try:
+        with tempfile.TemporaryFile(dir=target.parent) as archive, replacing(target) as made:
+            _decrypt(path, archive, key)
+            archive.seek(0)
+            label = _read_label(archive, key, path.name)
+            if label.purpose != purpose:
+                raise StorageError(f"{path.name} was sealed as {label.purpose}, not as {purpose}")
+            size = _read_header(archive, "content", path.stat().st_size)
+            with made.open("wb") as file:
+                shutil.copyfileobj(archive, file, _BLOCK)
+                file.truncate(size)
+            if snapshot.checksum(made) != label.sha256:
+                raise _forged(path.name)
+    except (tarfile.TarError, msgspec.MsgspecError):
+        raise _forged(path.name) from None
+    except OSError as error:
+        raise translated(error, f"unseal {path.name}") from error
+    return bytes(label.details)
+
+
+def _decrypt(path: Path, archive: IO[bytes], key: RecoveryKey) -> None:
+    import pyrage  # noqa: PLC0415
+
+    with path.open("rb") as file, _Sink(archive) as sink:
+        try:
+            pyrage.decrypt_io(file, sink, key.identities)
+        except pyrage.DecryptError:
+            raise StorageError(
+                f"{path.name} was sealed for another recovery key, or its beginning is damaged"
+            ) from None
+        except OSError:
+            raise StorageError(f"{path.name} is damaged or incomplete") from None
+
+
+def _read_label(archive: IO[bytes], key: RecoveryKey, name: str) -> _Label:
+    text = _read_member(archive, "label.json", LABEL_BYTES)
+    signature = _read_member(archive, "label.sig", _SIGNATURE_BYTES)
+    for author in key.sealing_keys():
+        with suppress(InvalidSignature):
+            author.signer().public_key().verify(signature, text)
+            label = msgspec.json.decode(text, type=_Label)
+            if label.format != FORMAT:
+                raise NewerRelease(f"{name} is sealed in format {label.format}, not {FORMAT}")
+            return label
+    raise _forged(name)
+
+
+def _forged(name: str) -> StorageError:
+    return StorageError(
+        f"{name} is encrypted to this recovery key, but no server of its zone has signed it"
+    )
+
+
+def _read_header(archive: IO[bytes], name: str, size_max: int) -> int:
+    member = tarfile.TarInfo.frombuf(archive.read(tarfile.BLOCKSIZE), "ascii", "replace")
+    if member.name != name or not 0 <= member.size <= size_max:
+        raise tarfile.ReadError(name)
+    return member.size
+
+
+def _read_member(archive: IO[bytes], name: str, size_max: int) -> bytes:
+    content = archive.read(_read_header(archive, name, size_max))
+    archive.read(-len(content) % tarfile.BLOCKSIZE)
+    return content
+
+
+def _tar_blocks(members: dict[str, IO[bytes]]) -> Iterator[bytes]:
+    for name, file in members.items():
+        member = tarfile.TarInfo(name)
+        member.size = file.seek(0, io.SEEK_END)
+        member.mode = 0o600
+        yield member.tobuf(tarfile.GNU_FORMAT)
+        file.seek(0)
+        while block := file.read(_BLOCK):
+            yield block
+        yield bytes(-member.size % tarfile.BLOCKSIZE)
+    yield bytes(2 * tarfile.BLOCKSIZE)
+
+
+class _Source:
+    """A readable stream over blocks."""
+
+    def __init__(self, blocks: Iterator[bytes]) -> None:
+        self._blocks = filter(None, blocks)
+        self._block = io.BytesIO()
+
+    def read(self, size: int) -> bytes:
+        if part := self._block.read(size):
+            return part
+        self._block = io.BytesIO(next(self._blocks, b""))
+        return self._block.read(size)
+
+
+class _Sink:
+    """Raises a failed write at the end of its block, as pyrage ignores that of its last buffer."""
+
+    def __init__(self, file: IO[bytes]) -> None:
+        self._file = file
+        self._failure: BaseException | None = None
+
+    def write(self, block: bytes) -> int:
+        try:
+            return self._file.write(block)
+        except BaseException as failure:
+            self._failure = failure
+            raise
+
+    def flush(self) -> None:
+        """Do nothing: the file's owner flushes it."""
+
+    def __enter__(self) -> _Sink:
+        return self
+
+    def __exit__(self, *_raised: object) -> None:
+        if self._failure is not None:
+            raise self._failure
