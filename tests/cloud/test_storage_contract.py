@@ -369,3 +369,47 @@ async def test_the_former_name_of_a_disk_is_no_snapshot(
     await refused(host, vm.change("create-disk-snapshot", snapshot=1), "a link to the disk")
     await do(host, vm.change("delete-disk-snapshot", snapshot=1))
     assert lab.hosts[0].run("readlink", f"{vm.disk}.snap/1").strip() == "../disk.0"
+
+
+@where(lambda it: it.can_snapshot)
+@pytest.mark.parametrize("action", ["delete", "delete-disk"])
+async def test_an_unknown_snapshot_is_kept(pair: Pair, backend: Backend, action: str) -> None:
+    host, vm = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
+    await do(host, vm.create(), *(vm.change("create-disk-snapshot", snapshot=n) for n in (0, 1)))
+    order = vm.change(action, expected={"disks": {"disk.0": 1}, "files": []})
+    result = await send(host, order)
+    assert result["outcome"] == "done"
+    assert not pair.exists(vm.disk)
+    place, name = result["warning"].removeprefix("Kept what the zone does not know in ").split(": ")
+    if is_outside(backend):
+        query = {**backend.measure(vm.datastore), "directory": dirname(vm.disk), "vms": [vm.oid]}
+        own = (it for it in (await host.ask(query))["orphans"] if order["id"] in it)
+        assert [pair.exists(f"{dirname(vm.disk)}/{orphan}") for orphan in own] == [True]
+    else:
+        assert pair.exists(f"{place}/{name}")
+        assert not pair.exists(f"{place}/{name.removesuffix('1')}0")
+
+
+@where(lambda it: not is_outside(it))
+@pytest.mark.parametrize("action", ["delete", "vacate"])
+async def test_an_unknown_disk_is_kept(pair: Pair, backend: Backend, action: str) -> None:
+    host, vm = pair.hosts[0], Guest(backend, pair.new_image())
+    await do(host, vm.create(), vm.order("create-disk", disk=vm.volume | {"name": "disk.1"}))
+    expected = {"disks": {"disk.0": 0}, "files": []}
+    order = vm.order(action, expected=expected)
+    aside = f"{vm.directory}.aside-{order['id']}"
+    assert (await send(host, order))["warning"].endswith(f"{aside}: disk.1")
+    assert not any(map(pair.exists, (vm.disk, f"{aside}/disk.0")))
+    await do(host, vm.create())  # The VM can come back, and leave again.
+    assert "warning" not in await send(host, vm.order(action, expected=expected))
+    assert pair.exists(f"{aside}/disk.1")
+
+
+@where(lambda it: it.shares_directories)
+async def test_an_unknown_system_snapshot_keeps_its_disks(pair: Pair, backend: Backend) -> None:
+    host, vm = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
+    await do(host, vm.create(), vm.start())
+    await do(host, vm.order("create-snapshot", name="snap-0", memory="32", disks=[vm.volume]))
+    await do(host, vm.order("release"))
+    await do(host, order := vm.order("delete", expected={"disks": {"disk.0": 0}, "files": []}))
+    assert pair.exists(f"{vm.directory}.aside-{order['id']}/disk.0")

@@ -134,7 +134,10 @@ async def _outcome(attempt: Attempt) -> Result:
         # An order that waits here holds no thread, says why it waits, and can be cancelled.
         for directory in action.mounts(work):
             await attempt.mounts.space(directory)
-        return await action.run(attempt, work)
+        result = await action.run(attempt, work)
+        if attempt.warnings:
+            result["warning"] = ". ".join(filter(None, (result.get("warning"), *attempt.warnings)))
+        return result
 
     try:
         return await _retry(attempt, act)

@@ -16,7 +16,7 @@ from oned.agent.migration import target
 from oned.agent.protocol import SNAPSHOTS_SUFFIX, Result
 from oned.agent.protocol.migration import Receive
 from oned.agent.protocol.placements import Reserve, Transfer
-from oned.agent.storage import directories, disks, trees
+from oned.agent.storage import directories, disks, trees, unexpected
 from oned.agent.storage.files import snapshot_files
 
 
@@ -44,7 +44,9 @@ async def store(attempt: Attempt, work: Transfer) -> Result:
             if name.endswith(SNAPSHOTS_SUFFIX):
                 path = f"{machine['directory']}/{name.removesuffix(SNAPSHOTS_SUFFIX)}"
                 await snapshot_files.remove_former_name(attempt, path)
-        await trees.copy_directory(attempt, disks.local(machine["directory"]), stored)
+        # These stay on this host, which lists them. Otherwise each move would leave another copy.
+        kept = await unexpected.files(attempt, machine["directory"])
+        await trees.copy_directory(attempt, disks.local(machine["directory"]), stored, kept)
     return {"outcome": "done"}
 
 

@@ -6,7 +6,6 @@ either has exactly the changes since that backup, or has no valid checkpoint of 
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 
 from oned.agent import storage
@@ -17,15 +16,13 @@ from oned.agent.protocol import Disk, Machine
 from oned.agent.protocol.backups import SourceDisk
 from oned.agent.storage.files.backups import TrackedFile
 from oned.agent.storage.files.volume import data_path
-from oned.agent.storage.interface import Tracked
+from oned.agent.storage.interface import CHECKPOINT_NAME, CHECKPOINT_PREFIX, Tracked
 
-_PREFIX = "onezone-backup-"
-OF_BACKUPS = re.compile(rf"{_PREFIX}\w+|one-[0-9]+-[0-9]+|one_backup_[0-9]+")
-"""The names of checkpoints, with those that OpenNebula has left on a disk."""
+OF_BACKUPS = CHECKPOINT_NAME
 
 
 def checkpoint(label: str) -> str:
-    return label and f"{_PREFIX}{label}"
+    return label and f"{CHECKPOINT_PREFIX}{label}"
 
 
 async def of(attempt: Attempt, machine: Machine, source: SourceDisk, *, is_live: bool) -> Tracked:

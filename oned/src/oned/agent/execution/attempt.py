@@ -64,6 +64,16 @@ class Attempt:
         await self.journal.note({key: value})
         self.entry["notes"][key] = value
 
+    @property
+    def warnings(self) -> list[str]:
+        """What this attempt and earlier ones have passed to ``warn``."""
+        return list(self.noted("warnings") or ())
+
+    async def warn(self, text: str) -> None:
+        """Note a warning for the order's result, unless it is noted already."""
+        if text not in self.warnings:
+            await self.note("warnings", [*self.warnings, text])
+
     async def check(self) -> None:
         """Call this before each effect: it raises if a later order or leader has arrived."""
         for guard in list(self.guards.values()):

@@ -17,6 +17,7 @@ from oned.agent.errors import Failed, Stalled
 from oned.agent.execution import journal
 from oned.agent.execution.attempt import Attempt
 from oned.agent.execution.mounts import SHARED_MARKER, Mounts
+from oned.agent.storage import unexpected
 from oned.agent.system import System
 
 OWNER = ".owner"
@@ -63,22 +64,32 @@ async def delete(
     suffix: str = "",
     check_unused: Callable[[str], Awaitable[None]] | None = None,
 ) -> None:
-    """Delete the VM's directory, unless ``check_unused`` raises. That of another VM stays."""
+    """Delete the VM's directory, unless ``check_unused`` raises. That of another VM stays.
+
+    Files that the order does not expect are kept, in a directory that hosts report as an orphan.
+    """
     await attempt.mounts.space(split(directory)[0])
     system, scratch = attempt.system, scratch_path(attempt, directory, suffix)
+    # Such files never get the scratch name, which any later order may delete.
+    aside = f"{directory}.aside-{attempt.order['id']}"
+    new_name = aside if await system.exists(aside) else scratch
     async with _locked(system, directory):
         if await is_owned(attempt, directory):
             if check_unused:
                 await check_unused(directory)
+            if await unexpected.files(attempt, directory):
+                new_name = aside
             await attempt.check()
-            await files.rename(system, directory, scratch)
+            await files.rename(system, directory, new_name)
         if check_unused:
             try:
                 # Another host may have taken it over just before the rename. Now none can.
-                await check_unused(scratch)
+                await check_unused(new_name)
             except Failed:
-                await files.rename(system, scratch, directory)
+                await files.rename(system, new_name, directory)
                 raise
+    if new_name == aside:
+        await unexpected.delete_the_rest(attempt, aside)
     await system.remove(scratch)
     if await system.exists(parent := split(directory)[0]):
         await system.sync(parent)

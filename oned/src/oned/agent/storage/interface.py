@@ -5,6 +5,7 @@ Every method inspects first, so it can be killed anywhere and called again.
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -21,6 +22,10 @@ from oned.agent.storage.guest import Guest
 
 ORPHANS_MAX = 100
 """In the result of a measurement."""
+
+CHECKPOINT_PREFIX = "onezone-backup-"
+CHECKPOINT_NAME = re.compile(rf"{CHECKPOINT_PREFIX}\w+|one-[0-9]+-[0-9]+|one_backup_[0-9]+")
+"""Matches the checkpoints of backups, also those that OpenNebula has left on a disk."""
 
 
 class Fetched(NamedTuple):
@@ -55,7 +60,7 @@ class Store(Protocol):
         """Delete a volume and its unfinished copies, but never its image."""
 
     async def delete_all(self) -> None:
-        """Delete the VM's directory. That of another VM stays."""
+        """Delete the VM's directory, except unexpected files. That of another VM stays."""
 
 
 class Tracked(Protocol):
@@ -119,7 +124,7 @@ class Volume(ABC):
 
     @abstractmethod
     async def delete(self) -> None:
-        """Delete the volume and its unfinished copies, but never its image."""
+        """Delete the volume and its unfinished copies, but not its image or unexpected data."""
 
     @abstractmethod
     async def track(self, device: str) -> Tracked:

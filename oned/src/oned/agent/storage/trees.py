@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from functools import partial
 from posixpath import dirname
 
@@ -11,10 +12,17 @@ from oned.agent.protocol import Location
 from oned.agent.storage import disks
 
 
-async def copy_directory(attempt: Attempt, source: Location, target: Location) -> None:
-    """Copy what an existing directory lacks, except for dot files and unfinished copies."""
+async def copy_directory(
+    attempt: Attempt, source: Location, target: Location, skipped: Collection[str] = ()
+) -> None:
+    """Copy what an existing directory lacks, except for dot files and unfinished copies.
+
+    ``skipped`` are further files or folders to leave out, relative to the source.
+    """
     system, trees = attempt.system, attempt.system.facet(TREES)
     names = list(filter(_is_content, await trees.files(source["path"], source["host"])))
+    prefixes = tuple(f"{path}/" for path in skipped)
+    names = [name for name in names if not f"{name}/".startswith(prefixes)]
     present = set(await trees.files(target["path"], target["host"]))
     folders = sorted({name[:at] for name in names for at, it in enumerate(name) if it == "/"})
     for folder in folders:

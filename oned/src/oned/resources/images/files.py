@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from oned.agent.protocol import Remove, Result, Work
 from oned.agent.protocol.disks import MB
+from oned.agent.protocol.expectations import IMAGE, Expected
 from oned.agent.protocol.uploads import EndUpload
 from oned.model.access.permissions import Right
 from oned.model.calls import ordering
@@ -13,6 +14,7 @@ from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import usage, verbs
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import orders, rows
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
@@ -61,6 +63,8 @@ def order(
     """Store an image's order. ``staged`` is an upload's file, to delete after the work."""
     seconds = _timeout_seconds(image, work)
     work = for_backend(draft.call, image, work)
+    if work["action"] == "remove" and draft.call.has(Level.SHARED_FAULTS):
+        work = {**work, "expected": Expected(disks={IMAGE: image.snapshots.next_id}, files=[])}
     if staged:
         work = EndUpload(action="end-upload", staged=staged, work=work)
     new = ordering.build(

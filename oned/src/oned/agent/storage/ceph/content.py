@@ -7,11 +7,8 @@ from functools import partial
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Location
-from oned.agent.storage.ceph.rbd import RbdImage
+from oned.agent.storage.ceph.rbd import EXPORT, RbdImage
 from oned.agent.storage.guest import Guest
-
-_EXPORT = "export"
-"""The temporary snapshot from which the present content is copied."""
 
 
 class RbdContent:
@@ -60,14 +57,14 @@ class RbdContent:
     async def export(self, image: Location, snapshot: int | None) -> None:
         await self.settle()
         await RbdImage(self._attempt, image).publish(partial(self._copy, snapshot))
-        await self._image.remove_snapshots(_EXPORT)
+        await self._image.remove_snapshots(EXPORT)
 
     async def settle(self) -> None:
         await self._finish_revert()
-        await self._image.remove_snapshots(_EXPORT)
+        await self._image.remove_snapshots(EXPORT)
 
     async def _copy(self, snapshot: int | None, target: str) -> None:
-        source = f"{self._name}@{_EXPORT if snapshot is None else snapshot}"
+        source = f"{self._name}@{EXPORT if snapshot is None else snapshot}"
         if snapshot is None:
             await self._capture(source)
         else:

@@ -14,12 +14,16 @@ from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.execution.attempt import Attempt, clock
 from oned.agent.protocol import Disk, Location
 from oned.agent.protocol.disk_types.ceph import cluster_of
-from oned.agent.storage import disks
+from oned.agent.protocol.expectations import IMAGE
+from oned.agent.storage import disks, unexpected
 from oned.agent.storage.ceph.facet import CEPH
+from oned.agent.storage.interface import CHECKPOINT_NAME
 
 OWNER = "onezone.owner"
 BASE = "snap"
 """The snapshot of an image from which the disks of VMs are cloned, as in OpenNebula."""
+EXPORT = "export"
+"""The temporary snapshot from which the present content is copied."""
 
 _REVERTING = "onezone.reverting."
 _FORMER = "onezone.former."
@@ -139,10 +143,16 @@ class RbdImage:
         await self._attempt.check()
         await self.cluster.rename(self.name, aside)
 
-    async def delete(self) -> None:
-        """Delete the image, its snapshots and an unfinished copy. That of another owner stays."""
+    async def delete(self, disk: str = IMAGE) -> None:
+        """Delete the image, its snapshots and an unfinished copy. That of another owner stays.
+
+        If it has snapshots that the order does not expect of ``disk``, it is renamed instead.
+        """
         attempt, cluster, found = self._attempt, self.cluster, await self.metadata()
-        if self.is_owned(found):
+        if found and self.is_owned(found) and (kept := await self._unexpected_snapshots(disk)):
+            await unexpected.report(attempt, [f"@{name}" for name in kept], f"{self.name}.aside-*")
+            await self.set_aside(found)
+        elif self.is_owned(found):
             await self.require_unused()
             await self.remove_snapshots()
             if found and self._former in found:
@@ -211,6 +221,11 @@ class RbdImage:
                 )
             await self._attempt.say(f"Waiting for {clients[0]} to close {self.name}")
             await self._attempt.pause(_POLL_SECONDS)
+
+    async def _unexpected_snapshots(self, disk: str) -> list[str]:
+        names = unexpected.snapshots(self._attempt, disk, await self.cluster.snapshots(self.name))
+        own = (BASE, EXPORT, _OVERWRITTEN)
+        return [name for name in names if not (name in own or CHECKPOINT_NAME.fullmatch(name))]
 
     async def _format(self, image: str, disk: Disk, scratch: str) -> None:
         system, lock = self._attempt.system, self._attempt.lock

@@ -59,7 +59,7 @@ class RbdVolume(Volume):
     async def delete(self) -> None:
         if not self._is_link:
             await self._inspect()
-            await self._image.delete()
+            await self._image.delete(self._disk["name"])
 
     async def track(self, device: str) -> TrackedRbd:  # noqa: ARG002
         await self._image.finish_revert(await self.require())

@@ -21,8 +21,9 @@ from oned.agent.protocol import (
     Remove,
     Result,
 )
+from oned.agent.protocol.expectations import IMAGE
 from oned.agent.protocol.path_rules import PRIVATE_DIRECTORIES, is_within
-from oned.agent.storage import disks
+from oned.agent.storage import disks, unexpected
 from oned.agent.storage.files import snapshot_files
 from oned.agent.system import ImageInfo
 
@@ -98,6 +99,12 @@ async def remove(attempt: Attempt, work: Remove) -> Result:
     system, path = attempt.system, work["path"]
     if await system.names(path):
         raise Failed(f"{path} is a directory, not an image")
+    # No list shows the leftovers of an image's file, so the image stays and tells of them.
+    if kept := await unexpected.snapshot_files(attempt, IMAGE, snapshot_files.directory(path)):
+        raise Failed(
+            f"{snapshot_files.directory(path)} has snapshots that the zone does not know:"
+            f" {unexpected.summary(kept)}. Move or delete them, and delete the image again"
+        )
     if await system.exists(dirname(path)):
         await disks.delete(attempt, path)
         await snapshot_files.delete_all(attempt, path)

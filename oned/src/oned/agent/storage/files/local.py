@@ -37,7 +37,7 @@ class LocalStore:
     async def delete(self, name: str) -> None:
         await self.require()
         await disks.delete(self._attempt, self.path(name))
-        await snapshot_files.delete_all(self._attempt, self.path(name))
+        await snapshot_files.delete_expected(self._attempt, self.path(name))
 
     async def delete_all(self) -> None:
         await directories.delete(self._attempt, self._directory, "", self._check_unused)

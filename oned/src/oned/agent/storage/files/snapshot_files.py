@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import partial
-from posixpath import dirname
+from posixpath import basename, dirname
 
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.trees import TREES
 from oned.agent.protocol import SNAPSHOTS_SUFFIX, Location
-from oned.agent.storage import disks
+from oned.agent.storage import disks, unexpected
 from oned.agent.system import System
 
 
@@ -45,14 +45,14 @@ async def copy(attempt: Attempt, source: Location, target: Location, wanted: Ite
 
 
 async def save(attempt: Attempt, path: str, image: Location) -> None:
-    """Give a persistent image exactly the snapshots of its disk."""
+    """Give a persistent image the snapshots of its disk. Its unexpected ones stay too."""
     system, disk = attempt.system, disks.local(path)
     if await system.exists(directory(path)):
         await remove_former_name(attempt, path)
         kept = await numbers(system, disk)
         await copy(attempt, disk, image, kept)
         for number in await numbers(system, image):
-            if number not in kept:
+            if not (number in kept or unexpected.snapshots(attempt, basename(path), [str(number)])):
                 await attempt.check()
                 await system.remove(path_of(image["path"], number), image["host"])
                 await system.sync(directory(image["path"]), image["host"])
@@ -65,6 +65,21 @@ async def remove_former_name(attempt: Attempt, path: str) -> None:
         if await system.real_path(link := path_of(path, number)) == await system.real_path(path):
             await attempt.check()
             await system.remove(link)
+
+
+async def delete_expected(attempt: Attempt, path: str) -> None:
+    """Delete the snapshots of a VM's disk, except those that the order does not expect."""
+    folder = directory(path)
+    kept = await unexpected.snapshot_files(attempt, basename(path), folder)
+    if not kept:
+        await delete_all(attempt, path)
+        return
+    for name in await attempt.system.names(folder):
+        if name not in kept:
+            await attempt.check()
+            await attempt.system.remove(f"{folder}/{name}")
+    await attempt.system.sync(folder)
+    await unexpected.report(attempt, kept, folder)
 
 
 async def delete_all(attempt: Attempt, path: str) -> None:

@@ -10,6 +10,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 from oned.agent.errors import AgentError, Failed
+from oned.agent.protocol.expectations import IMAGE
+from oned.agent.storage import unexpected
 from oned.agent.storage.lvm import activation, holding, tags
 from oned.agent.storage.lvm.facet import Group, Lv
 from oned.agent.storage.lvm.handle import ASIDE, PARTIAL, Found, VolumeHandle
@@ -145,8 +147,11 @@ async def remove_partials(handle: VolumeHandle) -> None:
             await remove(handle, group, found, _abandoned(handle, found))
 
 
-async def delete(handle: VolumeHandle) -> None:
-    """Delete the volume with all that belongs to it, and its pool if that is empty then."""
+async def delete(handle: VolumeHandle, disk: str = IMAGE) -> None:
+    """Delete the volume with all that belongs to it, and its pool if that is empty then.
+
+    If it has snapshots that the order does not expect of ``disk``, these are renamed and stay.
+    """
 
     def doomed(found: Found) -> list[Lv]:
         own = handle.family(found) if handle.is_owned(handle.current(found)) else []
@@ -160,6 +165,8 @@ async def delete(handle: VolumeHandle) -> None:
         return
     async with handle.locked() as (group, found):
         _require_no_clones(handle, found, doomed(found))
+        if handle.is_owned(handle.current(found)):
+            await _keep_unexpected(handle, group, found, disk)
         await remove(handle, group, found, doomed(found))
         for pool in (found[it] for it in sorted(pools & found.keys())):
             if any(it.pool == pool.name for it in found.values()):
@@ -186,6 +193,18 @@ async def set_aside(handle: VolumeHandle, found: Found) -> None:
         await holding.release(handle, group, fresh, handle.family(fresh))
         for volume in handle.family(fresh):
             await group.rename(volume.name, volume.name + suffix)
+
+
+async def _keep_unexpected(handle: VolumeHandle, group: Group, found: Found, disk: str) -> None:
+    """Under the group's lock, rename a volume's unexpected snapshots. This updates ``found``."""
+    attempt = handle.attempt
+    for number in unexpected.snapshots(attempt, disk, map(str, handle.snapshots(found))):
+        name = handle.snapshot(int(number))
+        aside = f"{name}{ASIDE}{attempt.order['id']}"
+        await holding.hold(handle, group, found, found[name])
+        await unexpected.report(attempt, [aside], handle.group_name)
+        await group.rename(name, aside)
+        found[aside] = found.pop(name)._replace(name=aside)
 
 
 def _abandoned(handle: VolumeHandle, found: Found) -> list[Lv]:

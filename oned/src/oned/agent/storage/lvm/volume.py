@@ -69,7 +69,7 @@ class LvmVolume(Volume):
 
     async def delete(self) -> None:
         if not self._is_link:
-            await allocation.delete(self._handle)
+            await allocation.delete(self._handle, self._disk["name"])
             await disks.remove_partial(self._attempt.system, disks.local(self._scratch))
             await self._unlink()
         else:

@@ -21,7 +21,7 @@ from oned.resources.vmgroups.model import NOWHERE
 from oned.resources.vms.capacity import demand, vnc_ports
 from oned.resources.vms.capacity.dedicated import booking
 from oned.resources.vms.history import transitions
-from oned.resources.vms.lifecycle import group_membership, work
+from oned.resources.vms.lifecycle import expectations, group_membership, work
 from oned.resources.vms.lifecycle.placements import (
     PLACEMENTS,
     Placement,
@@ -135,7 +135,9 @@ class Run:
 
     def control(self, action: str, role: Role = Role.HOME) -> Work:
         """Build the work of an action that needs only the machine."""
-        return {"action": action, "machine": work.machine(self.call, self.vm_at(role))}
+        machine = work.machine(self.call, self.vm_at(role))
+        # A former host may get this work much later, when the VM has other disks.
+        return expectations.added(self.call, self.vm, {"action": action, "machine": machine})
 
     def log(self, severity: str, message: str) -> None:
         transitions.log(self.draft, self.vm, severity, message)
@@ -265,6 +267,7 @@ class Run:
 
     def order(self, placement: Placement, wanted: Work, seconds: int, purpose: str) -> None:
         """Write an order. It replaces the host's open one, which the host's journal cancels."""
+        wanted = expectations.added(self.call, self.vm, wanted)
         if self.call.has(PLACEMENTS.level):
             wanted = {**wanted, "machine": {**wanted["machine"], "epoch": placement.epoch}}
         if placement.is_stored:

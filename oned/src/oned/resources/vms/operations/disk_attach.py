@@ -88,7 +88,7 @@ class AttachDisk(Operation):
 
     @delete.result
     def deleted(self, _run: Run, _result: Result) -> Next:
-        return ABORT  # A file that remains is deleted with the VM's directory.
+        return ABORT  # Whatever remains is listed as an orphan when the VM ends.
 
     def commit(self, run: Run) -> State:
         devices.mark(run.vm, "DISK", None)

@@ -99,7 +99,7 @@ class DetachDisk(Operation):
 
     @delete.result
     def deleted(self, _run: Run, _result: Result) -> Next:
-        return COMMIT  # A file that remains goes with the VM's directory; a volume is an orphan.
+        return COMMIT  # Whatever remains is listed as an orphan when the VM ends.
 
     def commit(self, run: Run) -> State:
         devices.remove_disk(run.draft, run.vm, self.disk_id)

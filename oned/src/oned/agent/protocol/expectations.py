@@ -1,0 +1,24 @@
+"""What an order that deletes expects to find. The host keeps everything else.
+
+The database may be older than the host, as after a restore. So such a work has the key
+``expected``, with an ``Expected``. An order without that key expects whatever it finds.
+"""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+IMAGE = "image"
+"""Stands for the disk's name in an order about an image."""
+
+
+class Expected(TypedDict):
+    """The data of a VM or an image that the zone knows.
+
+    Attributes:
+        disks: the next snapshot ID of each disk, by name. The zone has given out all lower IDs.
+        files: the other files in a VM's directory, such as the descriptions of system snapshots.
+    """
+
+    disks: dict[str, int]
+    files: list[str]

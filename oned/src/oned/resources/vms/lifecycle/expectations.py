@@ -1,0 +1,31 @@
+"""Tells a host which of a VM's data the zone knows, so that it deletes nothing else."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Work
+from oned.agent.protocol.expectations import Expected
+from oned.agent.protocol.system_snapshots import description_file
+from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
+from oned.resources.images.snapshot_tree import EMPTY
+from oned.resources.vms.machine import firmware, hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import disks
+
+_ACTIONS = frozenset(("delete", "delete-disk", "vacate", "save", "save-disk", "store"))
+"""Saving deletes snapshots of an image. Storing copies what the next order deletes."""
+
+
+def added(call: Call, vm: Vm, work: Work) -> Work:
+    """Return the work with the VM's present data as ``expected``, if it needs and lacks that."""
+    if work["action"] not in _ACTIONS or "expected" in work or not call.has(Level.SHARED_FAULTS):
+        return work
+    next_ids = {
+        disks.file_name(disk): vm.snapshots.get(int(disk["DISK_ID"]), EMPTY).next_id
+        for disk in vm.spec.vectors("DISK")
+    }
+    snapshots = (snapshot.get("HYPERVISOR_ID", "") for snapshot in vm.spec.vectors("SNAPSHOT"))
+    files = [*firmware.state_files(vm), *map(description_file, snapshots)]
+    if context := hardware.section(vm, "CONTEXT"):
+        files.append(disks.file_name(context))
+    return {**work, "expected": Expected(disks=next_ids, files=files)}
