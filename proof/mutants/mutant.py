@@ -9,8 +9,8 @@ from functools import lru_cache
 from pathlib import Path
 
 ZONE, CLOUD, SERIES, FEDERATION = "zone", "cloud", "series", "federation"
-FITNESS, CLOUD_FITNESS, SHARED = "fitness", "cloud-fitness", "shared"
-SUITES = ZONE, CLOUD, SERIES, FEDERATION, FITNESS, CLOUD_FITNESS, SHARED
+FITNESS, CLOUD_FITNESS, SHARED, RESTORES = "fitness", "cloud-fitness", "shared", "restores"
+SUITES = ZONE, CLOUD, SERIES, FEDERATION, FITNESS, CLOUD_FITNESS, SHARED, RESTORES
 """Named as in ``proof.sim.suites``."""
 
 SCENARIO = "scenario="

@@ -11,7 +11,17 @@ import time
 from lab.results import current_commit, save_proof
 from proof.sim.run import Result, in_parallel
 from proof.sim.shrink import shrink
-from proof.sim.suites import CLOUD, CLOUD_FITNESS, FEDERATION, FITNESS, SERIES, SHARED, ZONE, Suite
+from proof.sim.suites import (
+    CLOUD,
+    CLOUD_FITNESS,
+    FEDERATION,
+    FITNESS,
+    RESTORES,
+    SERIES,
+    SHARED,
+    ZONE,
+    Suite,
+)
 from proof.sim.table import Totals
 
 PROGRESS_EVERY = 200
@@ -23,6 +33,7 @@ def main() -> int:
     parser.add_argument("--seeds", default="0:2000", help="A:B, from A up to but without B")
     parser.add_argument("--cloud", action="store_true", help="seeds with hosts and VMs")
     parser.add_argument("--series", action="store_true", help="series of operations on VMs")
+    parser.add_argument("--restores", action="store_true", help="restores of a zone with VMs")
     parser.add_argument("--federation", action="store_true", help="three federated zones")
     parser.add_argument("--fitness", action="store_true", help="servers that are unfit to lead")
     parser.add_argument("--shared", action="store_true", help="faults of several servers, or all")
@@ -37,6 +48,7 @@ def main() -> int:
     given = parser.parse_args()
     suite = SERIES if given.series else CLOUD if given.cloud else ZONE
     suite = FEDERATION if given.federation else SHARED if given.shared else suite
+    suite = RESTORES if given.restores else suite
     if given.fitness:
         suite = CLOUD_FITNESS if given.cloud else FITNESS
     first, _, end = given.seeds.partition(":")
@@ -61,7 +73,7 @@ def main() -> int:
     lacking = totals.lacking(suite.expected)
     summary = "\n".join([*lacking, totals.line(seeds.start, time.monotonic() - started)])
     if not given.hashes:
-        if suite is FEDERATION:
+        if suite in (FEDERATION, RESTORES):
             print(totals.reached())
         print(summary)
     if given.write_table:

@@ -1,4 +1,4 @@
-"""The kinds of seeds: a zone alone, with VMs, series, three zones, impairments, shared faults."""
+"""The kinds of seeds: a zone, VMs, series, restores, three zones, impairments, shared faults."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from proof.sim import faults, liveness, run
 from proof.sim.cloud import faults as cloud_faults
 from proof.sim.cloud import run as cloud_run
 from proof.sim.cloud import series, series_steps
+from proof.sim.cloud.restores import run as restores_run
 from proof.sim.federation import faults as federation_faults
 from proof.sim.federation import run as federation_run
 from proof.sim.federation.judge import EVENTS
@@ -52,6 +53,13 @@ SERIES = Suite(
     lambda _seed: [],
     set(series_steps.STEPS),
     "series",
+)
+RESTORES = Suite(
+    "python -m proof.sim --restores",
+    restores_run.simulate,
+    restores_run.plan,
+    {*restores_run.KINDS},
+    "restores",
 )
 FEDERATION = Suite(
     "python -m proof.sim --federation",

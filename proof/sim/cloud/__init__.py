@@ -13,5 +13,6 @@ faults, sweep_faults        what happens to hosts and leaders
 trial                       the beginning and the end of each run
 run                         one seed: random operations under random faults
 series, series_steps        one seed: random operations that must keep to their ``markers``
+restores/                   one seed: the zone is restored in the middle of its operations
 sweep                       faults at each boundary of each case
 """

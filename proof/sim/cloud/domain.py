@@ -112,9 +112,13 @@ class Domain:
     def write(self, number: int) -> None:
         """The guest writes to all its disks, and flushes them."""
         self.counter = number
-        for target, file in self.disks.items():
-            assert isinstance(file.content, DiskImage)
-            file.content = replace(file.content, writes=(*file.content.writes, number))
-            file.synced = file.content
-            if (mirror := self.mirrors.get(target)) and mirror.is_in_sync:
-                mirror.file.content = mirror.file.synced = file.content
+        for target in self.disks:
+            self.write_to(target, number)
+
+    def write_to(self, target: str, number: int) -> None:
+        file = self.disks[target]
+        assert isinstance(file.content, DiskImage)
+        file.content = replace(file.content, writes=(*file.content.writes, number))
+        file.synced = file.content
+        if (mirror := self.mirrors.get(target)) and mirror.is_in_sync:
+            mirror.file.content = mirror.file.synced = file.content

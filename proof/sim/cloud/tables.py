@@ -79,6 +79,10 @@ class Vm:
     def has_failed(self) -> bool:
         return self.state.endswith("FAILURE")
 
+    @property
+    def is_locked(self) -> bool:
+        return self.xml.find("LOCK") is not None
+
     def __str__(self) -> str:
         return f"VM {self.oid} ({self.state}{self.host and ' on '}{self.host})"
 

@@ -131,7 +131,7 @@ class Users:
         """One call of oneadmin, of which the judge expects nothing."""
         return await self._call(operation, self._admin, method, *arguments)
 
-    async def act(self, vm: Vm, operation: str, *, as_admin: bool = False) -> None:
+    async def act(self, vm: Vm, operation: str, *, as_admin: bool = False) -> Outcome:
         """Call a verb: as the VM's owner, unless only oneadmin may."""
         verb, caller = VERBS[operation], self._admin
         if operation == "backup" and VAULT not in self._judge.tables.datastores:
@@ -142,7 +142,7 @@ class Users:
             method, arguments = "one.vm.action", (operation, vm.oid)
         if vm.xml.findtext("UID") != "0" and not (verb.needs_admin or as_admin):
             caller = self._alice
-        await self._request(vm.name, operation, caller, method, *arguments)
+        return await self._request(vm.name, operation, caller, method, *arguments)
 
     async def administer(self, method: str, *arguments: object) -> None:
         """Repeat an idempotent call of oneadmin until it succeeds."""
@@ -201,12 +201,14 @@ class Users:
 
     async def _request(
         self, name: str, operation: str, caller: SimCaller, method: str, *arguments: object
-    ) -> None:
+    ) -> Outcome:
         requests = self._judge.requests[name]
         vm = self._judge.tables.vm_named(name)
         before = None if vm and self._judge.tables.step_of(vm).kind else vm
         requests.begin(operation)
-        requests.end((await self._call(operation, caller, method, *arguments)).outcome, before)
+        outcome = (await self._call(operation, caller, method, *arguments)).outcome
+        requests.end(outcome, before)
+        return outcome
 
     async def _call(
         self, operation: str, caller: SimCaller, method: str, *arguments: object
