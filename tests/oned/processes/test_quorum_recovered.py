@@ -11,7 +11,7 @@ import shutil
 
 import pytest
 
-from tests.oned.processes.backups import allocate, documents, managed, onedb, until
+from tests.oned.processes.backups import allocate, documents, managed, onedb, run, until
 from tests.oned.processes.local_zone import LocalZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
@@ -100,6 +100,52 @@ def test_a_zone_goes_on_with_one_of_three_databases(tmp_path):
         zone.down()
     for server in (first, second, third):
         assert course.prepare(server["name"], request) == "Nothing to prepare.\n"
+
+
+def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
+    zone = LocalZone(tmp_path / "zone", servers=5)
+
+    def recover(server, *options):
+        own = course.inside.servers[server["name"]]
+        environment = own.environment(
+            auth_file=course.inside.auth_file, zone_endpoint=own.endpoint, bootstrap=""
+        )
+        done = run("recover", "-c", own.config.path, *options, environment=environment)
+        return done.returncode, done.stdout + done.stderr
+
+    def refusal(server):
+        code, text = recover(server, "--confirm")
+        assert code
+        return text
+
+    try:
+        zone.up()
+        course, (best, *lost, behind) = Course(zone), zone.listed()
+        zone.kill(behind)
+        assert "has a leader" in refusal(behind)
+        allocate(zone, best, "kept")
+        until(lambda: documents(zone, best) == ["kept"], "the survivor has every change")
+        for server in lost:
+            zone.kill(server)
+        assert f"{best['name']} has a newer log" in refusal(behind)
+        assert "in use" in refusal(best)
+        zone.kill(best)
+        course.inside.start(behind["name"])
+        course.inside.save()
+        code, preview = recover(best)
+        assert (code, preview.count("does not answer"), "--confirm" in preview) == (0, 3, True)
+
+        code, text = recover(best, "--confirm")
+        assert (code, text.count("onezone server-add")) == (0, 4)
+        assert recover(best, "--confirm")[1].startswith("Nothing to recover")
+        course.inside.start(best["name"])
+        course.inside.save()
+        until(lambda: zone.leader()["name"] == best["name"], "the survivor leads")
+        allocate(zone, best, "new")
+        course.join(behind["name"])  # It needs no command of its own.
+        until(lambda: documents(zone, behind) == ["kept", "new"], "it has a fresh copy")
+    finally:
+        zone.down()
 
 
 def test_a_founder_that_lost_its_volume_afterwards_makes_no_second_zone(tmp_path):

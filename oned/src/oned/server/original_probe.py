@@ -42,9 +42,10 @@ async def answer(
     has_leader = node.core.is_leading or node.core.leader_id != NO_SERVER
     history = node.lineage.history if is_usable else ""
     found = Answer(history=history, has_leader=has_leader)
-    if is_usable:  # for a standby's drill
+    if is_usable:  # for a standby's drill, and to choose among survivors
         found["applied"] = node.core.applied
         found["archive_seconds"] = archive.interval_seconds if archive else 0
+        found["last"] = node.core.log.last_term, node.core.log.last_index
     return web.json_response(found)
 
 

@@ -62,7 +62,7 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
     text = click.prompt("Token", hide_input=True) if is_typed else read_stdin_line()
     token = Token.parse(text)
     if force and start:
-        _systemctl("stop", UNIT)
+        systemctl("stop", UNIT)
     server = joining.join(where, token, config_path, os.environ, force=force)
     for path in server.kept:
         echo(f"Kept: {path}")
@@ -75,7 +75,7 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
             renewal.There(where, server.config.peer.directory, server.name),
         )
     echo(f"This machine is {server.name}. Its settings: {server.config.path}")
-    if not (start and _systemctl("enable", UNIT) and _systemctl("restart", UNIT)):
+    if not (start and systemctl("enable", UNIT) and systemctl("restart", UNIT)):
         echo("Start it with: oned serve")
         return
     if _votes(server.config, server.name):
@@ -133,7 +133,7 @@ def renew(config: Config, environment: Environment, authority: Path, place: str 
         echo("No certificate is due")
 
 
-def _systemctl(verb: str, unit: str) -> bool:
+def systemctl(verb: str, unit: str) -> bool:
     """Run ``systemctl`` on a unit. Return False without systemd, or if it fails."""
     program = shutil.which("systemctl")
     if program is None or not Path("/run/systemd/system").exists():

@@ -77,6 +77,13 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
         found = forced_bootstrap.held(environment.var / "one.db")
         echo(json.dumps(asdict(found) if found else None))
         return
+    carry_out(asked, config, environment)
+
+
+def carry_out(
+    asked: forced_bootstrap.Request | None, config: Config, environment: Environment
+) -> None:
+    """Do this stopped server's part of a rebuild, and print what was done."""
     try:
         done = forced_bootstrap.prepare(
             asked, config, environment, partial(_report, environment.var / REPORT)

@@ -46,12 +46,14 @@ class Answer(TypedDict):
             if the server does not report it.
         applied: its last entry. Earlier releases report neither this nor the next.
         archive_seconds: its ARCHIVE/INTERVAL.
+        last: the term and index at which its log ends, for ``onedb recover``.
     """
 
     history: str | None
     has_leader: bool
     applied: NotRequired[int]
     archive_seconds: NotRequired[int]
+    last: NotRequired[tuple[int, int]]
 
 
 @dataclass
