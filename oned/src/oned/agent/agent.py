@@ -8,6 +8,7 @@ from typing import TypeVar, cast
 
 from oned.agent import checking
 from oned.agent.actions import declared, guest_commands
+from oned.agent.backups import survey as backup_survey
 from oned.agent.backups import transfer
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
 from oned.agent.execution import group_locks, journal
@@ -108,6 +109,8 @@ class Agent:
                 return {"outcome": "done", "details": found}
             if query["query"] == "backup":
                 return await transfer.describe(self._system, query)
+            if query["query"] == "backups":
+                return await backup_survey.answer(self._system, query)
             if query["query"] == "check":
                 return await checking.check(self._mounts, query)
             if query["query"] == "stat":

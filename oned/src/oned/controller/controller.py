@@ -19,6 +19,7 @@ from oned.controller import (
     planner,
     retention,
 )
+from oned.controller.backup_survey import BackupSurveys
 from oned.controller.backups import BackupQueue
 from oned.controller.data_migrations import DataMigrator
 from oned.controller.drivers.interface import Driver
@@ -122,6 +123,7 @@ class _Leadership:
         self._record_leaps = partial(leap_recorder.run, changes)
         self._job_timetable = Timetable(changes, JOB_SCHEDULES, job_schedules.run_due)
         self._backups = BackupQueue(changes)
+        self._backup_surveys = BackupSurveys(changes, links, tasks, self._backups.rows_changed)
         self._commands = GuestCommands(changes, links, tasks)
         self._networks = network_updater.NetworkUpdater(changes)
         self._hooks = HookRunner(changes, tasks, execute)
@@ -242,6 +244,7 @@ class _Leadership:
         else:
             oid, datastore = int(key or 0), Datastore.parse(body) if body else None
             self._monitor.follow_datastore(oid, datastore)
+            self._backup_surveys.follow_datastore(oid)
             self._offers.put_datastore(oid, datastore)
         self._scheduler.zone_changed()
 

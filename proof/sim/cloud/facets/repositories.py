@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from oned.agent.facets.repositories import Archives
+from oned.agent.facets.repositories import Archives, StoredFile
 from oned.agent.protocol import Space
 from oned.agent.protocol.repositories import Repository
 from oned.agent.system import Lock
@@ -23,6 +23,13 @@ class _Archive:
 
     async def space(self) -> Space:
         return await self._system.space(self._path)
+
+    async def directories(self) -> list[str]:
+        return self._files.names(self._path)
+
+    async def stat(self, source: str) -> dict[str, StoredFile]:
+        """Simulated files have neither a size nor a date."""
+        return dict.fromkeys(await self.names(source), StoredFile(1, 0))
 
     async def labels(self) -> dict[str, str]:
         return {name: name for name in self._files.names(self._path) if "." not in name}

@@ -17,13 +17,13 @@ from oned.agent.facets.backups import BACKUPS
 from oned.agent.facets.repositories import REPOSITORIES, Archive
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.protocol import Result, backups, wire
-from oned.agent.protocol.backups import DESCRIPTION, Delete, Link, Merge, Store
+from oned.agent.protocol.backups import DESCRIPTION, RECORD, Delete, Link, Merge, Store
 from oned.agent.protocol.disks import megabytes
 from oned.agent.protocol.repositories import Describe, Repository
 from oned.agent.storage.interface import Exports
 from oned.agent.system import System
 
-_DESCRIPTION_MAX = 1_000_000
+DESCRIPTION_MAX = 1_000_000
 """It must fit into one reply."""
 
 
@@ -71,7 +71,8 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
         size = 0
         await system.remove(staging)
         await system.make_directory(directory)
-        for disk in _disks(await archive.names(last["source"])):
+        names = await archive.names(last["source"])
+        for disk in _disks(names):
             await attempt.say(f"Merging the increments of {disk}")
             chain = await fetch(attempt, archive, work["chain"], disk, f"{staging}/{disk}")
             path = f"{directory}/{backups.file_name(disk, last['id'])}"
@@ -81,9 +82,10 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
             size += await system.facet(TRANSFERS).size(path)
         if not size:
             raise Failed(f"The backup {last['source']} is missing")
-        description = await archive.read(last["source"], DESCRIPTION)
-        await system.write(f"{directory}/{DESCRIPTION}", description.encode())
-        await system.sync(f"{directory}/{DESCRIPTION}")
+        for name in (DESCRIPTION, RECORD) if RECORD in names else (DESCRIPTION,):
+            text = await archive.read(last["source"], name)
+            await system.write(f"{directory}/{name}", text.encode())
+            await system.sync(f"{directory}/{name}")
         await system.sync(directory)
         return megabytes(size)
 
@@ -117,8 +119,8 @@ async def describe(system: System, query: Describe) -> Result:
     if DESCRIPTION not in names:
         raise Failed(f"The backup {source} is missing in {query['repository']['path']}")
     description = "".join((await archive.read(source, DESCRIPTION)).split())
-    if len(description) > _DESCRIPTION_MAX:
-        raise Failed(f"Its {DESCRIPTION} has over {_DESCRIPTION_MAX} bytes. Restore it in place")
+    if len(description) > DESCRIPTION_MAX:
+        raise Failed(f"Its {DESCRIPTION} has over {DESCRIPTION_MAX} bytes. Restore it in place")
     details = {"description": wire.pieces(description), "disks": _disks(names)}
     return {"outcome": "done", "details": details}
 

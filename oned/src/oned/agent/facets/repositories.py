@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Optional, Protocol
+from typing import NamedTuple, Optional, Protocol
 
 from oned.agent.protocol import Space
 from oned.agent.protocol.repositories import Repository
 from oned.agent.system import Facet, Lock
+
+
+class StoredFile(NamedTuple):
+    """A file's size in bytes, and when it was written, in seconds since the epoch."""
+
+    size: int
+    modified: int
 
 
 class Archive(Protocol):
@@ -18,6 +25,9 @@ class Archive(Protocol):
     """
 
     async def space(self) -> Space: ...
+
+    async def directories(self) -> list[str]:
+        """List the repositories of a datastore. This archive must be that of its top directory."""
 
     async def labels(self) -> dict[str, str]:
         """Return the label of each complete backup, by source. OpenNebula's have none."""
@@ -30,6 +40,9 @@ class Archive(Protocol):
 
     async def names(self, source: str) -> list[str]:
         """List the files of a backup."""
+
+    async def stat(self, source: str) -> dict[str, StoredFile]:
+        """Describe the files of a backup, by name."""
 
     async def read(self, source: str, name: str) -> str:
         """Return the text of a small file."""

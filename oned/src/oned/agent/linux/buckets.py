@@ -18,15 +18,32 @@ from oned.agent.trust import client_context
 
 _SILENCE_SECONDS = 30
 _KEYS_MAX = 100
+_PAGES_MAX = 1000
 
 
 async def names(store: ObjectStore, prefix: str) -> list[str]:
     """List the first objects below a prefix, in alphabetical order and without the prefix."""
-    query = {"list-type": "2", "prefix": prefix, "max-keys": str(_KEYS_MAX)}
-    answer = await asyncio.to_thread(_request, store, "GET", "", query)
+    answer = await _list(store, {"prefix": prefix, "max-keys": str(_KEYS_MAX)})
+    return [key.removeprefix(prefix) for key in s3.values(answer, "Key")]
+
+
+async def directories(store: ObjectStore) -> list[str]:
+    """List the top directories of a bucket."""
+    query, prefixes = {"delimiter": "/"}, list[str]()
+    for _ in range(_PAGES_MAX):
+        answer = await _list(store, query)
+        prefixes += filter(None, s3.values(answer, "Prefix"))
+        if not (token := "".join(s3.values(answer, "NextContinuationToken"))):
+            return [prefix.rstrip("/") for prefix in prefixes]
+        query["continuation-token"] = token
+    raise Failed(f"The bucket's listing has more than {_PAGES_MAX} pages")
+
+
+async def _list(store: ObjectStore, query: Mapping[str, str]) -> bytes:
+    answer = await asyncio.to_thread(_request, store, "GET", "", {"list-type": "2", **query})
     if b"<ListBucketResult" not in answer:
         raise Failed("RESTIC_S3_ENDPOINT does not answer like S3")
-    return [key.removeprefix(prefix) for key in s3.values(answer, "Key")]
+    return answer
 
 
 async def delete(store: ObjectStore, key: str) -> None:

@@ -9,11 +9,12 @@ import re
 import shlex
 from collections.abc import Sequence
 from contextlib import suppress
+from datetime import datetime
 from posixpath import basename
 from typing import Any
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.facets.repositories import Archive, Archives
+from oned.agent.facets.repositories import Archive, Archives, StoredFile
 from oned.agent.linux import buckets, files, programs, remote
 from oned.agent.linux.programs import ProgramFailed
 from oned.agent.protocol import Space
@@ -46,6 +47,9 @@ class _Server:
             raise Failed(f"df on {self._repository['host']} does not show {self._path}")
         total, used, free = map(int, found.groups())
         return Space(total_mb=total, used_mb=used, free_mb=free)
+
+    async def directories(self) -> list[str]:
+        return await self._list(self._path)
 
     async def _is_local(self) -> bool:
         is_own = self._repository["user"] == pwd.getpwuid(os.getuid()).pw_name
@@ -90,6 +94,12 @@ class _Rsync(_Server):
 
     async def names(self, source: str) -> list[str]:
         return await self._list(self._directory(source))
+
+    async def stat(self, source: str) -> dict[str, StoredFile]:
+        script = 'find "$1" -maxdepth 1 -type f -exec stat -c "%s %Y %n" -- {} +'
+        output = await self._shell(script, self._directory(source))
+        lines = re.findall(r"^(\d+) (\d+) (.+)$", output, re.MULTILINE)
+        return {basename(path): StoredFile(int(size), int(time)) for size, time, path in lines}
 
     async def read(self, source: str, name: str) -> str:
         return await self._shell('cat -- "$1"', f"{self._directory(source)}/{name}")
@@ -149,6 +159,14 @@ class _Restic(_Server):
 
     async def names(self, source: str) -> list[str]:
         return sorted(await self._paths(source))
+
+    async def stat(self, source: str) -> dict[str, StoredFile]:
+        output = await self._restic("ls", "--no-lock", "--json", "--", source)
+        return {
+            node["name"]: StoredFile(node.get("size", 0), _seconds(node["mtime"]))
+            for node in map(json.loads, output.splitlines())
+            if node.get("type") == "file"
+        }
 
     async def read(self, source: str, name: str) -> str:
         return await self._restic("dump", "--no-lock", source, (await self._paths(source))[name])
@@ -229,6 +247,9 @@ class _ResticInS3(_Restic):
     async def sync(self) -> None:
         """An object is durable once it is listed."""
 
+    async def directories(self) -> list[str]:
+        return await buckets.directories(self._repository["store"])
+
     async def _create(self) -> None:
         store = self._repository["store"]
         left = await buckets.names(store, f"{self._path}/")
@@ -254,6 +275,11 @@ class _ResticInS3(_Restic):
             "AWS_SECRET_ACCESS_KEY": bucket["secret_key"],
             "AWS_DEFAULT_REGION": bucket["region"],
         }
+
+
+def _seconds(time: str) -> int:
+    """Convert one of restic's times. Python 3.9 parses no nanoseconds."""
+    return int(datetime.strptime(re.sub(r"\.\d+", "", time), "%Y-%m-%dT%H:%M:%S%z").timestamp())
 
 
 def facet() -> Archives:

@@ -15,7 +15,7 @@ from oned.agent.protocol.group_locks import Inquiry
 from oned.agent.protocol.inventory import Inventory
 from oned.agent.protocol.links import Link, Tags
 from oned.agent.protocol.records import Carrier, RecordQuery
-from oned.agent.protocol.repositories import Describe
+from oned.agent.protocol.repositories import Describe, SurveyBackups
 from oned.agent.protocol.rulesets import Enforce
 from oned.agent.protocol.usage import Usage
 
@@ -372,7 +372,16 @@ class CommandStatus(TypedDict):
 
 
 Query = Union[
-    Stat, Measure, CommandStatus, Describe, Enforce, Inquiry, Footprints, Check, RecordQuery
+    Stat,
+    Measure,
+    CommandStatus,
+    Describe,
+    SurveyBackups,
+    Enforce,
+    Inquiry,
+    Footprints,
+    Check,
+    RecordQuery,
 ]
 """Safe to repeat, and in no journal. Only ``Enforce``, ``Inquiry`` and ``WriteRecords`` write."""
 

@@ -14,6 +14,9 @@ from oned.agent.protocol.repositories import Repository
 DESCRIPTION = "vm.xml"
 """Holds the VM's XML in base64."""
 
+RECORD = "vm.record"
+"""Holds the VM's sealed record. Older backups have none."""
+
 DUMMY_SOURCE = "dummy-backup-id"
 """The source of a backup that has no files."""
 

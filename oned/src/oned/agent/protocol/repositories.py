@@ -52,3 +52,33 @@ class Describe(TypedDict):
     query: Literal["backup"]
     repository: Repository
     source: str
+
+
+class SurveyBackups(TypedDict):
+    """Ask what a backup datastore holds. The answer is in the result's details.
+
+    ``directories`` gives a ``Listing`` of the datastore, and ``labels`` one of the backups in a
+    directory, each after ``name``. ``backup`` gives the ``BackupDetails`` of the source ``name``.
+    """
+
+    query: Literal["backups"]
+    repository: Repository
+    about: Literal["directories", "labels", "backup"]
+    name: str
+
+
+class Listing(TypedDict):
+    """A page of directories, or of sources with their labels."""
+
+    entries: dict[str, str]
+    has_more: bool
+
+
+class BackupDetails(TypedDict):
+    """The texts are in ``wire.pieces``. One is empty if it is missing or too long for a reply."""
+
+    files: list[str]
+    size_mb: int
+    date: int
+    description: list[str]
+    record: list[str]

@@ -91,6 +91,11 @@ def check(datastore: Datastore) -> None:
     checks.warn(template, *_SCHEMA.warnings(template))
 
 
+def has_backup_files(datastore: Datastore) -> bool:
+    """Whether it is a backup datastore with a driver that stores files."""
+    return datastore.is_backup and datastore.ds_mad in _ADDRESSES
+
+
 def places(datastore: Datastore) -> dict[str, str]:
     """Return the settings that direct hosts to a machine or a directory."""
     return checks.given({name: datastore.template.get(name) for name in PLACES})

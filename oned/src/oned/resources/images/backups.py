@@ -8,9 +8,10 @@ from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, action_error, transient
 from oned.model.tables import orders, rows
+from oned.model.tables.entry import Reader
 from oned.model.tables.orders import Target
 from oned.resources import datastores
-from oned.resources.datastores import Datastore, repositories, space
+from oned.resources.datastores import Datastore, repositories, space, unverified
 from oned.resources.images.model import Image, State
 from oned.template import types
 
@@ -22,6 +23,28 @@ _RESTORING = rows.search(
     "SELECT vm FROM operations WHERE kind = 'backup-restore' AND arguments LIKE ? LIMIT 1",
 )
 _BACKING_UP = rows.search("vm_backups", "SELECT vm FROM vm_backups WHERE image = ? LIMIT 1")
+_OF_VM = rows.search(
+    "object_references",
+    "SELECT owner_id FROM object_references WHERE relation = 'IMAGE/VMS' AND member_id = ?",
+)
+
+
+def of_vm(tables: Reader, vm: int) -> set[int]:
+    """Search for the complete backups of a VM. For one that exists, use its own list instead."""
+    used = Image.load_all(tables, {int(oid or 0) for (oid,) in tables.rows(*_OF_VM(vm))})
+    return {image.oid for image in used if image.is_backup and image.source}
+
+
+def hold(call: Call, image: Image) -> str:
+    """Say why a backup must not be extended, merged or deleted; empty if it may."""
+    if unverified.differs(call.reader, image.oid):
+        return f"Backup {image.oid} has changed since the restored point. See 'onezone reclaim'"
+    datastore = image.datastore_id
+    if is_dummy(image) or not unverified.is_unsurveyed(
+        call.reader, datastore=datastore, image=image.oid
+    ):
+        return ""
+    return f"Backup {image.oid} is not compared with datastore {datastore} since the zone's restore"
 
 
 def saved_vm(image: Image) -> int:
@@ -34,11 +57,15 @@ def is_dummy(image: Image) -> bool:
 
 
 def repository(call: Call, image: Image) -> Repository:
+    return repositories.repository(call.view(Datastore, image.datastore_id), directory(call, image))
+
+
+def directory(call: Call, image: Image) -> str:
     """Each VM has its own. In OpenNebula, the VMs of a backup job share a restic repository."""
     datastore = call.view(Datastore, image.datastore_id)
     job = types.Integer().read(image.template.get("BACKUP_JOB_ID"), None)
     is_shared = datastore.ds_mad == "restic" and job is not None
-    return repositories.repository(datastore, f"job_{job}" if is_shared else str(saved_vm(image)))
+    return f"job_{job}" if is_shared else str(saved_vm(image))
 
 
 def worker(call: Call, image: Image) -> Target:
@@ -61,6 +88,8 @@ def load_readable(call: Call, oid: int, increment: int) -> Image:
     image = call.load_authorized(Image, oid, Right.USE)
     if not image.is_backup:
         raise action_error("Image has to be of type BACKUP", attribute="IMAGE_ID")
+    if image.has_failed and (reason := hold(call, image)):
+        raise action_error(reason, attribute="IMAGE_ID")
     if not image.source or image.state not in (State.READY, State.LOCKED):
         raise action_error(
             f"Cannot restore a backup in state {image.state_name}", attribute="IMAGE_ID"

@@ -85,7 +85,7 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
     """Delete an image's file, and the image when the host has confirmed that.
 
     ``force`` cancels a copy in progress, and deletes the image even if the file cannot be deleted.
-    For an image in DELETE it stops waiting for the host.
+    For an image in DELETE it stops waiting for the host. A held backup keeps its files.
 
     Raises:
         Failure: the caller may not, or the image is in use. The draft is unchanged then.
@@ -94,9 +94,12 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
     found = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
     if found.is_backup:
         backups.check_unused(call, found)
-        if found.read_only or (force and (found.state == State.DELETE or not found.source)):
+        hold = backups.hold(call, found)
+        if found.read_only or (force and (hold or found.state == State.DELETE or not found.source)):
             drop(draft, draft.edit(Image, oid))
         elif found.state != State.DELETE:
+            if hold:
+                raise action_error(f"Cannot delete image. {hold}")
             _check_unlocked(found, force=force)
             delete_backup(draft, draft.edit(Image, oid), force=force)
         return

@@ -7,6 +7,7 @@ from enum import IntEnum
 from typing import ClassVar, TypeVar
 
 from oned.agent.protocol import disk_types
+from oned.agent.protocol.backups import DUMMY_SOURCE
 from oned.model.access.acl import ObjectType
 from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
@@ -31,7 +32,7 @@ from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.pools.paths import BodyFields
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
-from oned.resources.datastores import backends
+from oned.resources.datastores import backends, unverified
 from oned.resources.images import attributes, urls
 from oned.resources.images.increments import DISK_IDS, INCREMENTS, Increment
 from oned.resources.images.snapshot_tree import EMPTY, NONE, OF_IMAGE, Tree
@@ -285,10 +286,23 @@ def _updated(call: Call, image: Image, former: Template) -> None:
 
 
 _PATH = BodyFields(Image.KIND, "PATH")
+_BACKUP = BodyFields(Image.KIND, "SOURCE", "STATE", "DATASTORE_ID")
+_TYPE, _STATE = BodyFields(Image.KIND, "TYPE"), BodyFields(Image.KIND, "STATE")
 
 
-def _shown(call: Call, _oid: int, body: str) -> str:
+def _shown_backup(call: Call, oid: int, body: str) -> str:
+    """Show a backup as LOCKED until a restored zone knows that its files still exist."""
+    source, state, datastore = _BACKUP.read(body)
+    is_ready = state == State.READY and source != DUMMY_SOURCE
+    if is_ready and unverified.is_unsurveyed(call.reader, datastore=datastore, image=oid):
+        return _STATE.replace(body, f"<STATE>{State.LOCKED}</STATE>")
+    return body
+
+
+def _shown(call: Call, oid: int, body: str) -> str:
     """The owner gets the URL back whole: Terraform replaces an image whose PATH differs."""
+    if _TYPE.read(body)[0] == Type.BACKUP:
+        return _shown_backup(call, oid, body)
     if not any(map(body.__contains__, "@?#;")) or _PATH.read(body)[0][:1] in ("", "/"):
         return body
     image = Image.parse(body)

@@ -53,9 +53,8 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     else:
         image = _create(draft, vm, datastore, size_mb)
         image.backup_disk_ids = ids
-        contents.record(call, image, disks)
-        if any("IMAGE_ID" in it and it not in disks for it in settings.eligible(vm)):
-            image.template.set("BACKUP_SELECTED_DISKS", "YES")
+        for name, value in attributes(call, vm, ids).items():
+            image.template.set(name, value)
         vm.backups = vm.backups.without_chain()
         if tracks:
             vm.backups = vm.backups.configured(INCREMENTAL_BACKUP_ID=image.oid)
@@ -65,6 +64,16 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     label = f"{call.fresh[:10]}{draft.new_id(BACKUPS.name):06x}"
     host = vm.current_history.hid
     return backup._replace(image=image.oid, host=host, label=label, reserved_mb=size_mb)
+
+
+def attributes(call: Call, vm: Vm, disk_ids: set[int]) -> dict[str, str]:
+    """Return the attributes that say which of a VM's disks a backup holds."""
+    image, eligible = Image(name=""), settings.eligible(vm)
+    saved = [disk for disk in eligible if int(disk["DISK_ID"]) in disk_ids]
+    contents.record(call, image, saved)
+    if any("IMAGE_ID" in disk and disk not in saved for disk in eligible):
+        image.template.set("BACKUP_SELECTED_DISKS", "YES")
+    return {name: image.template.get(name) for name in image.template.names()}
 
 
 def release(draft: Draft, backup: Backup) -> None:
@@ -114,34 +123,45 @@ def _chain(draft: Draft, vm: Vm, datastore: Datastore, disk_ids: set[int]) -> Im
         and image.backup_disk_ids == disk_ids
         and 0 < len(image.increments) < INCREMENTS_MAX
         and backups.is_dummy(image) == (vm.current_history.vm_mad == DUMMY)
+        and not backups.hold(draft.call, image)
     )
     return image if fits else None
 
 
 def _create(draft: Draft, vm: Vm, datastore: Datastore, size_mb: int) -> Image:
-    call, now = draft.call, datetime.fromtimestamp(draft.call.now, UTC)
-    image = Image(
-        name=f"{vm.oid} {now:%d}-{_MONTHS[now.month - 1]} {now:%H.%M.%S}",
-        uid=vm.uid,
-        gid=vm.gid,
-        uname=vm.uname,
-        gname=vm.gname,
+    image = build(vm.oid, datastore, draft.call.now)
+    image.uid, image.uname, image.gid, image.gname = vm.uid, vm.uname, vm.gid, vm.gname
+    image.size = size_mb
+    usage.charge(draft, vm.uid, vm.gid, image.usage())
+    insert(draft, image, vm.oid, datastore)
+    return image
+
+
+def build(vm: int, datastore: Datastore, date: int) -> Image:
+    """Return the image for a VM's backup, still without an owner and a size."""
+    time = datetime.fromtimestamp(date, UTC)
+    return Image(
+        name=f"{vm} {time:%d}-{_MONTHS[time.month - 1]} {time:%H.%M.%S}",
         type=Type.BACKUP,
         persistent=True,
-        regtime=call.now,
-        modtime=call.now,
+        regtime=date,
+        modtime=date,
         format="raw",  # as in OpenNebula, although the files are qcow2
-        size=size_mb,
         datastore_id=datastore.oid,
         datastore=datastore.name,
     )
-    usage.charge(draft, vm.uid, vm.gid, image.usage())
+
+
+def insert(draft: Draft, image: Image, vm: int, datastore: Datastore) -> None:
+    """Add a backup's image to its datastore, under a name that its owner does not use yet."""
+    call, drafted = draft.call, draft.row("names of new backups", set[str], lambda _: None)
     draft.insert(image)
-    if objects.named(call.reader, Image.KIND, image.name, vm.uid) is not None:
+    namesake = objects.named(call.reader, Image.KIND, image.name, image.uid)
+    if namesake is not None or image.name in drafted:
         image.name += f" {image.oid}-{call.fresh[:6]}"
-    image.vms.add(vm.oid)
+    drafted.add(image.name)
+    image.vms.add(vm)
     datastore.images.add(image.oid)
-    return image
 
 
 @DELETED.of(Image)

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from oned.model.calls.call import Call
 from oned.model.pools.paths import BodyPath
 from oned.model.vm_states import State
+from oned.resources.datastores import unverified
 from oned.resources.hosts import fences
 from oned.resources.vm_sets.backupjobs.model import DEFAULT_PRIORITY, BackupJob
 from oned.resources.vms.lifecycle.placements import Role
@@ -60,6 +61,8 @@ class Turns:
         begun: list[Any] = call.reader.rows(_BEGUN)
         if lost := [vm for vm, host, _, _ in begun if fences.is_off(call.reader, host)]:
             return int(lost[0])
+        if any(not survey.error for survey in unverified.awaited(call.reader)):
+            return None  # Before its chain is compared, an increment would become a full backup.
         limits = call.config.backups
         if 0 < limits.most <= len(begun):
             return None

@@ -27,6 +27,9 @@ from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import COMMIT, engine, store
 from oned.resources.vms.model import Vm
 
+MERGED = "ff"
+"""A merge has the label of the backup that has caused it, followed by this."""
+
 
 def begin(draft: Draft, backup: Backup, host: Target, staging: str, size_mb: int) -> None:
     """Have a host store the copy that it has made. The estimate becomes the real size."""
@@ -104,7 +107,8 @@ def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
 
 def _deletable(draft: Draft, vm: Vm, backup: Backup, found: Iterable[Image]) -> list[Image]:
     """Return the images without a lock that the VM's owner and the requester may both delete."""
-    call, unlocked = draft.call, [it for it in found if not it.lock]
+    call = draft.call
+    unlocked = [image for image in found if not (image.lock or backups.hold(call, image))]
     try:
         users = [callers.caller(call, vm.uid)]
         if requester := draft.get(REQUESTERS, vm.oid):
@@ -136,7 +140,7 @@ def _delete_older(draft: Draft, found: list[Image], keep: int) -> None:
 
 
 def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
-    call, label = draft.call, f"{label}ff"
+    call, label = draft.call, f"{label}{MERGED}"
     work = Merge(
         action="merge-backups",
         repository=backups.repository(call, image),

@@ -1,0 +1,42 @@
+"""Lists what a backup datastore holds, for a zone with a new history. It changes nothing."""
+
+from __future__ import annotations
+
+from oned.agent.backups import transfer
+from oned.agent.facets.repositories import REPOSITORIES
+from oned.agent.protocol import Result, wire
+from oned.agent.protocol.backups import DESCRIPTION, RECORD
+from oned.agent.protocol.disks import megabytes
+from oned.agent.protocol.repositories import BackupDetails, SurveyBackups
+from oned.agent.system import System
+
+PAGE_ENTRIES = 2000
+
+
+async def answer(system: System, query: SurveyBackups) -> Result:
+    """Return a page of directories or of backups, or the details of one backup."""
+    archive, name = system.facet(REPOSITORIES)(query["repository"], None), query["name"]
+    if query["about"] == "directories":
+        return _page(dict.fromkeys(await archive.directories(), ""), after=name)
+    if query["about"] == "labels":
+        return _page(await archive.labels(), after=name)
+    files, room = await archive.stat(name), transfer.DESCRIPTION_MAX
+    texts = {DESCRIPTION: "", RECORD: ""}
+    for file_name in texts:
+        if file_name in files and files[file_name].size <= room:
+            room -= files[file_name].size
+            texts[file_name] = "".join((await archive.read(name, file_name)).split())
+    details = BackupDetails(
+        files=sorted(files),
+        size_mb=max(megabytes(sum(file.size for file in files.values())), 1),
+        date=max((file.modified for file in files.values()), default=0),
+        description=wire.pieces(texts[DESCRIPTION]),
+        record=wire.pieces(texts[RECORD]),
+    )
+    return {"outcome": "done", "details": dict(details)}
+
+
+def _page(entries: dict[str, str], *, after: str) -> Result:
+    names = sorted(name for name in entries if name > after)
+    page = {name: entries[name] for name in names[:PAGE_ENTRIES]}
+    return {"outcome": "done", "details": {"entries": page, "has_more": len(names) > len(page)}}

@@ -1,0 +1,166 @@
+"""Surveys the backup datastores after a new history. The next leader repeats an open survey."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Awaitable, Callable
+from functools import partial
+from itertools import count
+from typing import Literal, TypeVar
+
+import msgspec
+
+from oned.agent.backoff import Backoff
+from oned.agent.protocol import Result
+from oned.agent.protocol.repositories import BackupDetails, Listing, SurveyBackups
+from oned.controller.drivers.interface import Unreachable
+from oned.controller.links import Links
+from oned.controller.tasks import Tasks
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure, action_error
+from oned.model.tables.orders import Target
+from oned.resources import datastores
+from oned.resources.backups.chains import comparison, stored
+from oned.resources.backups.chains.comparison import Directory
+from oned.resources.datastores import Datastore, repositories, unverified
+from oned.transactions.changes import Changes
+
+RETRY_SECONDS = (1.0, 30.0)
+QUERY_SECONDS = 120
+"""Restic loads a repository's index for each file that it reads."""
+DIRECTORIES_AT_ONCE = 4
+"""Each may need a login to the backup server, and sshd drops more than ten at once."""
+PAGES_MAX = 1000
+
+T = TypeVar("T")
+Ask = Callable[[Target, SurveyBackups], Awaitable[Result]]
+
+
+class BackupSurveys:
+    """Runs a task for each datastore that is awaited. ``attempted`` is called after each try."""
+
+    def __init__(
+        self, changes: Changes, links: Links, tasks: Tasks, attempted: Callable[[], None]
+    ) -> None:
+        self._changes, self._links, self._tasks = changes, links, tasks
+        self._attempted = attempted
+
+    def follow_datastore(self, oid: int) -> None:
+        """Start the survey of a datastore if it needs one."""
+        key = "backup survey", oid
+        if key not in self._tasks and self._is_open(oid):
+            self._tasks.start(key, partial(self._run, oid))
+
+    def _is_open(self, oid: int) -> bool:
+        return unverified.load(self._changes.services.database.reader, oid) is not None
+
+    async def _run(self, oid: int) -> None:
+        for turn, pause in zip(count(), Backoff(*RETRY_SECONDS), strict=False):
+            await Survey(self._changes, self._ask, oid, turn).run()
+            self._attempted()
+            if not self._is_open(oid):
+                return
+            await asyncio.sleep(pause)
+
+    async def _ask(self, target: Target, query: SurveyBackups) -> Result:
+        try:
+            async with asyncio.timeout(QUERY_SECONDS), self._links.to(target) as connection:
+                return await connection.ask(query)
+        except TimeoutError:
+            raise Unreachable(f"no answer from {target.host}") from None
+
+
+class Survey:
+    """One attempt to compare a datastore. Each ``turn`` asks another host, if there are several."""
+
+    def __init__(self, changes: Changes, ask: Ask, datastore: int, turn: int = 0) -> None:
+        self._changes, self._send, self._oid, self._turn = changes, ask, datastore, turn
+        self._errors: dict[Directory, str] = {}
+        self._waiting: list[Directory] = []
+        self._is_silent = False
+
+    async def run(self) -> None:
+        """Compare all directories that answer, and record whether any is left."""
+        try:
+            self._waiting = await self._directories()
+        except (Failure, Unreachable) as error:
+            await self._changes.decide(comparison.conclude, self._oid, _text(error), [])
+            return
+        async with asyncio.TaskGroup() as workers:
+            for _ in range(DIRECTORIES_AT_ONCE):
+                workers.create_task(self._work())
+        left = sorted([*self._errors, *self._waiting])
+        message = min(self._errors.values(), default="")
+        await self._changes.decide(comparison.conclude, self._oid, message, left)
+
+    async def _directories(self) -> list[Directory]:
+        """List the directories that exist or should, and are not compared yet."""
+        present = set(filter(comparison.DIRECTORY.fullmatch, await self._list("directories", "")))
+        images = defaultdict[str, list[int]](list)
+        for oid in self._changes.read(lambda call: sorted(call.view(Datastore, self._oid).images)):
+            if name := self._changes.read(comparison.directory_of, oid):
+                images[name].append(oid)
+            await asyncio.sleep(0)
+        if images and not present:  # Deleting backups leaves their directories.
+            raise action_error("It is empty, although the zone lists backups. Is it mounted?")
+        survey = self._changes.read(lambda call: unverified.load(call.reader, self._oid))
+        names = (survey and survey.directories) or present | images.keys()
+        return [Directory(self._oid, name, tuple(images[name])) for name in sorted(names)]
+
+    async def _work(self) -> None:
+        while self._waiting and not self._is_silent:
+            directory = self._waiting.pop()
+            try:
+                await self._compare(directory)
+            except (Failure, Unreachable) as error:
+                self._errors[directory] = f"Directory {directory.name}: {_text(error)}"
+                self._is_silent |= isinstance(error, Unreachable)
+                self._is_silent |= len(self._errors) > comparison.LEFT_MAX
+
+    async def _compare(self, directory: Directory) -> None:
+        known = self._changes.read(comparison.known_sources, directory)
+        labels, later = await self._list("labels", directory.name), []
+        for source, label in labels.items():
+            if source not in known and stored.LABEL.fullmatch(label):
+                details = await self._ask("backup", directory.name, source, BackupDetails)
+                if backup := self._changes.read(stored.parse, source, label, details):
+                    later.append(backup)
+        await self._changes.decide(comparison.record, directory, known, labels, later)
+
+    async def _list(
+        self, about: Literal["directories", "labels"], directory: str
+    ) -> dict[str, str]:
+        entries: dict[str, str] = {}
+        after = ""
+        for _ in range(PAGES_MAX):
+            page = await self._ask(about, directory, after, Listing)
+            entries |= page["entries"]
+            after = max(page["entries"], default=after)
+            if not page["has_more"]:
+                return entries
+        raise action_error(f"Its listing has more than {PAGES_MAX} pages")
+
+    async def _ask(
+        self,
+        about: Literal["directories", "labels", "backup"],
+        directory: str,
+        name: str,
+        answer: type[T],
+    ) -> T:
+        def build_query(call: Call) -> tuple[Target, SurveyBackups]:
+            datastore = call.view(Datastore, self._oid)
+            target = datastores.target(call, datastore, self._turn)
+            place = repositories.with_password(call, repositories.repository(datastore, directory))
+            query = SurveyBackups(query="backups", repository=place, about=about, name=name)
+            return target or datastores.required_target(call, datastore), query
+
+        result = await self._send(*self._changes.read(build_query))
+        try:
+            return msgspec.convert(result.get("details"), answer)
+        except msgspec.ValidationError as error:
+            raise action_error(result.get("message") or f"Invalid answer: {error}") from None
+
+
+def _text(error: Failure | Unreachable) -> str:
+    return error.text if isinstance(error, Failure) else str(error) or "no answer"

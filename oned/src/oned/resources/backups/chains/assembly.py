@@ -1,0 +1,53 @@
+"""Puts the backups of one VM together into chains that can be restored.
+
+Numbers and dates do not say what belongs together: a VM has many chains, and two histories may
+each have continued the same one. Labels do, since each increment names its parent's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from oned.resources.backups.chains.stored import Stored
+
+
+def assemble(backups: Iterable[Stored]) -> list[list[Stored]]:
+    """Return the complete chains, each with its full backup first, and the longest-lived first.
+
+    No backup is in two chains, so deleting one never harms another. An increment whose parent is
+    missing is in none.
+    """
+    unused = {backup.label: backup for backup in backups}
+    merges = {backup.merged_by: backup for backup in unused.values() if backup.merged_by}
+    chains = []
+    for last in sorted(unused.values(), key=_rank, reverse=True):
+        if last.label in unused and (chain := _ending_in(last, unused, merges)):
+            chains.append(chain)
+            for backup in chain:
+                del unused[backup.label]
+                merges.pop(backup.merged_by, None)
+    return chains
+
+
+def _rank(backup: Stored) -> tuple[int, bool, int, str]:
+    return backup.increment.id, bool(backup.merged_by), backup.increment.date, backup.label
+
+
+def _ending_in(
+    last: Stored, unused: Mapping[str, Stored], merges: Mapping[str, Stored]
+) -> list[Stored]:
+    """Follow the parents back to a full backup. Return nothing if one is missing.
+
+    A merge stands in for the increment with its number. It comes first even if that increment
+    still exists, because the former leader may have ordered its deletion.
+    """
+    chain, merged = [last], dict[int, Stored]()
+    while (child := chain[-1]).parent:
+        for label in (child.label, child.parent):
+            if merge := merges.get(label):
+                merged.setdefault(merge.increment.id, merge)
+        parent = merged.get(child.increment.id - 1) or unused.get(child.parent)
+        if parent is None or parent.increment.id >= child.increment.id:
+            return []
+        chain.append(parent)
+    return chain[::-1]

@@ -1,0 +1,200 @@
+"""Compares one directory of a backup datastore with the zone's images, and stores what differs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import transient
+from oned.model.pools.objects import NO_OID
+from oned.model.tables import counters
+from oned.resources.backups.chains import assembly, rows
+from oned.resources.backups.chains.rows import ChainDifference, Change
+from oned.resources.backups.chains.stored import Stored
+from oned.resources.datastores import Datastore, unverified
+from oned.resources.images import Image, State, backups
+from oned.resources.images.increments import Increment
+from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.model import Vm
+
+DIRECTORY = re.compile(r"(job_)?(0|[1-9][0-9]{0,9})")
+"""The names of the directories that hold backups."""
+
+LEFT_MAX = 256
+"""If more directories or images than this could not be compared, the whole datastore stays held."""
+
+
+class Directory(NamedTuple):
+    """A directory of a backup datastore, with the images that it had when the survey began."""
+
+    datastore: int
+    name: str
+    images: tuple[int, ...] = ()
+
+
+def directory_of(call: Call, oid: int) -> str:
+    """Return the directory with the files of a backup image; empty if it has none."""
+    image = Image.load(call.reader, oid)
+    return backups.directory(call, image) if image and _has_files(image) else ""
+
+
+def known_sources(call: Call, directory: Directory) -> set[str]:
+    """Return the backups that the zone lists in a directory.
+
+    Raises:
+        Failure: a backup is writing to the directory, so it must be compared later.
+    """
+    return {link["source"] for image in _images(call, directory) for link in backups.chain(image)}
+
+
+def record(
+    call: Call,
+    directory: Directory,
+    known: Collection[str],
+    labels: Mapping[str, str],
+    later: Sequence[Stored],
+) -> None:
+    """Store how a directory differs, and mark the images that cannot be restored.
+
+    Args:
+        call: the leader's decision.
+        directory: the one that was listed.
+        known: what ``known_sources`` returned before that.
+        labels: those of all its backups, by source.
+        later: its backups that the zone does not know.
+
+    Raises:
+        Failure: the zone has changed the directory meanwhile, so it must be listed again.
+    """
+    if known_sources(call, directory) != known:
+        raise transient("Its backups have changed during the survey")
+    images = [image for image in _images(call, directory) if image.state != State.DELETE]
+    names = {backup.origin.vm: backup.origin.name for backup in later if backup.origin}
+    draft, last_vm = Draft(call), NO_OID
+    for oid in sorted({*names, *map(backups.saved_vm, images)}):
+        if directory.name.isdecimal() and directory.name != str(oid):
+            continue
+        vm = Vm.load(call.reader, oid)
+        own_images = [image for image in images if backups.saved_vm(image) == oid]
+        own_later = [backup for backup in later if _is_of(backup, oid, vm)]
+        changes = tuple(_compare(own_images, labels, own_later))
+        name = vm.name if vm else names.get(oid, "")
+        rows.save(draft, ChainDifference(oid, name, directory.datastore, directory.name, changes))
+        last_vm = oid
+    for image in images:
+        if not image.has_failed and any(link["source"] not in labels for link in backups.chain(image)):
+            message = "Its files were merged or deleted after the zone's restored point."
+            draft.edit(Image, image.oid).fail(f"{message} See 'onezone reclaim'", call.now)
+    if any(write.before != write.after for write in draft.changes()):
+        draft.commit(counters.raise_to(Vm.KIND.table, last_vm))  # No new VM gets these backups.
+
+
+def conclude(call: Call, datastore: int, error: str, left: Sequence[Directory]) -> None:
+    """End the survey of a datastore, or record its error and the directories that are ``left``."""
+    survey = unverified.load(call.reader, datastore)
+    if survey is None:
+        return
+    changed = replace(survey, error=error)
+    images = tuple(image for directory in left for image in directory.images)
+    if 0 < max(len(left), len(images)) <= LEFT_MAX:
+        names = tuple(directory.name for directory in left)
+        changed = replace(changed, directories=names, images=images)
+    if not error:
+        with Draft(call) as draft:
+            unverified.end(draft, call.view(Datastore, datastore))
+    elif changed != survey:
+        with Draft(call) as draft:
+            unverified.save(draft, changed)
+
+
+def _images(call: Call, directory: Directory) -> list[Image]:
+    ids = set(directory.images)
+    if directory.name.isdecimal():
+        vm = Vm.load(call.reader, int(directory.name))
+        ids |= vm.backups.images if vm else backups.of_vm(call.reader, int(directory.name))
+        if vm and (backup := BACKUPS.get(call.reader, vm.oid)) and not backup.is_waiting:
+            raise transient(f"VM {vm.oid} is being backed up")
+    return [
+        image
+        for oid in sorted(ids)
+        if (image := Image.load(call.reader, oid))
+        and _has_files(image)
+        and image.datastore_id == directory.datastore
+        and backups.directory(call, image) == directory.name
+    ]
+
+
+def _has_files(image: Image) -> bool:
+    return image.is_backup and bool(image.source) and not backups.is_dummy(image)
+
+
+def _is_of(backup: Stored, oid: int, vm: Vm | None) -> bool:
+    """Whether a backup is of this VM, and not of an earlier zone's VM with the same ID."""
+    origin = backup.origin
+    return origin is not None and origin.vm == oid and (vm is None or vm.stime == origin.created)
+
+
+def _compare(
+    images: Sequence[Image], labels: Mapping[str, str], later: Sequence[Stored]
+) -> Iterator[Change]:
+    """Yield the changes to the images of one VM, and then its new images, the oldest first."""
+    remaining = [backup for image in images for backup in _remaining(image, labels)]
+    chains: dict[int, list[Stored]] = {}
+    unknown = []
+    for chain in assembly.assemble([*remaining, *later]):
+        named = {backup.origin.chain if backup.origin else backup.image for backup in chain}
+        if owners := named & {image.oid for image in images} - chains.keys():
+            chains[min(owners)] = chain
+        else:
+            unknown.append(chain)
+    for image in images:
+        if chain := chains.get(image.oid, []):
+            if reason := _describe(image, chain):
+                yield _change(f"backup {image.oid} {reason}", image.oid, chain)
+        elif any(backup.image == image.oid for backup in remaining):
+            yield Change(f"backup {image.oid} has lost its full copy", image.oid)
+        else:
+            yield Change(f"backup {image.oid} was deleted", image.oid, has_files=False)
+    for chain in sorted(unknown, key=lambda chain: (chain[-1].increment.date, chain[-1].label[10:])):
+        if chain[-1].origin:  # The others are what an interrupted merge was about to delete.
+            date = datetime.fromtimestamp(chain[-1].increment.date, UTC)
+            yield _change(f"a backup of {date:%Y-%m-%d %H:%M} UTC is new", NO_OID, chain)
+
+
+def _remaining(image: Image, labels: Mapping[str, str]) -> Iterator[Stored]:
+    """Yield the backups of an image that still exist. A source stands in for a missing label."""
+    parent = ""
+    for increment in image.increments or [Increment(0, image.source, image.size, image.regtime)]:
+        label = labels.get(increment.source) or increment.source
+        if increment.source in labels:
+            yield Stored(increment, label, parent, image=image.oid)
+        parent = label
+
+
+def _describe(image: Image, chain: Sequence[Stored]) -> str:
+    """Say what has happened to an image whose files are ``chain``; empty if nothing has."""
+    listed, first, last = backups.chain(image), chain[0].increment, chain[-1].increment
+    if [link["source"] for link in listed] == [backup.increment.source for backup in chain]:
+        return "is complete again" if image.has_failed else ""
+    events = {
+        "extended": last.id > listed[-1]["id"],
+        "merged": first.source != image.source,
+        "shortened": last.id < listed[-1]["id"],
+    }
+    happened = " and ".join(event for event, is_true in events.items() if is_true) or "changed"
+    return f"was {happened}: it has the increments {first.id} to {last.id}"
+
+
+def _change(reason: str, image: int, chain: Sequence[Stored]) -> Change:
+    last = chain[-1]
+    is_tracked = last.origin is not None and last.origin.chain != NO_OID and not last.merged_by
+    increments = tuple(backup.increment for backup in chain)
+    if len(chain) > 1 and increments[0].date > increments[1].date:  # That is the date of a merge.
+        increments = (increments[0]._replace(date=increments[1].date), *increments[1:])
+    return Change(reason, image, increments, last.origin, last.label if is_tracked else "")

@@ -1,0 +1,137 @@
+"""Makes a VM's backup images those that the survey has found. It changes no file."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.common import usage
+from oned.model.pools import objects
+from oned.model.pools.objects import NO_OID
+from oned.resources.backups.chains import rows
+from oned.resources.backups.chains.rows import ChainDifference, Change
+from oned.resources.backups.chains.stored import Origin
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image, backups, files
+from oned.resources.settings.backup_settings import NO_BACKUPS
+from oned.resources.vms.backups import images
+from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.model import Vm
+
+_CHAIN = ("INCREMENTAL_BACKUP_ID", "LAST_INCREMENT_ID", "LAST_BACKUP_ID", "LAST_DATASTORE_ID")
+
+
+def preview(call: Call, difference: ChainDifference) -> list[str]:
+    """Say what ``reclaim`` would do, in a line for each backup image."""
+    lines = []
+    for change in difference.changes:
+        if change.image == NO_OID and change.origin:
+            action = f"add it for {_owner(call, change.origin)[0].name}"
+        elif change.increments:
+            action = "update its image"
+        else:
+            action = "keep its image in ERROR" if change.has_files else "remove its image"
+        lines.append(f"{change.reason}; {action}")
+    return lines
+
+
+def reclaim(draft: Draft, difference: ChainDifference) -> None:
+    """Update, add and remove the images of a difference, unless that is done already.
+
+    Quotas are charged without a check: the files exist.
+
+    Raises:
+        Failure: a backup is being restored.
+    """
+    call, current = draft.call, rows.delete(draft, difference)
+    vm = None
+    if current and objects.exists(call.reader, Vm.KIND, current.vm):
+        vm = draft.edit(Vm, current.vm)
+    for change in current.changes if current else ():
+        if objects.exists(call.reader, Image.KIND, change.image):
+            image = draft.edit(Image, change.image)
+        elif change.origin:
+            image = _add(draft, difference, change.origin, change.increments[0].date)
+        else:
+            continue
+        if vm and vm.backups.chain == image.oid:
+            vm.backups = vm.backups.without_chain()
+        if change.increments:
+            _update(draft, image, change)
+            if vm:
+                _link(draft, vm, image, change.checkpoint)
+        elif change.has_files:
+            image.fail("Its full copy is missing, so it can only be deleted", call.now)
+        else:
+            backups.check_unused(call, image)
+            files.drop(draft, image)
+
+
+def relink(draft: Draft, vm: Vm) -> None:
+    """Give a VM from a record the backups, the chain and the job that this zone has for it.
+
+    The record's checkpoint may be ahead of the zone's chain. An increment from there would lack
+    the changes in between.
+    """
+    reader = draft.call.reader
+    if former := Vm.load(reader, vm.oid):
+        known = former.backups
+    else:
+        known = replace(NO_BACKUPS, images=frozenset(backups.of_vm(reader, vm.oid)))
+    own = replace(vm.backups.without_chain(), images=known.images)
+    if NO_OID not in (known.chain, vm.backups.chain):
+        own = own.configured(**{name: known.config.get(name, "") for name in _CHAIN})
+    vm.backups = own.configured(BACKUP_JOB_ID=known.config.get("BACKUP_JOB_ID", ""))
+
+
+def _owner(call: Call, origin: Origin) -> tuple[User, Group]:
+    """Return the accounts that still have their ID and name. Another may have the ID by now."""
+    user, group = User.load(call.reader, origin.user[0]), Group.load(call.reader, origin.group[0])
+    if user is None or user.name != origin.user[1]:
+        return call.view(User, ONEADMIN), call.view(Group, ONEADMIN)
+    return user, group if group and group.name == origin.group[1] else call.view(Group, user.gid)
+
+
+def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -> Image:
+    user, group = _owner(draft.call, origin)
+    datastore = draft.edit(Datastore, difference.datastore)
+    image = images.build(difference.vm, datastore, date)
+    image.uid, image.uname, image.gid, image.gname = user.oid, user.name, group.oid, group.name
+    image.backup_disk_ids = set(origin.disk_ids)
+    for name, value in origin.template.items():
+        image.template.set(name, value)
+    if not difference.directory.isdecimal():
+        image.template.set("BACKUP_JOB_ID", difference.directory.removeprefix("job_"))
+    usage.charge(draft, image.uid, image.gid, image.usage(), check=False)
+    images.insert(draft, image, difference.vm, datastore)
+    return image
+
+
+def _update(draft: Draft, image: Image, change: Change) -> None:
+    dates = {increment.id: increment.date for increment in image.increments}
+    if dates or (change.origin and change.origin.chain != NO_OID):
+        image.increments = tuple(
+            increment._replace(date=dates.get(increment.id, increment.date))
+            for increment in change.increments
+        )
+    image.source, image.modtime = change.increments[0].source, change.increments[-1].date
+    images.resize(draft, image, sum(increment.size for increment in change.increments) - image.size)
+    image.make_ready()
+
+
+def _link(draft: Draft, vm: Vm, image: Image, checkpoint: str) -> None:
+    """List an image in its VM, and continue it unless the VM has a newer chain.
+
+    A wrong guess is safe: a host that lacks the checkpoint makes a full backup.
+    """
+    vm.backups = replace(vm.backups, images=vm.backups.images | {image.oid})
+    running = draft.get(BACKUPS, vm.oid)
+    if not (checkpoint and vm.backups.is_incremental) or (running and not running.is_waiting):
+        return
+    if vm.backups.chain == NO_OID or draft.edit(Image, vm.backups.chain).modtime <= image.modtime:
+        values = image.oid, image.increments[-1].id, checkpoint, image.datastore_id
+        vm.backups = vm.backups.configured(**dict(zip(_CHAIN, values, strict=True)))

@@ -1,0 +1,92 @@
+"""The stored differences between a VM's backup images and their datastore."""
+
+from __future__ import annotations
+
+import msgspec
+
+from oned.model.calls.draft import DELETED, Draft
+from oned.model.pools.objects import NO_OID
+from oned.model.tables import attributes
+from oned.model.tables.attributes import Attribute
+from oned.model.tables.entry import Reader
+from oned.resources.backups.chains.stored import Origin
+from oned.resources.datastores import Datastore, unverified
+from oned.resources.images.increments import Increment
+
+_PREFIX = "RESTORE_BACKUP_CHAINS_"
+
+
+class Change(msgspec.Struct, frozen=True):
+    """What one backup image must become.
+
+    Attributes:
+        image: -1 for a backup that the zone does not know.
+        increments: those that can be restored; a full backup counts as one.
+        origin: that of the last increment, if the zone does not know it.
+        checkpoint: the label from which the chain can be continued, if there is one.
+        has_files: some of the image's files are left, even if none can be restored.
+    """
+
+    reason: str
+    image: int = NO_OID
+    increments: tuple[Increment, ...] = ()
+    origin: Origin | None = None
+    checkpoint: str = ""
+    has_files: bool = True
+
+
+class ChainDifference(msgspec.Struct, frozen=True):
+    """How the backups of one VM differ in one directory of a datastore, the oldest first."""
+
+    vm: int
+    vm_name: str
+    datastore: int
+    directory: str
+    changes: tuple[Change, ...]
+
+    @property
+    def reasons(self) -> list[str]:
+        return [change.reason for change in self.changes]
+
+    @property
+    def row_name(self) -> str:
+        return f"{_PREFIX}{self.vm:010}_{self.datastore}_{self.directory}"
+
+
+def differences(reader: Reader, vm: int | None = None) -> list[ChainDifference]:
+    """List the differences that wait to be reclaimed, of one VM or of all."""
+    bodies = unverified.rows_named(reader, _PREFIX if vm is None else f"{_PREFIX}{vm:010}_")
+    return [msgspec.json.decode(body, type=ChainDifference) for body in bodies.values()]
+
+
+def save(draft: Draft, difference: ChainDifference) -> None:
+    """Store a difference in the place of the former one, and hold its images."""
+    delete(draft, difference)
+    if difference.changes:
+        body = msgspec.json.encode(difference).decode()
+        draft.put(attributes.ROWS, Attribute(difference.row_name, body))
+        for name in _holds(difference):
+            draft.put(attributes.ROWS, Attribute(name, difference.row_name))
+
+
+def delete(draft: Draft, difference: ChainDifference) -> ChainDifference | None:
+    """Delete a difference and release its images. Return it as it was stored, if it still was."""
+    row = draft.get(attributes.ROWS, difference.row_name)
+    if row is None:
+        return None
+    current = msgspec.json.decode(row.body, type=ChainDifference)
+    for name in (row.name, *_holds(current)):
+        draft.delete(attributes.ROWS, name)
+    return current
+
+
+def _holds(difference: ChainDifference) -> list[str]:
+    images = (change.image for change in difference.changes)
+    return [f"{unverified.DIFFERING}{image}" for image in images if image != NO_OID]
+
+
+@DELETED.of(Datastore)
+def _forget(draft: Draft, datastore: Datastore) -> None:
+    for difference in differences(draft.call.reader):
+        if difference.datastore == datastore.oid:
+            delete(draft, difference)

@@ -1,0 +1,91 @@
+"""Reads what a datastore says about a backup that the zone does not know."""
+
+from __future__ import annotations
+
+import re
+from base64 import b64decode
+from typing import NamedTuple
+
+import msgspec
+
+from oned.agent.protocol.repositories import BackupDetails
+from oned.errors import TemplateError
+from oned.model.calls.call import Call
+from oned.model.tables.counters import OID_MAX
+from oned.resources.images.increments import Increment
+from oned.resources.vms.backups import images
+from oned.resources.vms.backups.transfer import MERGED
+from oned.resources.vms.model import Vm
+
+LABEL = re.compile(rf"[0-9a-f]{{16}}({MERGED})?")
+"""The labels that a zone gives. Other backups are OpenNebula's, from before an import."""
+
+_DISK = re.compile(r"disk\.([0-9]{1,9})\.([0-9]{1,9})")
+
+
+class Origin(msgspec.Struct, frozen=True):
+    """The VM as it was at a backup.
+
+    Attributes:
+        created: when the VM was created. This tells it from another with its ID.
+        chain: the image that the backup went to; -1 if its mode was FULL.
+        template: the attributes of that image.
+    """
+
+    vm: int
+    name: str
+    created: int
+    user: tuple[int, str]
+    group: tuple[int, str]
+    chain: int
+    disk_ids: tuple[int, ...]
+    template: dict[str, str]
+
+
+class Stored(NamedTuple):
+    """A backup in a datastore.
+
+    Attributes:
+        parent: the label of the backup whose changes it holds; empty for a full one.
+        origin: None if the zone knows it, as a part of ``image``.
+    """
+
+    increment: Increment
+    label: str
+    parent: str
+    origin: Origin | None = None
+    image: int = -1
+
+    @property
+    def merged_by(self) -> str:
+        """The label of the backup whose KEEP_LAST has made this one; empty if none has."""
+        match = LABEL.fullmatch(self.label)
+        return self.label.removesuffix(MERGED) if match and match[1] else ""
+
+
+def parse(call: Call, source: str, label: str, details: BackupDetails) -> Stored | None:
+    """Return a backup, or None if it is too damaged to be restored."""
+    files = [match for name in details["files"] if (match := _DISK.fullmatch(name))]
+    disk_ids = {int(match[1]) for match in files}
+    try:
+        (number,) = {int(match[2]) for match in files}
+        vm = Vm.parse(b64decode("".join(details["description"])).decode())
+        origin = Origin(
+            vm=vm.oid,
+            name=vm.name,
+            created=vm.stime,
+            user=(vm.uid, vm.uname),
+            group=(vm.gid, vm.gname),
+            chain=vm.backups.chain,
+            disk_ids=tuple(sorted(disk_ids)),
+            template=images.attributes(call, vm, disk_ids),
+        )
+    except (ValueError, KeyError, TemplateError):
+        return None
+    increment = Increment(number, source, details["size_mb"], min(details["date"], call.now))
+    backup = Stored(increment, label, "", origin)
+    if not 0 <= vm.oid < OID_MAX:
+        return None
+    if number == 0 or backup.merged_by:
+        return backup
+    return backup._replace(parent=vm.backups.checkpoint) if vm.backups.checkpoint else None
